@@ -9,7 +9,7 @@ import {
   parseOwnerName,
 } from "./names.ts";
 
-Deno.test("fileName() is where stock Litestream looks in S3", () => {
+Deno.test("fileName() matches stock Litestream's S3 layout", () => {
   const file = { level: 9, first: 1, last: 26 };
   strictEqual(fileName("shop", file), "shop/0009/0000000000000001-000000000000001a.ltx");
   strictEqual(fileName("shop", file).startsWith(levelPrefix("shop", 9)), true);
@@ -18,7 +18,7 @@ Deno.test("fileName() is where stock Litestream looks in S3", () => {
   deepStrictEqual(parseFileName(fileName("_walraft", large)), { database: "_walraft", ...large });
 });
 
-Deno.test("parseFileName() takes nothing else for a file", () => {
+Deno.test("parseFileName() rejects all other names", () => {
   for (
     const name of [
       "shop/0009/0000000000000001-000000000000001a.ltx.tmp",
@@ -35,7 +35,7 @@ Deno.test("parseFileName() takes nothing else for a file", () => {
   ) strictEqual(parseFileName(name), undefined, name);
 });
 
-Deno.test("notes of drops and owners have names of their own", () => {
+Deno.test("drop notes and owner notes have distinct names", () => {
   strictEqual(droppedName("shop", 255), "shop/dropped/00000000000000ff");
   strictEqual(parseDroppedName(droppedName("shop", 255)), 255);
   strictEqual(parseDroppedName("shop/0000/00000000000000ff"), undefined);

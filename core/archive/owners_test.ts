@@ -33,7 +33,7 @@ async function rejection(store: MemoryObjectStore, clusterId: string): Promise<s
   return reason ?? "not refused";
 }
 
-Deno.test("acquireArchive() refuses a foreign archive until it is taken over, and the former owner from then on", async () => {
+Deno.test("acquireArchive() rejects a new cluster before a takeover and the former owner after it", async () => {
   const store = await archiveOf(OLD);
   match(
     await rejection(store, NEW),
@@ -44,7 +44,7 @@ Deno.test("acquireArchive() refuses a foreign archive until it is taken over, an
   match(await rejection(store, OLD), /cluster 5{32}/);
 });
 
-Deno.test("acquireArchive() leaves Litestream's archive alone until it is taken over, but takes a place with other things", async () => {
+Deno.test("acquireArchive() rejects a Litestream archive until it is taken over, but accepts unrelated objects", async () => {
   const store = new MemoryObjectStore();
   await new ArchivedStates(store, "shop.db").change(new SeededRandom(1), 1_000, 0);
   match(await rejection(store, NEW), /another program, such as Litestream/);
@@ -55,7 +55,7 @@ Deno.test("acquireArchive() leaves Litestream's archive alone until it is taken 
   strictEqual(await claim(other, NEW, 4), undefined);
 });
 
-Deno.test("takeOverArchive() takes no other archive than the restored one, and none that has changed hands since", async () => {
+Deno.test("takeOverArchive() accepts only the restored archive, and only if its owner has not changed", async () => {
   const [source, other] = [await archiveOf(OLD), await archiveOf(THIRD)];
   const fingerprint = (await fingerprintOf(source))!;
   strictEqual(await takeOverArchive(other, fingerprint, NEW, 3), false);
@@ -67,7 +67,7 @@ Deno.test("takeOverArchive() takes no other archive than the restored one, and n
   strictEqual(source.objects.size, 2);
 });
 
-Deno.test("acquireArchive() lets a recovered cluster go on, and neither the old one nor a second one that is recovered from it", async () => {
+Deno.test("acquireArchive() accepts a recovered cluster and then rejects the original and other recovered copies", async () => {
   const random = new SeededRandom(1);
   const store = await archiveOf(OLD);
   const [recovered, sibling] = [drawSuccessorId(OLD, random), drawSuccessorId(OLD, random)];

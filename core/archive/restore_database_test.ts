@@ -59,7 +59,7 @@ class Bench {
   }
 }
 
-Deno.test("restoreDatabase() brings back the last state at or before a moment, and leaves nothing else", async () => {
+Deno.test("restoreDatabase() restores the last state at or before a point in time and leaves no other files", async () => {
   const bench = new Bench(1);
   await bench.change(9);
   for (
@@ -79,7 +79,7 @@ Deno.test("restoreDatabase() brings back the last state at or before a moment, a
   }
 });
 
-Deno.test("restoreDatabase() goes the next older way around a damaged or lost file, and names it", async () => {
+Deno.test("restoreDatabase() works around a corrupt or missing file and reports it", async () => {
   const bench = new Bench(2);
   await bench.change(6);
   const merged = await bench.shop.write(1, 2, 5);
@@ -98,7 +98,7 @@ Deno.test("restoreDatabase() goes the next older way around a damaged or lost fi
   deepStrictEqual(bench.restored, bench.shop.bytesOf(4));
 });
 
-Deno.test("restoreDatabase() does not pass the state before a gap off as the newest one", async () => {
+Deno.test("restoreDatabase() flags the state before a gap as older", async () => {
   const bench = new Bench(7);
   await bench.change(6);
   const third = fileName("shop", { level: 0, first: 3, last: 3 });
@@ -108,7 +108,7 @@ Deno.test("restoreDatabase() does not pass the state before a gap off as the new
   strictEqual((await bench.restore({ wallMs: 2000 })).isOlder, false);
 });
 
-Deno.test("restoreDatabase() tells a database that has no state for a reason from one that has lost it", async () => {
+Deno.test("restoreDatabase() distinguishes a database that did not exist from one whose files are lost", async () => {
   const bench = new Bench(8);
   const { shop, store } = bench;
   const nameOf = (number: number) => fileName("shop", { level: 0, first: number, last: number });
@@ -127,14 +127,14 @@ Deno.test("restoreDatabase() tells a database that has no state for a reason fro
   await rejects(bench.restore(), { reason: "lost" }, "only the one that was dropped can be read");
 });
 
-Deno.test("restoreDatabase() needs one list for a database with few files", async () => {
+Deno.test("restoreDatabase() needs only one listing for a database with few files", async () => {
   const bench = new Bench(9);
   await bench.change(3);
   await bench.restore();
   deepStrictEqual(bench.store.requests.filter((request) => request.startsWith("list")), ["list shop/"]);
 });
 
-Deno.test("restoreDatabase() names the moments that there are", async () => {
+Deno.test("restoreDatabase() reports the available time range", async () => {
   const bench = new Bench(3);
   await rejects(bench.restore(), {
     code: "database_not_found",
@@ -149,7 +149,7 @@ Deno.test("restoreDatabase() names the moments that there are", async () => {
   deepStrictEqual(bench.disk.list("tmp"), []);
 });
 
-Deno.test("restoreDatabase() refuses a database that was dropped, but not its past nor the next one of its name", async () => {
+Deno.test("restoreDatabase() rejects a dropped database but restores its earlier states and its successor", async () => {
   const bench = new Bench(4);
   await bench.change(3);
   await bench.shop.drop(3500, 35);
@@ -165,7 +165,7 @@ Deno.test("restoreDatabase() refuses a database that was dropped, but not its pa
   await rejects(bench.restore({ wallMs: 3999 }), { code: "database_not_found" });
 });
 
-Deno.test("restoreDatabase() takes no log index of another cluster for one of this", async () => {
+Deno.test("restoreDatabase() does not mistake another cluster's log indexes for this cluster's", async () => {
   const bench = new Bench(5);
   await bench.change(3);
   const next = new ArchivedStates(bench.store, "shop", 8);
@@ -181,7 +181,7 @@ Deno.test("restoreDatabase() takes no log index of another cluster for one of th
   await rejects(restore(11), { code: "view_expired", message: /as of index 11: .* ask for a time$/ });
 });
 
-Deno.test("restoreDatabase() finds the nearest whole state, whatever is merged, lost and damaged", async () => {
+Deno.test("restoreDatabase() finds the nearest complete state with any mix of merged, missing and corrupt files", async () => {
   for (let seed = 100; seed < 160; seed++) {
     const bench = new Bench(seed, 3 * 3_600_000);
     const { random, shop, store } = bench;
@@ -210,7 +210,7 @@ Deno.test("restoreDatabase() finds the nearest whole state, whatever is merged, 
   }
 });
 
-Deno.test("restoreDatabase() lists the days around a moment only, and reads few headers", async () => {
+Deno.test("restoreDatabase() lists only the days around the target time and reads few headers", async () => {
   const bench = new Bench(6, 3_600_000);
   const { store, shop } = bench;
   for (let day = 1; day <= 50; day++) {

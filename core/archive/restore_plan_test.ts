@@ -15,7 +15,7 @@ const ranges = (text: string): Range[] =>
 const texts = (files: readonly Range[]): string =>
   files.map(({ first, last }) => `${first}-${last}`).join(" ");
 
-Deno.test("filesUpTo() begins with the newest snapshot and takes the files that reach furthest", () => {
+Deno.test("filesUpTo() starts with the newest snapshot and takes the files that reach furthest", () => {
   const files = ranges("1 2 3 4 5 6 7 8 9 1-3 2-4 1-6 5-8");
   strictEqual(texts(filesUpTo(files, 9)), "1-6 5-8 9-9");
   strictEqual(texts(filesUpTo(files, 7)), "1-6 7-7");
@@ -23,17 +23,17 @@ Deno.test("filesUpTo() begins with the newest snapshot and takes the files that 
   strictEqual(texts(filesUpTo(files, 5)), "1-3 4-4 5-5");
 });
 
-Deno.test("filesUpTo() takes the shorter one of two files that reach as far", () => {
+Deno.test("filesUpTo() prefers the shorter of two files that end at the same number", () => {
   strictEqual(texts(filesUpTo(ranges("1-4 2-6 4-6 5-6 6"), 6)), "1-4 5-6");
 });
 
-Deno.test("restorableNumbers() leaves out what lies behind a gap, up to the next snapshot", () => {
+Deno.test("restorableNumbers() skips from a gap to the next snapshot", () => {
   deepStrictEqual(restorableNumbers(ranges("1 2 4 5-7 1-8 9 11")), [1, 2, 8, 9]);
   deepStrictEqual(restorableNumbers(ranges("2 3 4")), []);
   deepStrictEqual(restorableNumbers([]), []);
 });
 
-Deno.test("restorableNumbers() and filesUpTo() find every state that any files make, whatever is missing", () => {
+Deno.test("restorableNumbers() and filesUpTo() find every restorable state, whichever files are missing", () => {
   const random = new SeededRandom(27);
   const upTo = (max: number): number => 1 + Math.floor(random.next() * max);
   for (let round = 0; round < 300; round++) {
@@ -62,7 +62,7 @@ Deno.test("restorableNumbers() and filesUpTo() find every state that any files m
   }
 });
 
-Deno.test("lastWhere() finds the border with few looks", async () => {
+Deno.test("lastWhere() finds the boundary in logarithmically few calls", async () => {
   const items = Array.from({ length: 1000 }, (_, i) => i);
   let looks = 0;
   const below = (border: number) => (item: number) => Promise.resolve(++looks > 0 && item < border);

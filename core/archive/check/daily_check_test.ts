@@ -25,7 +25,7 @@ async function change(archiving: ArchivingCluster, sql = addRows()): Promise<voi
   await archiving.settle();
 }
 
-Deno.test("DailyCheck: takes what has changed, and each of the other databases once in thirty days", async () => {
+Deno.test("DailyCheck verifies changed databases daily and each unchanged database once in thirty days", async () => {
   await using archiving = await ArchivingCluster.start(1, { requestsPerSecond: 10_000 });
   const names = Array.from({ length: 40 }, (_, i) => `d${i}`);
   await archiving.cluster.finish(
@@ -96,7 +96,7 @@ for (const [harm, [cause, words]] of Object.entries(HARMS)) {
   });
 }
 
-Deno.test("DailyCheck: proves a database that is written to all the while", async () => {
+Deno.test("DailyCheck verifies a database that is being written continuously", async () => {
   await using archiving = await checked(3, { everyMs: 50 });
   const { store } = archiving;
   const get = store.get.bind(store);
@@ -113,7 +113,7 @@ Deno.test("DailyCheck: proves a database that is written to all the while", asyn
   store.get = get;
 });
 
-Deno.test("DailyCheck: a database that cannot be restored on trial is named, and the archive is not called proven", async () => {
+Deno.test("DailyCheck reports a database that it cannot test-restore and does not mark the archive as verified", async () => {
   await using archiving = await checked(1);
   await change(archiving);
   const { provenMs } = archiving.status;
@@ -130,7 +130,7 @@ Deno.test("DailyCheck: a database that cannot be restored on trial is named, and
   ok(archiving.status.provenMs! > provenMs!);
 });
 
-Deno.test("DailyCheck: every moment of the window stays, what is older goes, and so does a database that was dropped", async () => {
+Deno.test("DailyCheck keeps the whole retention window and deletes older files and dropped databases", async () => {
   await using archiving = await checked(1, { keepMs: 4 * DAY_MS });
   await archiving.write(TABLE, "gone");
   await archiving.settle();
@@ -187,7 +187,7 @@ for (const left of ["0009", "0000", "dropped"]) {
   });
 }
 
-Deno.test("DailyCheck: a clock that is years ahead for a moment removes nothing", async () => {
+Deno.test("DailyCheck deletes nothing when the clock briefly jumps years ahead", async () => {
   await using archiving = await checked(1, { keepMs: 4 * DAY_MS });
   const { store, cluster: { network: { clock } } } = archiving;
   const { wallMs } = archiving;
@@ -230,7 +230,7 @@ for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 
   });
 }
 
-Deno.test("DailyCheck: an object that the store never gives is named, and the other databases are checked", async () => {
+Deno.test("DailyCheck reports an unreadable object and still checks the other databases", async () => {
   await using archiving = await checked(1);
   const { store } = archiving;
   await change(archiving);
@@ -243,7 +243,7 @@ Deno.test("DailyCheck: an object that the store never gives is named, and the ot
   match(archiving.status.flaw ?? "", /database main could not be checked: .*403/);
 });
 
-Deno.test("DailyCheck: does not look into folders that no database can have", async () => {
+Deno.test("DailyCheck skips directories that are not valid database names", async () => {
   await using archiving = await checked(1);
   const { store } = archiving;
   await store.put("lost+found/1", [], 0);
@@ -254,7 +254,7 @@ Deno.test("DailyCheck: does not look into folders that no database can have", as
   strictEqual(archiving.status.flaw, undefined);
 });
 
-Deno.test("DailyCheck: notes the drop of a name that no leader has noted", async () => {
+Deno.test("DailyCheck writes a drop note that no leader has written", async () => {
   await using archiving = await checked(1);
   await archiving.cluster.finish(archiving.leader.dropDatabase("main", 10_000));
   archiving.leader.member.group.options.changed!.drops.clear();

@@ -13,7 +13,7 @@ const file = (level: number, first: number, last: number, writtenMs: number, byt
   name: `${level}/${first}-${last}`,
 });
 
-Deno.test("needsSnapshot() when much has changed, or little for long; never when nothing has", () => {
+Deno.test("needsSnapshot() is true after large changes or old small ones, and never without changes", () => {
   const keeping = { nowMs: 1_000, keepMs: 400, mergedKeepMs: 10 };
   strictEqual(needsSnapshot([file(9, 1, 1, 0, 100)], keeping), false);
   strictEqual(needsSnapshot([file(9, 1, 1, 950, 100), file(0, 2, 2, 960, 49)], keeping), false);
@@ -22,7 +22,7 @@ Deno.test("needsSnapshot() when much has changed, or little for long; never when
   strictEqual(needsSnapshot([], keeping), false);
 });
 
-Deno.test("expiredFiles() leave every moment of the window a state that is at most two windows of level 1 older than its own", () => {
+Deno.test("expiredFiles() keeps a state within two level-1 windows of every point in the retention window", () => {
   const WINDOW = 30;
   for (let seed = 1; seed <= 50; seed++) {
     const random = new SeededRandom(seed);

@@ -19,12 +19,12 @@ const source = {
 };
 const pages = new FilePages(source, { index: 1, pageCount: LOCK + 1, isEmpty: false });
 
-Deno.test("packPages() leaves out the lock page, and what lies beyond the end", () => {
+Deno.test("packPages() skips the lock page and pages past the end", () => {
   const { frames } = packPages(pages, Uint32Array.of(LOCK - 1, LOCK, LOCK + 1, LOCK + 2), CRC_START);
   deepStrictEqual([...framesIn(frames)].map(([pageNumber]) => pageNumber), [LOCK - 1, LOCK + 1]);
 });
 
-Deno.test("findDifference() does not look at the lock page", () => {
+Deno.test("findDifference() ignores the lock page", () => {
   const restored = (spoilt?: number) => ({
     readAt(into: Uint8Array, offset: number): number {
       const pageNumber = offset / PAGE_SIZE + 1;

@@ -90,7 +90,7 @@ for (const size of [1, 3]) {
   });
 }
 
-Deno.test("copies: equal terms and indexes do not pass for equal histories, even after compaction", async () => {
+Deno.test("copies: equal terms and indexes are not mistaken for equal histories, even after compaction", async () => {
   const original = await withData(1);
   await original.stop();
   const copy = original.copy();
@@ -216,7 +216,7 @@ Deno.test("copies: the fork flag that an older release sets stops the older copy
   await original.mustEqual();
 });
 
-Deno.test("copies: a drop in the other history is not part of this cluster's past", async () => {
+Deno.test("copies: a drop in the other history does not affect this cluster's history", async () => {
   const original = await withData(1);
   await original.stop();
   const copy = original.copy();
@@ -302,7 +302,7 @@ Deno.test("copies: a takeover changes nothing while archiving works", async () =
   deepStrictEqual(original.objectNames(), before);
 });
 
-Deno.test("copies: a restore rejects a file that was made from another state", async () => {
+Deno.test("copies: a restore rejects a file that is based on a different state", async () => {
   const original = await withData(1);
   await original.stop();
   const copy = original.copy();

@@ -38,7 +38,7 @@ function grow(log: FakeLog, random: SeededRandom, count: number): void {
 
 const historyOf = (log: FakeLog): OwnHistory => new OwnHistory(log, [], () => {});
 
-Deno.test("OwnHistory: after compaction, it accepts its own marks and rejects every state of a copy that diverged", () => {
+Deno.test("OwnHistory accepts its own marks and rejects every state of a diverged copy after compaction", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const random = new SeededRandom(seed);
     const log = new FakeLog();
@@ -56,7 +56,7 @@ Deno.test("OwnHistory: after compaction, it accepts its own marks and rejects ev
   }
 });
 
-Deno.test("OwnHistory: a node that missed entries never rejects its own marks, and recovers the gap from another node", () => {
+Deno.test("OwnHistory never rejects its own marks after missing entries, and fills the gap from another node", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const random = new SeededRandom(seed);
     const [complete, partial] = [new FakeLog(), new FakeLog()];

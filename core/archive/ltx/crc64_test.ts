@@ -2,12 +2,12 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { crc64, storedChecksum } from "./crc64.ts";
 
-Deno.test("crc64() is CRC-64/GO-ISO: its check value, with the top bit that the format sets", () => {
+Deno.test("crc64() produces the CRC-64/GO-ISO check value, with the top bit set as LTX requires", () => {
   strictEqual(storedChecksum(crc64(new TextEncoder().encode("123456789"))).toHex(), "b90956c775a41001");
   strictEqual(storedChecksum(crc64(new Uint8Array())).toHex(), "8000000000000000");
 });
 
-Deno.test("crc64() gives the same in one piece and in many, wherever these begin", () => {
+Deno.test("crc64() gives the same result however the input is split", () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < 200; round++) {
     const bytes = random.bytes(Math.floor(random.next() * 100));

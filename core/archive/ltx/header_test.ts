@@ -12,11 +12,11 @@ const HEADER: LtxHeader = {
   databaseId: 4_294_967_295,
 };
 
-Deno.test("decodeHeader() gives back what encodeHeader() was given", () => {
+Deno.test("decodeHeader() reverses encodeHeader()", () => {
   deepStrictEqual(decodeHeader(encodeHeader(HEADER)), HEADER);
 });
 
-Deno.test("decodeHeader() says what is wrong with a damaged or foreign file", () => {
+Deno.test("decodeHeader() explains what is wrong with a corrupt or foreign file", () => {
   const rejected = (at: number, bytes: number[], message: RegExp): void => {
     const header = encodeHeader(HEADER);
     header.set(bytes, at);
@@ -34,7 +34,7 @@ Deno.test("decodeHeader() says what is wrong with a damaged or foreign file", ()
   throws(() => decodeHeader(encodeHeader(HEADER).subarray(0, 99)), /has 99 bytes/);
 });
 
-Deno.test("countPages() leaves out the lock page", () => {
+Deno.test("countPages() excludes the lock page", () => {
   strictEqual(lockPage(4_096), 262_145);
   deepStrictEqual([
     countPages(4_096, 1, 262_144),

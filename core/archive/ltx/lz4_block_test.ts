@@ -32,7 +32,7 @@ function draw(random: SeededRandom): Uint8Array {
   return bytes;
 }
 
-Deno.test("unpackBlock() gives back what packBlock() was given", () => {
+Deno.test("unpackBlock() reverses packBlock()", () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < 1_000; round++) {
     const input = draw(random);
@@ -40,13 +40,13 @@ Deno.test("unpackBlock() gives back what packBlock() was given", () => {
   }
 });
 
-Deno.test("packBlock() makes runs tiny, and noise hardly longer than it was", () => {
+Deno.test("packBlock() shrinks runs and barely expands noise", () => {
   strictEqual(pack(new Uint8Array(65_536)).length < 300, true);
   const noise = new SeededRandom(1).bytes(4_096);
   strictEqual(pack(noise).length, 4_096 + 1 + 17);
 });
 
-Deno.test("unpackBlock() reads a block written by hand, with a match that repeats itself", () => {
+Deno.test("unpackBlock() reads a handwritten block with an overlapping match", () => {
   // Four literals, a nine-byte match at distance 2, and five final literals.
   const block = Uint8Array.from([0x45, ...[1, 2, 3, 4], 2, 0, 0x50, ...[5, 6, 7, 8, 9]]);
   deepStrictEqual([...unpack(block, 18)!], [1, 2, 3, 4, 3, 4, 3, 4, 3, 4, 3, 4, 3, 5, 6, 7, 8, 9]);
@@ -54,7 +54,7 @@ Deno.test("unpackBlock() reads a block written by hand, with a match that repeat
   strictEqual(unpack(block, 19), undefined);
 });
 
-Deno.test("unpackBlock() refuses damaged blocks, or gives other bytes; it never fails otherwise", () => {
+Deno.test("unpackBlock() never throws on a corrupt block", () => {
   const random = new SeededRandom(2);
   let rejected = 0;
   for (let round = 0; round < 3_000; round++) {

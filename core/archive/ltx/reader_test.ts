@@ -66,7 +66,7 @@ function drawPages(random: SeededRandom, { pageSize, pageCount }: LtxHeader, sha
   });
 }
 
-Deno.test("LtxReader gives back what LtxWriter was given", () => {
+Deno.test("LtxReader reads what LtxWriter wrote", () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < 40; round++) {
     const first = random.pick([1, 2, 2 ** 40]);
@@ -77,7 +77,7 @@ Deno.test("LtxReader gives back what LtxWriter was given", () => {
   }
 });
 
-Deno.test("LtxReader: damaged, cut and prolonged files are refused with archive_failed, or give the same pages", () => {
+Deno.test("LtxReader rejects corrupt, truncated and extended files with archive_failed unless the pages are intact", () => {
   const random = new SeededRandom(2);
   const header = { ...HEADER, pageCount: 12 };
   const pages = drawPages(random, header, 0.5);
@@ -101,7 +101,7 @@ Deno.test("LtxReader: damaged, cut and prolonged files are refused with archive_
   strictEqual(isIntact(Uint8Array.from([...file, 0])), false);
 });
 
-Deno.test("LtxReader keeps a buffer of 256 KiB, whatever the file says", () => {
+Deno.test("LtxReader keeps its buffer at 256 KiB regardless of the lengths in the file", () => {
   const header = { ...HEADER, pageCount: 4 };
   const file = write(header, drawPages(new SeededRandom(3), header, 1));
   // Overwrite the length of the first block.
@@ -110,7 +110,7 @@ Deno.test("LtxReader keeps a buffer of 256 KiB, whatever the file says", () => {
   throws(() => reader.next(new Uint8Array(512)), /page 1 cannot be unpacked/);
 });
 
-Deno.test("LtxWriter refuses what stock Litestream could not restore", () => {
+Deno.test("LtxWriter rejects files that stock Litestream could not restore", () => {
   const page = new Uint8Array(512);
   const rejected = (header: Partial<LtxHeader>, pageNumbers: number[], message: RegExp): void => {
     const pages = pageNumbers.map((pageNumber) => [pageNumber, page] as const);

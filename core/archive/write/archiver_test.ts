@@ -36,7 +36,7 @@ async function killLeader(archiving: ArchivingCluster): Promise<number> {
   return nodeId;
 }
 
-Deno.test("Archiver: what the leader has written is restored with the same bytes, at each of its moments", async () => {
+Deno.test("Archiver restores every archived state byte for byte", async () => {
   await using archiving = await withData(3);
   const pointsInTime: [number, Uint8Array][] = [];
   for (
@@ -50,7 +50,7 @@ Deno.test("Archiver: what the leader has written is restored with the same bytes
   ok(archiving.files().some(({ level }) => level === 1));
 });
 
-Deno.test("Archiver: the requests of an idle cluster do not grow with its databases, also after a restart of all nodes", async () => {
+Deno.test("Archiver's idle request rate does not grow with the number of databases, even after a full restart", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;
   for (let i = 0; i < 20; i++) await archiving.write(TABLE, `d${i}`);
@@ -70,7 +70,7 @@ Deno.test("Archiver: the requests of an idle cluster do not grow with its databa
   ok(archiving.status.provenMs !== undefined, "the time of the last check is in the archive");
 });
 
-Deno.test("Archiver: a new leader writes what the one before had not, and only the pages that have changed", async () => {
+Deno.test("Archiver on a new leader uploads only the changed pages that its predecessor missed", async () => {
   await using archiving = await withData(3);
   for (let round = 0; round < 3; round++) {
     await archiving.write(addRows());
@@ -82,7 +82,7 @@ Deno.test("Archiver: a new leader writes what the one before had not, and only t
   for (const { node } of archiving.cluster.members) strictEqual(node.member.group.options.changed?.count, 0);
 });
 
-Deno.test("Archiver: databases that were there before --archive are archived, whatever the log still has", async () => {
+Deno.test("Archiver archives databases that predate --archive, even after log compaction", async () => {
   const archiving = new ArchivingCluster({}, {});
   const { archive } = archiving.tuning;
   await using plain = await ArchivingCluster.start(1, {}, { logBytesMax: 2 ** 20 });
@@ -98,7 +98,7 @@ Deno.test("Archiver: databases that were there before --archive are archived, wh
   for (const name of ["a", "b"]) await plain.mustEqual(name);
 });
 
-Deno.test("Archiver: while the store fails, writes go on, the log is cut and status says why; then all is made up for", async () => {
+Deno.test("Archiver reports a failing store without blocking writes or compaction, and then catches up", async () => {
   await using archiving = await withData(3, {}, { logBytesMax: 2 ** 21 });
   const { store, cluster } = archiving;
   store.beforePut = () => failStore("it answers 503");
@@ -128,7 +128,7 @@ Deno.test("Archiver: while the store fails, writes go on, the log is cut and sta
   strictEqual(archiving.events("archive_resumed").length, 1);
 });
 
-Deno.test("Archiver: a file whose answer was lost is not written twice, and the next one follows it", async () => {
+Deno.test("Archiver does not write a file twice after a lost response", async () => {
   await using archiving = await withData(1);
   const { store } = archiving;
   store.afterPut = (name) => {
@@ -143,7 +143,7 @@ Deno.test("Archiver: a file whose answer was lost is not written twice, and the 
   deepStrictEqual(archiving.files().filter(({ level }) => level === 0).map(({ last }) => last), [2, 3]);
 });
 
-Deno.test("Archiver: a slow upload holds up neither writes nor other databases, and a deposed leader's does no harm", async () => {
+Deno.test("Archiver's slow uploads block neither writes nor other databases, and a deposed leader's upload is harmless", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;
   const late = Promise.withResolvers<void>();
@@ -167,7 +167,7 @@ Deno.test("Archiver: a slow upload holds up neither writes nor other databases, 
   deepStrictEqual(archiving.files(), before);
 });
 
-Deno.test("Archiver: the last changes of a database that is dropped or replaced are archived", async () => {
+Deno.test("Archiver archives the last changes of a dropped or replaced database", async () => {
   await using archiving = await withData(3, { everyMs: 5_000 });
   const { cluster } = archiving;
   const first = await archiving.live();
@@ -192,7 +192,7 @@ Deno.test("Archiver: the last changes of a database that is dropped or replaced 
   await archiving.mustEqual();
 });
 
-Deno.test("Archiver: a drop that no member remembers is found out", async () => {
+Deno.test("Archiver detects a drop that no node remembers", async () => {
   await using archiving = await withData(1, {}, { logBytesMax: 2 ** 21 });
   const { store, cluster } = archiving;
   store.beforePut = () => failStore("it is full");
@@ -205,7 +205,7 @@ Deno.test("Archiver: a drop that no member remembers is found out", async () => 
   await rejects(archiving.restored(), /it was dropped at/);
 });
 
-Deno.test("Archiver: with more busy databases than requests, the interval stretches and says so", async () => {
+Deno.test("Archiver lengthens and reports its interval when busy databases exceed the request budget", async () => {
   await using archiving = await ArchivingCluster.start(1, { requestsPerSecond: 8 });
   const names = Array.from({ length: 24 }, (_, i) => `d${i}`);
   const writeAll = (sql: string) =>
@@ -229,7 +229,7 @@ Deno.test("Archiver: with more busy databases than requests, the interval stretc
   strictEqual(archiving.status.intervalMs, 1_000);
 });
 
-Deno.test("Archiver: a store that writes over objects stops the archive, not the node", async () => {
+Deno.test("Archiver stops archiving, but not the node, if the store overwrites objects", async () => {
   const store = new DisturbedStore();
   store.beforePut = (name) => void store.objects.delete(name);
   await using archiving = await ArchivingCluster.start(1, { store });
@@ -239,7 +239,7 @@ Deno.test("Archiver: a store that writes over objects stops the archive, not the
   deepStrictEqual(archiving.files(), []);
 });
 
-Deno.test("Archiver: members with another archive, or none, stop it until they have the same", async () => {
+Deno.test("Archiver pauses while any node has a different archive or none", async () => {
   await using archiving = await withData(3);
   const { cluster, tuning } = archiving;
   const { archive } = tuning;
@@ -272,7 +272,7 @@ Deno.test("Archiver: members with another archive, or none, stop it until they h
   await archiving.mustEqual();
 });
 
-Deno.test("Archiver: a cluster whose archive was taken over writes no more", async () => {
+Deno.test("Archiver stops writing after another cluster takes over the archive", async () => {
   await using archiving = await withData(1);
   const note = JSON.stringify({ version: 1, clusterId: "successor", timeMs: archiving.wallMs });
   await archiving.store.put(ownerName(2), [new TextEncoder().encode(note)], archiving.wallMs);
@@ -284,7 +284,7 @@ Deno.test("Archiver: a cluster whose archive was taken over writes no more", asy
   deepStrictEqual(archiving.files(), before);
 });
 
-Deno.test("Archiver: a cluster that takes over with an older state leaves the time before to the last owner", async () => {
+Deno.test("Archiver keeps the previous owner's history after a takeover with an older state", async () => {
   await using lost = await withData(1);
   const { store } = lost;
   await lost.write(addRows());
@@ -343,7 +343,7 @@ for (
   });
 }
 
-Deno.test("Archiver: a cluster recognizes its own files after the notes were deleted", async () => {
+Deno.test("Archiver recognizes its own files after the notes were deleted", async () => {
   await using archiving = await withData(1);
   const { objects } = archiving.store;
   for (const name of objects.keys()) if (name.startsWith("_walraft/")) objects.delete(name);
@@ -352,7 +352,7 @@ Deno.test("Archiver: a cluster recognizes its own files after the notes were del
   await archiving.mustEqual();
 });
 
-Deno.test("Archiver: the lag survives a restart of all nodes while the store fails", async () => {
+Deno.test("Archiver preserves the lag across a full restart while the store fails", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;
   store.beforePut = () => failStore("it answers 503");
@@ -375,7 +375,7 @@ async function changePageSize({ cluster, leader }: ArchivingCluster): Promise<vo
   await cluster.finish(leader.restore("main", ReadableStream.from([emptyDatabasePage(512)]), 10_000));
 }
 
-Deno.test("Archiver: a deposed leader cannot give the number of a page size change a second state", async () => {
+Deno.test("Archiver keeps a deposed leader from reusing the file number of a page size change", async () => {
   await using archiving = await withData(3);
   const { store, cluster } = archiving;
   const late = Promise.withResolvers<void>();
@@ -398,7 +398,7 @@ Deno.test("Archiver: a deposed leader cannot give the number of a page size chan
   deepStrictEqual(archiving.files(), before);
 });
 
-Deno.test("Archiver: a page size change whose snapshot fails is restorable, and the next leader adds the snapshot", async () => {
+Deno.test("Archiver keeps a page size change restorable if its snapshot fails, and the next leader adds the snapshot", async () => {
   await using archiving = await withData(1);
   const { store } = archiving;
   await archiving.write(addRows(1));
@@ -413,7 +413,7 @@ Deno.test("Archiver: a page size change whose snapshot fails is restorable, and 
   deepStrictEqual(archiving.files().slice(-2).map(({ level, last }) => [level, last]), [[0, 3], [9, 3]]);
 });
 
-Deno.test("Archiver: a restored database that is dropped before it was archived gets a drop note, and a skipped one does not", async () => {
+Deno.test("Archiver writes a drop note for a restored database that is dropped early, but not for a skipped one", async () => {
   await using lost = await withData(1);
   await lost.write(TABLE, "skipped");
   await lost.settle();
@@ -428,7 +428,7 @@ Deno.test("Archiver: a restored database that is dropped before it was archived 
   mustBeSame(await next.restored("skipped"), await lost.live("skipped"));
 });
 
-Deno.test("Archiver: a node that stops, and has nobody to hand over to, archives its last changes", async () => {
+Deno.test("Archiver archives the last changes when a node stops without a successor", async () => {
   const archiving = await withData(1, { everyMs: 60_000 });
   await archiving.write(addRows());
   const last = await archiving.live();
@@ -436,7 +436,7 @@ Deno.test("Archiver: a node that stops, and has nobody to hand over to, archives
   mustBeSame(await archiving.restored(), last);
 });
 
-Deno.test("Archiver: names that move back and forth between two files keep their bytes", async () => {
+Deno.test("Archiver archives the right bytes when two databases repeatedly swap names", async () => {
   await using archiving = await withData(3);
   const { cluster } = archiving;
   await archiving.write(TABLE, "other");
@@ -458,7 +458,7 @@ Deno.test("Archiver: names that move back and forth between two files keep their
   }
 });
 
-Deno.test("Archiver: a write under a clock that was years ahead does not give its time to later ones", async () => {
+Deno.test("Archiver does not carry a timestamp from a clock that was years ahead into later files", async () => {
   await using archiving = await withData(1);
   const { clock } = archiving.cluster.network;
   clock.stepWall(3_000 * DAY_MS);
@@ -473,7 +473,7 @@ Deno.test("Archiver: a write under a clock that was years ahead does not give it
   await rejects(archiving.restored("main", { wallMs: archiving.wallMs }), /it was dropped at/);
 });
 
-Deno.test("Archiver: a data folder that was put back from an older copy writes nothing, however far its log grows", async () => {
+Deno.test("Archiver writes nothing from a data directory replaced with an older copy, however far its log grows", async () => {
   await using archiving = await withData(1);
   const { cluster } = archiving;
   const member = cluster.member(1);
@@ -499,7 +499,7 @@ Deno.test("Archiver: a data folder that was put back from an older copy writes n
   }
 });
 
-Deno.test("Archiver: a new database goes on behind what a removal that was broken off has left of its name", async () => {
+Deno.test("Archiver numbers a new database's files after the leftovers of an interrupted deletion", async () => {
   await using archiving = await withData(1);
   const { cluster, store } = archiving;
   await archiving.write(addRows());

@@ -48,7 +48,7 @@ class Bench {
   }
 }
 
-Deno.test("ChangedPages: what changes while the archive is written stays noted", () => {
+Deno.test("ChangedPages keeps tracking pages that change during an upload", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1, 2]);
@@ -65,7 +65,7 @@ Deno.test("ChangedPages: what changes while the archive is written stays noted",
   strictEqual(bench.changed.count, 0);
 });
 
-Deno.test("ChangedPages: an attempt that failed loses nothing", () => {
+Deno.test("ChangedPages loses nothing after a failed upload", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1]);
@@ -76,7 +76,7 @@ Deno.test("ChangedPages: an attempt that failed loses nothing", () => {
   deepStrictEqual(bench.since(id, first), [2, 3]);
 });
 
-Deno.test("ChangedPages: a member that is told late what is archived forgets what it is sure of", () => {
+Deno.test("ChangedPages on a follower with delayed reports forgets only pages that are certainly archived", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const reported: number[] = [bench.pages(id, [1])];
@@ -92,7 +92,7 @@ Deno.test("ChangedPages: a member that is told late what is archived forgets wha
   strictEqual(bench.since(id, reported[0]!), undefined, "what was forgotten is not claimed to be unchanged");
 });
 
-Deno.test("ChangedPages: what nobody has noted is not known", () => {
+Deno.test("ChangedPages reports untracked changes as unknown", () => {
   const bench = new Bench();
   const id = bench.create("a");
   bench.changed.archived(id, bench.pages(id, [1]));
@@ -103,7 +103,7 @@ Deno.test("ChangedPages: what nobody has noted is not known", () => {
   deepStrictEqual(bench.since(id, before), [3]);
 });
 
-Deno.test("ChangedPages: the smallest size since is known", () => {
+Deno.test("ChangedPages tracks the smallest page count since the archived index", () => {
   const bench = new Bench();
   const id = bench.create("a");
   const first = bench.pages(id, [1], 50);
@@ -115,7 +115,7 @@ Deno.test("ChangedPages: the smallest size since is known", () => {
   strictEqual(bench.changed.since(id, first)?.leastCount, 20);
 });
 
-Deno.test("ChangedPages: the log that is read at a start fills the notes again, where the .db file has the pages, too", () => {
+Deno.test("ChangedPages is rebuilt from the log at startup, including checkpointed pages", () => {
   const before = new Bench();
   const id = before.create("a");
   const first = before.pages(id, [1, 2]);
@@ -142,7 +142,7 @@ Deno.test("ChangedPages: the log that is read at a start fills the notes again, 
   deepStrictEqual(replay(first + 2, last - 1).since(id, last - 1), [6]);
 });
 
-Deno.test("ChangedPages: a drop is noted, unless another database takes the name", () => {
+Deno.test("ChangedPages records a drop unless another database takes the name", () => {
   const bench = new Bench();
   const old = bench.create("a");
   bench.changed.archived(old, bench.pages(old, [1]));
@@ -158,7 +158,7 @@ Deno.test("ChangedPages: a drop is noted, unless another database takes the name
   deepStrictEqual([bench.changed.drops.size, bench.changed.dropsFrom], [0, dropped]);
 });
 
-Deno.test("ChangedPages: a name is free from the entry that frees it, however many are published at once", () => {
+Deno.test("ChangedPages records the exact entry that frees a name when several are published together", () => {
   const bench = new Bench();
   const [a, b, c] = [bench.create("a"), bench.create("b"), bench.create("c")];
   const rollBack = (databaseId: number, name: string, keepAs: string): number =>
@@ -174,7 +174,7 @@ Deno.test("ChangedPages: a name is free from the entry that frees it, however ma
   deepStrictEqual(freed, [["b", freedB], ["x", freedX], ["a", freedA]]);
 });
 
-Deno.test("ChangedPages: the time of the last write is not that of a later name", () => {
+Deno.test("ChangedPages does not use the last write's time for a later rename", () => {
   const before = new Bench();
   const id = before.create("a");
   const written = before.pages(id, [1]);

@@ -17,7 +17,7 @@ function merge(seconds: number[], from = 0): string[] {
   });
 }
 
-Deno.test("MergeWindows: the first file of a window ends the one before", () => {
+Deno.test("MergeWindows closes a window with the first file of the next one", () => {
   deepStrictEqual(merge([1, 11, 21, 31, 41, 51, 61, 71]), ["1: 5-7"]);
   const each10s = Array.from({ length: 1_000 }, (_, i) => 1 + 10 * i);
   const files = merge(each10s);
@@ -26,12 +26,12 @@ Deno.test("MergeWindows: the first file of a window ends the one before", () => 
   strictEqual(files.filter((file) => file.startsWith("3")).length, 1);
 });
 
-Deno.test("MergeWindows: a range that one file has already is not written again", () => {
+Deno.test("MergeWindows does not write a range that a single file already covers", () => {
   deepStrictEqual(merge([1, 40, 80, 120]), []);
   deepStrictEqual(merge([1, 40, 80, 310, 350, 390, 610]), ["2: 5-7"]);
 });
 
-Deno.test("MergeWindows: another leader chooses the same ranges from its first window on", () => {
+Deno.test("MergeWindows on a new leader chooses the same ranges from its first full window on", () => {
   const seconds = Array.from({ length: 500 }, (_, i) => 1 + 7 * i);
   const all = merge(seconds);
   const later = merge(seconds, 200);
@@ -39,7 +39,7 @@ Deno.test("MergeWindows: another leader chooses the same ranges from its first w
   deepStrictEqual(later.filter((file) => !all.includes(file)), []);
 });
 
-Deno.test("MergeWindows: the last file before a pause is in no merged one of its level, which would take its place", () => {
+Deno.test("MergeWindows does not merge away the last file before an idle period", () => {
   deepStrictEqual(merge([1, 31, 41, 51, 61]), ["1: 3-5"]);
   deepStrictEqual(merge([1, 31, 41, 51, 100]), []);
 });

@@ -5,7 +5,7 @@ import { PageSet } from "./page_set.ts";
 const listed = (set: PageSet, last: number, countMax = 7): number[] =>
   [...set.chunks(last, countMax)].flatMap((chunk) => [...chunk]);
 
-Deno.test("PageSet gives back the numbers that were added, in order", () => {
+Deno.test("PageSet returns the added page numbers in order", () => {
   const random = new SeededRandom(27);
   const upTo = (max: number): number => 1 + Math.floor(random.next() * max);
   for (let round = 0; round < 200; round++) {

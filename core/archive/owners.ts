@@ -65,8 +65,8 @@ export async function acquireArchive(
   if (await keepsNames(store, owner)) return owner;
   throw new NodeError(
     "archive_failed",
-    `${store.name} writes over objects that are there, although it is told not to (If-None-Match: *); ` +
-      "two members that lead one after the other could destroy the archive",
+    `${store.name} overwrites existing objects despite If-None-Match: *, so successive leaders could destroy ` +
+      "the archive; use a store that supports conditional writes",
   );
 }
 
@@ -74,10 +74,10 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
   return new NodeError(
     "archive_failed",
     owner === undefined
-      ? `${name} is not empty; give this cluster an empty --archive, or, if that is the archive of another ` +
-        `program, such as Litestream, bring its databases here and continue it with "walraft restore --all ${name}"`
-      : `${name} is the archive of cluster ${owner.clusterId}; to bring its databases here and continue it, run ` +
-        `"walraft restore --all ${name}", or else give this cluster another --archive`,
+      ? `${name} is not empty; give this cluster an empty --archive, or, if it is the archive of another ` +
+        `program, such as Litestream, restore its databases here and continue it with "walraft restore --all ${name}"`
+      : `${name} is the archive of cluster ${owner.clusterId}; to restore its databases here and continue it, run ` +
+        `"walraft restore --all ${name}"; otherwise give this cluster another --archive`,
   );
 }
 
@@ -174,7 +174,7 @@ async function readNote(store: ObjectStore, number: number): Promise<Owner | und
   if (bytes === undefined) return undefined;
   const { version, clusterId, timeMs, reach, writer } = parse(number, bytes);
   if (version !== VERSION || typeof clusterId !== "string" || typeof timeMs !== "number") {
-    throw unreadable(number, `this program knows version ${VERSION}`);
+    throw unreadable(number, `this version of walraft reads only format version ${VERSION}`);
   }
   const takeover = isMark(reach) && isWriter(writer) && { takeover: { reach, writer } };
   return { number, clusterId, timeMs, bytes, key: `${number}-${crc32(bytes)}`, ...takeover };
@@ -241,6 +241,6 @@ function parse(number: number, bytes: Uint8Array): Record<string, unknown> {
 function unreadable(number: number, reason: string): NodeError {
   return new NodeError(
     "archive_failed",
-    `Cannot tell whose archive it is: ${ownerName(number)} is not readable: ${reason}`,
+    `Cannot determine the archive's owner: ${ownerName(number)} is not readable: ${reason}`,
   );
 }

@@ -30,7 +30,7 @@ async function rejection(store: MemoryObjectStore, clusterId: string): Promise<s
   store.requests.length = 0;
   const reason = await claim(store, clusterId, 2);
   deepStrictEqual(store.requests.filter((request) => /^(put|remove)/.test(request)), []);
-  return reason ?? "not refused";
+  return reason ?? "not rejected";
 }
 
 Deno.test("acquireArchive() rejects a new cluster before a takeover and the former owner after it", async () => {
@@ -63,7 +63,11 @@ Deno.test("takeOverArchive() accepts only the restored archive, and only if its 
   const both = await Promise.all([NEW, THIRD].map((id) => takeOverArchive(source, fingerprint, id, 3)));
   deepStrictEqual(both, [true, false]);
   strictEqual(await takeOverArchive(source, fingerprint, THIRD, 4), false);
-  strictEqual(await takeOverArchive(source, fingerprint, NEW, 4), true, "repeated after a lost answer");
+  strictEqual(
+    await takeOverArchive(source, fingerprint, NEW, 4),
+    true,
+    "a retry after a lost response succeeds",
+  );
   strictEqual(source.objects.size, 2);
 });
 

@@ -104,13 +104,13 @@ async function unpackAll(
   try {
     let before: Unpacked | undefined;
     for (const [at, file] of files.entries()) {
-      if (!await fetches[at]) return { name: file.name, reason: "it is gone" };
+      if (!await fetches[at]) return { name: file.name, reason: "it is missing" };
       const header = await unpackOne(deps, file, pathOf(at), into);
       if (typeof header === "string") return { name: file.name, reason: header };
       if (before !== undefined && !isExtension(header, before)) {
         return {
           name: file.name,
-          reason: `it was made from another state than the one in ${before.file.name}`,
+          reason: `it is based on a different state than the one in ${before.file.name}`,
         };
       }
       before = { file, header };
@@ -146,7 +146,7 @@ async function unpackOne(
   try {
     const header = await unpack({ ltx, into });
     if (header.first === first && header.last === last) return header;
-    return `it has the numbers ${header.first} to ${header.last}, which are not those of its name`;
+    return `it covers the numbers ${header.first} to ${header.last}, which do not match its name`;
   } catch (error) {
     if (error instanceof NodeError && error.code === "archive_failed") return error.message;
     throw error;
@@ -189,6 +189,6 @@ function requireFreeSpace(
   if (free >= bytes) return;
   throw new NodeError(
     "disk_full",
-    `Cannot restore: the database and its files from the archive have ${bytes} bytes, and ${free} are free on the disk`,
+    `Cannot restore: the database and its archive files need ${bytes} bytes, but the disk has only ${free} free`,
   );
 }

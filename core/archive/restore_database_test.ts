@@ -90,7 +90,7 @@ Deno.test("restoreDatabase() works around a corrupt or missing file and reports 
   bench.spoil(merged);
   deepStrictEqual([...(await bench.restore({ wallMs: 5000 })).damaged.keys()], [snapshot, merged]);
   deepStrictEqual(bench.restored, bench.shop.bytesOf(5));
-  strictEqual((await bench.restore()).isOlder, false, "other files make up for them");
+  strictEqual((await bench.restore()).isOlder, false, "other files cover the same changes");
   const fifth = fileName("shop", { level: 0, first: 5, last: 5 });
   bench.store.objects.set(fifth, { bytes: new Uint8Array(0), writtenMs: 0 });
   const { last, damaged, isOlder } = await bench.restore();
@@ -104,7 +104,7 @@ Deno.test("restoreDatabase() flags the state before a gap as older", async () =>
   const third = fileName("shop", { level: 0, first: 3, last: 3 });
   bench.store.objects.delete(third);
   const { last, isOlder, damaged } = await bench.restore();
-  deepStrictEqual([last, isOlder, [...damaged]], [2, true, [[third, "it is gone"]]]);
+  deepStrictEqual([last, isOlder, [...damaged]], [2, true, [[third, "it is missing"]]]);
   strictEqual((await bench.restore({ wallMs: 2000 })).isOlder, false);
 });
 
@@ -121,10 +121,10 @@ Deno.test("restoreDatabase() distinguishes a database that did not exist from on
   store.objects.delete(nameOf(1));
   await rejects(bench.restore(), { reason: "dropped" }, "its files expire");
   await bench.change(1);
-  await rejects(bench.restore(), { reason: "lost" }, "it was made again");
+  await rejects(bench.restore(), { reason: "lost" }, "it was recreated");
   store.objects.set(nameOf(1), first);
   bench.spoil(nameOf(3));
-  await rejects(bench.restore(), { reason: "lost" }, "only the one that was dropped can be read");
+  await rejects(bench.restore(), { reason: "lost" }, "only the dropped database is readable");
 });
 
 Deno.test("restoreDatabase() needs only one listing for a database with few files", async () => {
@@ -138,13 +138,13 @@ Deno.test("restoreDatabase() reports the available time range", async () => {
   const bench = new Bench(3);
   await rejects(bench.restore(), {
     code: "database_not_found",
-    message: "Cannot restore shop: memory has no database of that name",
+    message: "Cannot restore shop: memory has no database with that name",
   });
   await bench.change(3);
   await rejects(bench.restore({ wallMs: 999 }), {
     code: "view_expired",
     message: "Cannot restore shop as of 1970-01-01T00:00:00.999Z: memory has it from " +
-      "1970-01-01T00:00:01.000Z to 1970-01-01T00:00:03.000Z; ask for a later time",
+      "1970-01-01T00:00:01.000Z to 1970-01-01T00:00:03.000Z; choose a later time",
   });
   deepStrictEqual(bench.disk.list("tmp"), []);
 });
@@ -154,7 +154,7 @@ Deno.test("restoreDatabase() rejects a dropped database but restores its earlier
   await bench.change(3);
   await bench.shop.drop(3500, 35);
   const message =
-    "Cannot restore shop: it was dropped at 1970-01-01T00:00:03.500Z; its last state in memory is of " +
+    "Cannot restore shop: it was dropped at 1970-01-01T00:00:03.500Z; its last state in memory is from " +
     "1970-01-01T00:00:03.000Z";
   await rejects(bench.restore(), { code: "database_not_found", message });
   await rejects(bench.restore({ wallMs: 3600 }), { code: "database_not_found" });

@@ -78,7 +78,7 @@ export class StoredFiles {
       this.#headers.set(name, header);
       return header;
     } catch (error) {
-      this.passOver(name, bytes === undefined ? "it is gone" : (error as Error).message);
+      this.passOver(name, bytes === undefined ? "it is missing" : (error as Error).message);
       throw error;
     }
   }

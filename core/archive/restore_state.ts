@@ -108,7 +108,7 @@ export class StateSearch {
     if (number < wanted.last) {
       // Record the gap explicitly, because a missing file appears in no listing.
       const next = { level: 0, first: number + 1, last: number + 1 };
-      this.#files.passOver(fileName(this.#files.database, next), "it is gone");
+      this.#files.passOver(fileName(this.#files.database, next), "it is missing");
     }
     const chosen = filesUpTo(files, number);
     return { files: chosen, header: await this.#files.header(chosen.at(-1) as StoredFile) };
@@ -169,7 +169,8 @@ export class StateSearch {
       "lost",
       `Cannot restore ${database}${
         asOfText(asOf)
-      }: ${store.name} has the log of this cluster from a later index on; ask for a time`,
+      }: this cluster's history in ${store.name} starts at a later index; ` +
+        "specify a time instead",
     );
   }
 
@@ -184,7 +185,7 @@ export class StateSearch {
       // An unreadable file may belong to a later database with the same name.
       this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
-        `its last state in ${store.name} is of ${timeText(state.timeMs)}`,
+        `its last state in ${store.name} is from ${timeText(state.timeMs)}`,
     );
   }
 
@@ -206,8 +207,8 @@ export class StateSearch {
     const [oldest, newest] = [ends[0], ends.at(-1)];
     if (oldest === undefined || newest === undefined) {
       const reason = await this.#whyNoWhole(files);
-      const lacking = reason === "never" ? "no database" : "no whole database";
-      const message = `Cannot restore ${database}: ${store.name} has ${lacking} of that name`;
+      const lacking = reason === "never" ? "no database" : "no complete database";
+      const message = `Cannot restore ${database}: ${store.name} has ${lacking} with that name`;
       return new NoState("database_not_found", reason, message);
     }
     const [from, to] = [await this.#files.header(oldest), await this.#files.header(newest)];
@@ -220,9 +221,8 @@ export class StateSearch {
     return new NoState(
       "view_expired",
       oldest.last === 1 ? "later" : "lost",
-      `Cannot restore ${database}${asOfText(asOf)}: ${store.name} has it from ${timeText(from.timeMs)} to ${
-        timeText(to.timeMs)
-      }; ask for a later time`,
+      `Cannot restore ${database}${asOfText(asOf)}: ${store.name} has it from ${timeText(from.timeMs)} to ` +
+        `${timeText(to.timeMs)}; choose a later time`,
     );
   }
 

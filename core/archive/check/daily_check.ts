@@ -173,7 +173,7 @@ export class DailyCheck {
     const { files, drops } = await this.#list(name);
     const highest = Math.max(newestOf(files)?.last ?? 0, drops.at(-1)?.last ?? 0);
     await archiveOf(name).restartChain(() => pages.find(name), highest);
-    this.#found(name, `was archived anew, and moments before that may be lost: ${flaw}`);
+    this.#found(name, `was archived again, and earlier states may be lost: ${flaw}`);
     const again = await findVerificationFailure(this.#deps, archiveOf(name), name);
     if (again !== undefined) throw new Error(again);
   }

@@ -53,19 +53,19 @@ Deno.test("DailyCheck verifies changed databases daily and each unchanged databa
 });
 
 const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<void>, RegExp]> = {
-  "a snapshot with a wrong bit": [({ store }) => {
+  "a snapshot with a flipped bit": [({ store }) => {
     const { bytes } = [...store.objects].find(([name]) => name.startsWith("main/0009/"))![1];
     bytes[bytes.length >> 1]! ^= 1;
   }, /main/],
-  "a file that is gone": [
+  "a missing file": [
     (archiving) => void archiving.store.objects.delete(archiving.files()[1]!.name),
     /0002\.ltx cannot be used: it is gone/,
   ],
-  "the newest file gone": [
+  "a missing newest file": [
     (archiving) => void archiving.store.objects.delete(archiving.files().at(-1)!.name),
     /end at number 2/,
   ],
-  "a sound file that lacks a page": [async (archiving) => {
+  "a valid file that lacks a page": [async (archiving) => {
     const changed = archiving.leader.member.group.options.changed!;
     const { since } = changed;
     changed.since = () => ({ pages: new PageSet(), leastCount: Infinity });
@@ -75,7 +75,7 @@ const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<voi
 };
 
 for (const [harm, [cause, words]] of Object.entries(HARMS)) {
-  Deno.test(`DailyCheck: finds ${harm}, says so, and archives the database anew`, async () => {
+  Deno.test(`DailyCheck reports ${harm} and archives the database again`, async () => {
     await using archiving = await checked(1, {
       periods: { windowsMs: [], leaseRenewalMs: 2_000, mergedKeepMs: 30_000, checkMs: DAY_MS },
     });
@@ -152,12 +152,12 @@ Deno.test("DailyCheck keeps the whole retention window and deletes older files a
   await rejects(archiving.restored("main", { wallMs: pointsInTime[3]![0] }), { code: "view_expired" });
   deepStrictEqual([...archiving.store.objects.keys()].filter((name) => name.startsWith("gone/")), []);
   const files = archiving.files();
-  ok(files.filter(({ level }) => level === 0).length < 5 * 8, "merged files of level 0 are gone");
+  ok(files.filter(({ level }) => level === 0).length < 5 * 8, "merged level-0 files are deleted");
   strictEqual(archiving.status.flaw, undefined);
 });
 
 for (const left of ["0009", "0000", "dropped"]) {
-  Deno.test(`DailyCheck: a dropped database stays so, and its name can be used, when the store keeps its folder ${left}`, async () => {
+  Deno.test(`DailyCheck keeps a database dropped and its name reusable if deleting its ${left} directory fails`, async () => {
     await using archiving = await checked(1, { keepMs: DAY_MS / 2 });
     const { store, cluster } = archiving;
     for (const sql of [TABLE, addRows()]) {
@@ -204,7 +204,7 @@ Deno.test("DailyCheck deletes nothing when the clock briefly jumps years ahead",
 });
 
 for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 * DAY_MS]] as const) {
-  Deno.test(`DailyCheck: a folder has the leader's clock; when that is years ${direction} for a check, nothing is removed`, async () => {
+  Deno.test(`DailyCheck deletes nothing from a directory store when the leader's clock is years ${direction} for one check`, async () => {
     await using archiving = await checked(1);
     const { store, cluster: { network: { clock } } } = archiving;
     const put = store.put.bind(store);

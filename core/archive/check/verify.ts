@@ -57,7 +57,7 @@ export async function findVerificationFailure(
       continues: begun.last,
     });
     if (typeof restored === "string") return restored;
-    if (restored.last !== last) return `its files end at number ${restored.last}, and not at ${last}`;
+    if (restored.last !== last) return `its files end at number ${restored.last} instead of ${last}`;
     return await findDifference(deps, state, options.into);
   } finally {
     state?.view.close();
@@ -95,7 +95,9 @@ async function findDifference(
   // Compare one extra page to check that the file ends where the database does.
   for (let first = 1; first <= header.pageCount + 1; first += count) {
     const pageNumber = await pool.comparePages(view, file, first, count);
-    if (pageNumber !== undefined) return `page ${pageNumber} has other bytes than at index ${header.index}`;
+    if (pageNumber !== undefined) {
+      return `page ${pageNumber} differs from the database at index ${header.index}`;
+    }
   }
   return undefined;
 }
@@ -105,6 +107,6 @@ function requireFreeSpace(disk: Disk, bytes: number): void {
   if (free >= needed) return;
   throw new NodeError(
     "disk_full",
-    `Cannot restore it on trial: that needs ${needed} free bytes, and the leader has ${free}`,
+    `Cannot run a test restore: it needs ${needed} free bytes, but the leader has ${free}`,
   );
 }

@@ -48,12 +48,12 @@ export function* unpackSteps(
 function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
   const { first, pageSize, pageCount, stamp } = reader.header;
   if (pageCount * pageSize > LIMITS.databaseUploadBytesMax) {
-    throw damaged(`its database has ${pageCount} pages of ${pageSize} bytes, more than there may be`);
+    throw damaged(`its database has ${pageCount} pages of ${pageSize} bytes, which exceeds the size limit`);
   }
   // This file contains every page, so discard the previous contents.
   if (first === 1 || stamp?.base === 0) file.truncate(0);
   const pageCountBefore = file.size() / pageSize;
-  if (!Number.isInteger(pageCountBefore)) throw damaged("its pages have another size than the file before");
+  if (!Number.isInteger(pageCountBefore)) throw damaged("its page size differs from the previous file's");
   const newPages = countPages(pageSize, pageCountBefore + 1, pageCount);
   const run = new PageRun(file, pageSize);
   let newPagesFound = 0;
@@ -64,7 +64,9 @@ function* writePages(reader: LtxReader, file: DiskFile): Generator<void, void> {
   }
   run.write();
   if (newPagesFound !== newPages) {
-    throw damaged(`of ${newPages} new pages it has ${newPagesFound}: it does not continue the file before`);
+    throw damaged(
+      `it has ${newPagesFound} of ${newPages} new pages, so it does not continue the previous file`,
+    );
   }
   file.truncate(pageCount * pageSize);
 }

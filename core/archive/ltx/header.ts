@@ -123,7 +123,9 @@ function decodeStamp(view: DataView): Stamp {
  * @throws NodeError `archive_failed` if the bytes are not a valid archive file header
  */
 export function decodeHeader(bytes: Uint8Array): LtxHeader {
-  if (bytes.length < HEADER_BYTES) throw damaged(`it has ${bytes.length} bytes, its header alone has 100`);
+  if (bytes.length < HEADER_BYTES) {
+    throw damaged(`it has ${bytes.length} bytes, but the header alone needs 100`);
+  }
   const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
   if (view.getUint32(0) !== MAGIC) throw damaged("it does not begin with LTX1");
   const flags = view.getUint32(4);
@@ -138,7 +140,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     number,
   ];
   if (first < 1 || last < first || !Number.isSafeInteger(last)) {
-    throw damaged(`it stands for the numbers ${first} to ${last}`);
+    throw damaged(`it covers the invalid range of numbers ${first} to ${last}`);
   }
   if (!Number.isSafeInteger(timeMs)) throw damaged(`its time is ${timeMs}`);
   const index = Number(view.getBigUint64(72));
@@ -159,5 +161,5 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
 
 /** @param reason completes the message, such as "it is truncated" */
 export function damaged(reason: string): NodeError {
-  return new NodeError("archive_failed", `Cannot read a file of the archive: ${reason}`);
+  return new NodeError("archive_failed", `Cannot read an archive file: ${reason}`);
 }

@@ -97,7 +97,7 @@ export class LtxReader {
   /** Verifies the file checksum. The page index serves random access, so it is read here only for the checksum. */
   #checkEnd(): undefined {
     const rest = this.#size - this.#start - this.#at;
-    if (rest < TRAILER_BYTES) throw damaged("it was cut off");
+    if (rest < TRAILER_BYTES) throw damaged("it is truncated");
     for (let left = rest - 8; left > 0;) {
       const chunk = this.#take(Math.min(left, this.#buffer.length));
       this.#crc = crc64(chunk, this.#crc);
@@ -105,7 +105,7 @@ export class LtxReader {
     }
     const expected = storedChecksum(this.#crc);
     const found = this.#take(8);
-    if (!expected.every((byte, i) => byte === found[i])) throw damaged("its checksum differs");
+    if (!expected.every((byte, i) => byte === found[i])) throw damaged("its checksum does not match");
     return undefined;
   }
 
@@ -122,6 +122,6 @@ export class LtxReader {
     this.#filled -= this.#at;
     this.#at = 0;
     this.#filled += this.#source.readAt(this.#buffer.subarray(this.#filled), this.#start + this.#filled);
-    if (length > this.#filled) throw damaged("it was cut off");
+    if (length > this.#filled) throw damaged("it is truncated");
   }
 }

@@ -27,7 +27,7 @@ export class LtxWriter {
   #indexLength = 0;
 
   constructor(header: LtxHeader) {
-    assert(header.first >= 1 && header.last >= header.first, "Files of an archive are numbered from 1");
+    assert(header.first >= 1 && header.last >= header.first, "Archive files are numbered from 1");
     this.#header = header;
     this.head = encodeHeader(header);
     this.#crc = crc64(this.head);
@@ -62,7 +62,7 @@ export class LtxWriter {
     const expected = countPages(pageSize, 1, pageCount);
     assert(
       first > 1 || this.#pageCount === expected,
-      () => `A file that begins with number 1 needs all ${expected} pages, and has ${this.#pageCount}`,
+      () => `A file that begins with number 1 needs all ${expected} pages, but has ${this.#pageCount}`,
     );
     yield this.#sum(END_OF_PAGES);
     this.#indexChunk[this.#indexLength++] = 0;

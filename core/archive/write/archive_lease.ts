@@ -143,7 +143,10 @@ export class ArchiveLease {
   mustHold(): void {
     if (!this.#hasEnded && this.#age < VALID) return;
     const { name } = this.#deps.store;
-    throw new NodeError("archive_failed", `Cannot write to ${name}: another member may have gone on with it`);
+    throw new NodeError(
+      "archive_failed",
+      `Cannot write to ${name}: the archive lease expired, so another node may have taken over`,
+    );
   }
 
   /**

@@ -214,7 +214,7 @@ Deno.test("Archiver lengthens and reports its interval when busy databases excee
     );
   await writeAll(TABLE);
   await archiving.until(() => archiving.status.waitingCount > 16);
-  ok(archiving.status.intervalMs >= 2_000, "the length of the queue tells it at once");
+  ok(archiving.status.intervalMs >= 2_000, "the queue length raises the interval immediately");
   const [sinceMs, before] = [archiving.wallMs, archiving.store.requests.length];
   for (let second = 0; second < 20; second++) {
     await writeAll("INSERT INTO t (name) VALUES ('x')");
@@ -223,7 +223,7 @@ Deno.test("Archiver lengthens and reports its interval when busy databases excee
   const perSecond = (archiving.store.requests.length - before) / (archiving.wallMs - sinceMs) * 1_000;
   ok(perSecond > 6 && perSecond < 10, `${perSecond} requests a second`);
   ok(archiving.status.intervalMs >= 3_000, `every ${archiving.status.intervalMs} ms`);
-  ok(names.every((name) => archiving.files(name).length >= 2), "each has had its turns");
+  ok(names.every((name) => archiving.files(name).length >= 2), "every database was uploaded repeatedly");
   await archiving.settle();
   await archiving.wait(1_100);
   strictEqual(archiving.status.intervalMs, 1_000);
@@ -305,7 +305,7 @@ Deno.test("Archiver keeps the previous owner's history after a takeover with an 
 });
 
 for (const when of ["idle", "busy", "stopped"]) {
-  Deno.test(`Archiver: an archive that is emptied while the cluster is ${when} is reported and refilled`, async () => {
+  Deno.test(`Archiver reports and refills an archive that is emptied while the cluster is ${when}`, async () => {
     await using archiving = await withData(1);
     await archiving.write(TABLE, "other");
     await archiving.settle();
@@ -329,7 +329,7 @@ for (
     "main/0000/",
   ]]
 ) {
-  Deno.test(`Archiver: the deletion of ${prefix} is reported and repaired while the database is ${when}`, async () => {
+  Deno.test(`Archiver reports and repairs the deletion of ${prefix} while the database is ${when}`, async () => {
     await using archiving = await withData(1);
     await archiving.write(addRows());
     await archiving.settle();

@@ -89,7 +89,7 @@ Deno.test("ChangedPages on a follower with delayed reports forgets only pages th
   const pages = bench.since(id, archived)!;
   deepStrictEqual(pages.slice(-2), [8, 9]);
   strictEqual(pages.length < 9, true, String(pages));
-  strictEqual(bench.since(id, reported[0]!), undefined, "what was forgotten is not claimed to be unchanged");
+  strictEqual(bench.since(id, reported[0]!), undefined, "forgotten changes are reported as unknown");
 });
 
 Deno.test("ChangedPages reports untracked changes as unknown", () => {

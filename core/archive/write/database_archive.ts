@@ -224,7 +224,7 @@ export class DatabaseArchive {
       if (header !== undefined) return header;
       this.#newest = undefined;
     }
-    throw this.#failure("somebody else writes its files, too; only one cluster may have this --archive");
+    throw this.#failure("another writer is also adding files; only one cluster may use this --archive");
   }
 
   /** Returns the cached newest file, unless it was deleted or replaced since this node wrote it. */

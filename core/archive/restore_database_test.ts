@@ -178,7 +178,7 @@ Deno.test("restoreDatabase() does not mistake another cluster's log indexes for 
       unpack: ({ ltx, into }) => Promise.resolve(unpackFile(bench.disk, ltx, into)),
     }, { database: "shop", asOf: { index }, clusterHash: 8, into: INTO });
   strictEqual((await restore(12)).last, 4);
-  await rejects(restore(11), { code: "view_expired", message: /as of index 11: .* ask for a time$/ });
+  await rejects(restore(11), { code: "view_expired", message: /as of index 11: .* specify a time instead$/ });
 });
 
 Deno.test("restoreDatabase() finds the nearest complete state with any mix of merged, missing and corrupt files", async () => {

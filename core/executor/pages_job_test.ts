@@ -162,5 +162,5 @@ Deno.test("unpacking rejects a corrupt file and a file that does not continue th
   bench.disk.putFile("tmp/damaged.ltx", corrupt);
   await rejects(bench.unpack("tmp/damaged.ltx", RESTORED), { code: "archive_failed", message: /checksum/ });
   bench.disk.putFile(RESTORED, new Uint8Array(700));
-  await rejects(bench.unpack(nameOf(2), RESTORED), { code: "archive_failed", message: /another size/ });
+  await rejects(bench.unpack(nameOf(2), RESTORED), { code: "archive_failed", message: /page size differs/ });
 });

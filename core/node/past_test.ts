@@ -130,7 +130,7 @@ Deno.test("Node.restoreAsOf() errors give the requested time and the available r
   for (const bench of [archived, alone]) await bench.forget();
   const dated = /1970-01-02T00:00:00.000Z/;
   for (
-    const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z; ask for a later time$/], [
+    const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z; choose a later time$/], [
       alone,
       /history of this node begins at 20\S+Z/,
     ]] as const

@@ -59,7 +59,7 @@ const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<voi
   }, /main/],
   "a missing file": [
     (archiving) => void archiving.store.objects.delete(archiving.files()[1]!.name),
-    /0002\.ltx cannot be used: it is gone/,
+    /0002\.ltx cannot be used: it is missing/,
   ],
   "a missing newest file": [
     (archiving) => void archiving.store.objects.delete(archiving.files().at(-1)!.name),
@@ -71,7 +71,7 @@ const HARMS: Record<string, [(archiving: ArchivingCluster) => void | Promise<voi
     changed.since = () => ({ pages: new PageSet(), leastCount: Infinity });
     await change(archiving, "UPDATE t SET name = lower(name) WHERE id = 7");
     changed.since = since;
-  }, /page \d+ has other bytes than at index/],
+  }, /page \d+ differs from the database at index/],
 };
 
 for (const [harm, [cause, words]] of Object.entries(HARMS)) {
@@ -85,7 +85,7 @@ for (const [harm, [cause, words]] of Object.entries(HARMS)) {
     await archiving.check();
     match(
       archiving.status.flaw ?? "",
-      /database main was archived anew, and moments before that may be lost: /,
+      /database main was archived again, and earlier states may be lost: /,
     );
     match(archiving.status.flaw ?? "", words);
     strictEqual(metric(archiving.leader, "archive_flawed"), 1);
@@ -122,7 +122,7 @@ Deno.test("DailyCheck reports a database that it cannot test-restore and does no
   await archiving.check();
   match(
     archiving.status.flaw ?? "",
-    /database main could not be checked: .* free bytes, and the leader has 100000/,
+    /database main could not be checked: .* free bytes, but the leader has 100000/,
   );
   strictEqual(archiving.status.provenMs, provenMs);
   disk.freeBytes = () => Infinity;

@@ -323,7 +323,7 @@ Deno.test("copies: a restore rejects a file that is based on a different state",
   original.store.objects.set(name, foreign);
   mustBeSame(await original.restored(), state);
   await original.check();
-  match(original.status.flaw ?? "", /was made from another state than the one in main\/0000/);
+  match(original.status.flaw ?? "", /is based on a different state than the one in main\/0000/);
   await original.mustEqual();
 });
 

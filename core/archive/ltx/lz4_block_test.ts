@@ -65,7 +65,7 @@ Deno.test("unpackBlock() never throws on a corrupt block", () => {
     const cut = random.next() < 0.3 ? block.subarray(0, at) : block;
     if (unpack(cut, input.length) === undefined) rejected++;
   }
-  ok(rejected > 1_000, `${rejected} refused`);
+  ok(rejected > 1_000, `${rejected} rejected`);
   strictEqual(unpack(new Uint8Array(), 1), undefined);
   strictEqual(unpack(Uint8Array.of(0x10, 1, 0, 0), 100), undefined, "a distance of 0");
 });

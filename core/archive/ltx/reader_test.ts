@@ -120,6 +120,6 @@ Deno.test("LtxWriter rejects files that stock Litestream could not restore", () 
   rejected({}, [2, 2], /Page 2 cannot come after 2/);
   rejected({}, [101], /Page 101 cannot come/);
   rejected({ pageCount: 2 ** 31 }, [lockPage(512)], /Page 2097153 cannot/);
-  rejected({ first: 1, pageCount: 3 }, [1, 3], /needs all 3 pages, and has 2/);
+  rejected({ first: 1, pageCount: 3 }, [1, 3], /needs all 3 pages, but has 2/);
   rejected({ first: 0 }, [], /numbered from 1/);
 });

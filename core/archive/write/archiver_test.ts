@@ -235,7 +235,7 @@ Deno.test("Archiver stops archiving, but not the node, if the store overwrites o
   await using archiving = await ArchivingCluster.start(1, { store });
   await archiving.write(TABLE);
   await archiving.wait(5_000);
-  match(archiving.status.problem ?? "", /writes over objects that are there/);
+  match(archiving.status.problem ?? "", /overwrites existing objects/);
   deepStrictEqual(archiving.files(), []);
 });
 

@@ -93,8 +93,6 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   archive_conflict: "error",
   archive_lost: "error",
   quorum_lost: "error",
-  archive_conflict: "error",
-  archive_lost: "error",
   fork_detected: "error",
   fork_judged: "error",
   fatal: "error",

@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { ByteReader, ByteReadError } from "./byte_reader.ts";
 
-function mustReject(read: (reader: ByteReader) => unknown, bytes: number[], message: RegExp): void {
+function assertRejected(read: (reader: ByteReader) => unknown, bytes: number[], message: RegExp): void {
   throws(() => read(new ByteReader(new Uint8Array(bytes))), (error) => {
     equal(error instanceof ByteReadError, true);
     return message.test((error as Error).message);
@@ -9,24 +9,28 @@ function mustReject(read: (reader: ByteReader) => unknown, bytes: number[], mess
 }
 
 Deno.test("ByteReader names the truncated field", () => {
-  mustReject(
+  assertRejected(
     (reader) => reader.u32("term"),
     [1, 2, 3],
     /^Cannot read term at offset 0: it takes 4 bytes, 3 are left$/,
   );
-  mustReject((reader) => (reader.u8("kind"), reader.u64("index")), [1, 2], /index at offset 1/);
-  mustReject((reader) => reader.bytes(1, "body"), [], /body/);
+  assertRejected((reader) => (reader.u8("kind"), reader.u64("index")), [1, 2], /index at offset 1/);
+  assertRejected((reader) => reader.bytes(1, "body"), [], /body/);
 });
 
 Deno.test("ByteReader validates a length before reading the bytes", () => {
-  mustReject((reader) => reader.bytesWithLength(10, "body"), [0xff, 0xff, 0xff, 0xff], /limit 10/);
-  mustReject((reader) => reader.bytesWithLength(10, "body"), [3, 0, 0, 0, 1], /takes 3 bytes, 1 are left/);
+  assertRejected((reader) => reader.bytesWithLength(10, "body"), [0xff, 0xff, 0xff, 0xff], /limit 10/);
+  assertRejected(
+    (reader) => reader.bytesWithLength(10, "body"),
+    [3, 0, 0, 0, 1],
+    /takes 3 bytes, 1 are left/,
+  );
 });
 
 Deno.test("ByteReader rejects numbers above 2^53, invalid UTF-8 and trailing bytes", () => {
-  mustReject((reader) => reader.u64("index"), [0, 0, 0, 0, 0, 0, 0x20, 0], /above 2\^53/);
-  mustReject((reader) => reader.text(10, "name"), [1, 0, 0, 0, 0xff], /name: it is not UTF-8/);
-  mustReject((reader) => reader.end("record"), [1], /record: 1 bytes are left/);
+  assertRejected((reader) => reader.u64("index"), [0, 0, 0, 0, 0, 0, 0x20, 0], /above 2\^53/);
+  assertRejected((reader) => reader.text(10, "name"), [1, 0, 0, 0, 0xff], /name: it is not UTF-8/);
+  assertRejected((reader) => reader.end("record"), [1], /record: 1 bytes are left/);
 });
 
 Deno.test("ByteReader reads from a slice of a larger buffer without copying", () => {

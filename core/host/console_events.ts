@@ -118,10 +118,10 @@ const FORMER_NAMES: Readonly<Record<string, readonly string[]>> = {
 export class ConsoleEvents implements EventSink {
   readonly #least: number;
   readonly #format: LogFormat;
-  readonly #isForPeople: boolean;
+  readonly #isInteractive: boolean;
 
   constructor(level: LogLevel, format: LogFormat, isTerminal: boolean = Deno.stderr.isTerminal()) {
-    this.#isForPeople = isTerminal && format === "text";
+    this.#isInteractive = isTerminal && format === "text";
     this.#least = ORDER.indexOf(level);
     this.#format = format;
   }
@@ -131,7 +131,7 @@ export class ConsoleEvents implements EventSink {
     if (ORDER.indexOf(level) < this.#least) return;
     const shown = truncateStrings(facts);
     const formerNames = FORMER_NAMES[name] ?? [];
-    if (this.#isForPeople && formerNames.length > 0) {
+    if (this.#isInteractive && formerNames.length > 0) {
       return this.#write(level, name, { ...shown, formerly: formerNames.join("/") });
     }
     this.#write(level, name, shown);

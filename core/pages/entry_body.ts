@@ -225,16 +225,16 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
   const wallMs = readUint64(view, 8);
   switch (kind) {
     case Kind.create: {
-      mustHold(bytes, COMMON_BYTES + 8);
+      requireLength(bytes, COMMON_BYTES + 8);
       const length = view.getUint32(COMMON_BYTES + 4, true);
-      mustHold(bytes, COMMON_BYTES + 8 + length);
+      requireLength(bytes, COMMON_BYTES + 8 + length);
       const name = new TextDecoder().decode(bytes.subarray(COMMON_BYTES + 8, COMMON_BYTES + 8 + length));
       const pageSize = view.getUint32(COMMON_BYTES, true);
       return { kind: "create", wallMs, name, staged: (flags & FLAG_STAGED) !== 0, pageSize };
     }
     case Kind.drop:
     case Kind.activate:
-      mustHold(bytes, COMMON_BYTES + 8);
+      requireLength(bytes, COMMON_BYTES + 8);
       return {
         kind: kind === Kind.drop ? "drop" : "activate",
         wallMs,
@@ -253,20 +253,20 @@ export function decodeEntryBody(bytes: Uint8Array): EntryBody {
 }
 
 function decodeRollback(bytes: Uint8Array, view: DataView, wallMs: number): RollbackBody {
-  mustHold(bytes, ROLLBACK_HEADER_BYTES);
+  requireLength(bytes, ROLLBACK_HEADER_BYTES);
   const middle = ROLLBACK_HEADER_BYTES + view.getUint32(24, true);
   const end = middle + view.getUint32(28, true);
-  mustHold(bytes, end);
+  requireLength(bytes, end);
   const name = new TextDecoder().decode(bytes.subarray(ROLLBACK_HEADER_BYTES, middle));
   const keepAs = new TextDecoder().decode(bytes.subarray(middle, end));
   return { kind: "rollback", wallMs, databaseId: readUint64(view, COMMON_BYTES), name, keepAs };
 }
 
 function decodeBranch(bytes: Uint8Array, view: DataView, wallMs: number): BranchBody {
-  mustHold(bytes, BRANCH_HEADER_BYTES);
+  requireLength(bytes, BRANCH_HEADER_BYTES);
   const nameEnd = BRANCH_HEADER_BYTES + view.getUint32(32, true);
   const keyEnd = nameEnd + view.getUint32(36, true);
-  mustHold(bytes, keyEnd);
+  requireLength(bytes, keyEnd);
   return {
     kind: "branch",
     wallMs,
@@ -279,10 +279,10 @@ function decodeBranch(bytes: Uint8Array, view: DataView, wallMs: number): Branch
 }
 
 function decodePages(bytes: Uint8Array, view: DataView, flags: number, wallMs: number): PagesBody {
-  mustHold(bytes, PAGES_HEADER_BYTES);
+  requireLength(bytes, PAGES_HEADER_BYTES);
   const pageSize = view.getUint32(24, true);
   const count = view.getUint32(32, true);
-  mustHold(bytes, PAGES_HEADER_BYTES + FRAME_HEADER_BYTES * count);
+  requireLength(bytes, PAGES_HEADER_BYTES + FRAME_HEADER_BYTES * count);
   const pageNumbers = new Uint32Array(count);
   const offsets = new Float64Array(count);
   const checksums = new Uint32Array(count);
@@ -301,7 +301,7 @@ function decodePages(bytes: Uint8Array, view: DataView, flags: number, wallMs: n
     table += FRAME_HEADER_BYTES;
     offset += length;
   }
-  mustHold(bytes, offset);
+  requireLength(bytes, offset);
   return {
     kind: "pages",
     wallMs,
@@ -350,7 +350,7 @@ function readUint64(view: DataView, offset: number): number {
   return value;
 }
 
-function mustHold(bytes: Uint8Array, length: number): void {
+function requireLength(bytes: Uint8Array, length: number): void {
   if (bytes.length < length) {
     throw new EntryBodyError(`Cannot read entry body: ${bytes.length} bytes where ${length} are needed`);
   }

@@ -65,8 +65,8 @@ class OpenView implements View, LogHold {
     if (!this.isExpired) return;
     throw new NodeError(
       "view_expired",
-      `Cannot go on reading ${this.database.name} at index ${this.index}: the log reached its limit and this state was ` +
-        "given up; read again, or allow more with --log-bytes",
+      `Cannot continue reading ${this.database.name} at index ${this.index}: the Raft log reached its size limit and ` +
+        "this state was discarded; retry the read, or raise --log-bytes",
     );
   }
 

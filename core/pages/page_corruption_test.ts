@@ -49,7 +49,7 @@ class History {
       else await this.#crashInCheckpoint();
       this.#checkAll();
     }
-    this.#corruptionAndCheck();
+    this.#corruptAndCheck();
     await this.#log.close();
   }
 
@@ -139,7 +139,7 @@ class History {
   }
 
   /** Flips bits in random pages and checksums, and checks that exactly the affected pages are reported. */
-  #corruptionAndCheck(): void {
+  #corruptAndCheck(): void {
     const random = this.#random;
     const corrupt = new Set<number>();
     for (let i = 0; i < 20; i++) {

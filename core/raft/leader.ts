@@ -30,7 +30,7 @@ export type ProposedChange =
   };
 
 const EMPTY_DATA = new Uint8Array(0);
-const NOBODY: ReadonlySet<NodeId> = new Set();
+const NO_FOLLOWERS: ReadonlySet<NodeId> = new Set();
 
 /**
  * The state that exists only while this node is the leader. Each election win creates a new instance (paper,
@@ -58,7 +58,7 @@ export class Leader {
   #quorumElapsed = 0;
   #heartbeatDue = true;
   /** The followers to contact for a new read round, if the round does not go to all of them. */
-  #asked = NOBODY;
+  #asked = NO_FOLLOWERS;
   #standsDown = false;
 
   /** See `start`. */
@@ -273,7 +273,7 @@ export class Leader {
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
     this.#heartbeatDue = false;
-    this.#asked = NOBODY;
+    this.#asked = NO_FOLLOWERS;
     if (this.#standsDown) this.#standDown("removed");
   }
 

@@ -128,7 +128,7 @@ export class LogTail {
       assert(
         driverLast === this.#lastIndex,
         () =>
-          `The driver's log ends at ${driverLast}, the core's at ${this.#lastIndex}: append each output at once`,
+          `The driver's log ends at ${driverLast}, the core's at ${this.#lastIndex}: append each output immediately`,
       );
       return NO_ENTRIES;
     }

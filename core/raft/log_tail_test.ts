@@ -55,7 +55,7 @@ Deno.test("LogTail rejects gaps, decreasing terms and a driver that did not appe
   throws(() => tail.append(entry(tail, 2)), /term 2/);
   tail.append(entry(tail, 3));
   tail.take();
-  throws(() => tail.take(), /append each output at once/);
+  throws(() => tail.take(), /append each output immediately/);
 });
 
 Deno.test("LogTail.reset() adopts a log that restarts after a snapshot", () => {

@@ -89,17 +89,17 @@ function objectText(object: Fields, frame: Frame): string {
 
 function fieldText(name: string, value: unknown, frame: Frame): string {
   if (typeof value === "number") {
-    if (NODE_IDS.has(name)) return String(mustRename(value, frame.renaming));
+    if (NODE_IDS.has(name)) return String(renameId(value, frame.renaming));
     if (SEQUENCES.has(name)) return `s${value - frame.sequence}`;
   }
   if (INDEX_RANGES.has(name)) return JSON.stringify(value) ?? "-";
   if (NODE_KEYS.has(name)) {
-    return mapText(value as Map<number, unknown>, frame, (id) => mustRename(id, frame.renaming));
+    return mapText(value as Map<number, unknown>, frame, (id) => renameId(id, frame.renaming));
   }
   return textOf(value, frame);
 }
 
-function mustRename(id: number, renaming: Renaming): number {
+function renameId(id: number, renaming: Renaming): number {
   const renamed = renaming[id];
   assert(renamed !== undefined, () => `No node ${id}`);
   return renamed;
@@ -121,7 +121,7 @@ function specialText(object: Fields, frame: Frame): string | undefined {
 
 function membershipText(membership: Fields, { renaming }: Frame): string {
   const list = (name: string) =>
-    (membership[name] as readonly number[]).map((id) => mustRename(id, renaming)).sort().join(".");
+    (membership[name] as readonly number[]).map((id) => renameId(id, renaming)).sort().join(".");
   const names = ["voters", "votersOutgoing", "learners", "standBys", "spares"];
   return `M${names.map(list).join(";")}`;
 }

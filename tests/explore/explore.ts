@@ -11,11 +11,11 @@ const DEPTH_DEFAULT = 20;
 
 const HELP = `Explores the Raft core breadth first and checks its invariants in every state.
 
-  --scope NAME   one of those below, or "all" for those that end; ${TWO_TERMS.name} when not given
-  --depth N      events at most; ${DEPTH_DEFAULT} for ${TWO_TERMS.name}, without end otherwise
-  --states N     stop at so many states; 20,000,000 when not given
+  --scope NAME   a scope listed below, or "all" for all but ${TWO_TERMS.name}; default: ${TWO_TERMS.name}
+  --depth N      maximum events per path; default: ${DEPTH_DEFAULT} for ${TWO_TERMS.name}, otherwise unlimited
+  --states N     maximum number of states; default: 20,000,000
   ${BUDGET_NAMES.map((name) => `--${name} N`).join("  ")}
-                 other bounds than those of the scope, 0 to ${BUDGET_MAX}
+                 override the scope's budget, 0 to ${BUDGET_MAX}
 
 ${[...SCOPES, TWO_TERMS].map(({ name, story }) => `  ${name.padEnd(14)} ${story}`).join("\n")}`;
 

@@ -46,9 +46,9 @@ export class World {
 
   /** Elects a leader by running its campaign and processing all resulting events in order. */
   #elect(start: ClusterState, leader: NodeId): ClusterState {
-    let state = this.#mustStep(start, { kind: "campaign", node: leader, argument: 0 });
+    let state = this.#forceStep(start, { kind: "campaign", node: leader, argument: 0 });
     for (let event = this.#nextOrdered(state); event !== undefined; event = this.#nextOrdered(state)) {
-      state = this.#mustStep(state, event);
+      state = this.#forceStep(state, event);
     }
     return { ...state, used: 0 };
   }
@@ -62,7 +62,7 @@ export class World {
     return { kind: "deliver", node: this.messages.message(message).to, argument: message };
   }
 
-  #mustStep(state: ClusterState, event: ClusterEvent): ClusterState {
+  #forceStep(state: ClusterState, event: ClusterEvent): ClusterState {
     const step = this.step(state, event);
     if (step.kind === "violation") throw new Error(`The scope ${this.scope.name} cannot begin: ${step.text}`);
     if (step.kind === "state") return step.state;

@@ -13,10 +13,10 @@ import type { SqlParameters } from "./values.ts";
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
 /**
- * Checks an uploaded file: header, page size, length, `integrity_check`, names that belong to walraft, and whether this engine
- * has the modules of its virtual tables.
+ * Validates an uploaded file: its header, page size, length and `integrity_check` result, that it does not
+ * misuse reserved names, and that this engine supports its virtual tables.
  *
- * @throws NodeError database_file_invalid with what is wrong
+ * @throws NodeError database_file_invalid, with the reason
  */
 export async function checkDatabaseFile(
   path: string,
@@ -52,7 +52,7 @@ export async function checkDatabaseFile(
   }
 }
 
-/** Queries that answer with texts, all within one time limit. */
+/** Runs queries that return strings. All of them share one time limit. */
 class FileQueries {
   readonly #session: ReaderSession;
   readonly #deadlineMs: Milliseconds;
@@ -62,7 +62,7 @@ class FileQueries {
     this.#deadlineMs = clock.nowMs() + LIMITS.requestMsMax;
   }
 
-  /** The first column. @throws NodeError database_file_invalid */
+  /** Returns the first column of each row. @throws NodeError database_file_invalid */
   texts(what: string, sql: string, parameters: SqlParameters = []): string[] {
     try {
       const { fields } = this.#session.query({
@@ -77,7 +77,7 @@ class FileQueries {
       return rows.map((row) => row[0]!);
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      // What was attempted stands before the first colon.
+      // Replace the "Cannot …: " prefix with our own description.
       throw invalid(`${what}: ${message.slice(message.indexOf(": ") + 2)}`);
     }
   }

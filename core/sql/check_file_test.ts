@@ -10,7 +10,7 @@ import { checkDatabaseFile } from "./check_file.ts";
 import { ENGINE_NAMES, type EngineName } from "./engine.ts";
 import { enginesOf } from "./wasm/load_engine.ts";
 
-/** Checks a file that was made elsewhere, from one that walraft made. */
+/** Creates a database with walraft, modifies the file with native SQLite, and validates it as an upload. */
 async function check(engine: EngineName, ...made: string[]): Promise<void> {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a)");

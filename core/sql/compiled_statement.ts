@@ -2,27 +2,30 @@ import type { ResultColumn } from "./results/result_writer.ts";
 import type { ColumnOrigin, EngineStatement } from "./engine.ts";
 import type { StatementFacts } from "./policy/statement_policy.ts";
 
-/** Comments may come first. */
+/** Matches VACUUM after any leading comments. */
 const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vacuum\b/i;
 
-/** A protocol that knows what the expressions of a query are says so in a comment: `SELECT /*datetime||date*\/ …`. */
+/**
+ * Matches the comment in which a protocol declares the types of a query's expressions: `SELECT
+ * /*datetime||date*\/ …`.
+ */
 const EXPRESSION_TYPES = /^SELECT \/\*([\w(),|]*)\*\//;
 
-/** A statement of a user, compiled and judged. */
+/** A user statement that has been compiled and has passed the statement policy. */
 export class CompiledStatement {
   readonly engine: EngineStatement;
   readonly #sql: string;
   readonly facts: StatementFacts;
-  /** May stay in the cache. */
+  /** Whether the statement may be cached. */
   readonly isKept: boolean;
-  /** `OR FAIL` and `RAISE(FAIL)` keep what the statement changed before it failed. */
+  /** Whether a failure may leave partial changes, as `OR FAIL` and `RAISE(FAIL)` do. */
   readonly mayFailHalfway: boolean;
   readonly returnsRows: boolean;
-  /** Runs, or only looks at, triggers and views in which texts may stand in double quotes. */
+  /** Whether the statement runs or parses triggers and views that may contain double-quoted string literals. */
   readonly meetsQuotedTexts: boolean;
-  /** That have succeeded, as far as somebody asks (`SqlSession.isUsedAgain`). */
+  /** The number of successful runs. Only calls to `SqlSession.isUsedAgain` increment it. */
   runs = 0;
-  /** It runs: the cache leaves it alone. */
+  /** Whether the statement is in use, in which case the cache must not finalize it or hand it out. */
   isTaken = true;
   #columns: readonly ResultColumn[] | undefined;
   #recompilations = 0;
@@ -37,9 +40,9 @@ export class CompiledStatement {
     this.engine = engine;
     this.#sql = sql;
     this.facts = facts;
-    // To rename something SQLite compiles the whole schema.
+    // SQLite compiles the whole schema when it renames a table or column.
     this.meetsQuotedTexts = meetsQuotedTexts || facts.altersTable;
-    // What EXPLAIN lists is never brought up to date with the schema.
+    // The output of a compiled EXPLAIN does not reflect later schema changes.
     this.isKept = isKept && !facts.isPragma && facts.savepoint === undefined && !engine.isExplain;
     this.mayFailHalfway = facts.hasInner || /fail/i.test(sql);
     this.returnsRows = engine.columnCount() > 0;
@@ -49,17 +52,23 @@ export class CompiledStatement {
     return this.engine.isReadOnly || this.engine.isExplain;
   }
 
-  /** What fails has changed nothing only if it runs in a transaction that can be rolled back. */
+  /** Whether the statement needs an explicit transaction so that a failure can be rolled back completely. */
   get needsTransaction(): boolean {
     return !this.isReadOnly && (this.returnsRows || this.mayFailHalfway || this.facts.altersTable);
   }
 
-  /** VACUUM asks the authorizer nothing, but neither does a `DROP TABLE IF EXISTS` that finds no table, so the text decides. */
+  /**
+   * VACUUM never calls the authorizer, but neither does `DROP TABLE IF EXISTS` on a missing table, so the SQL
+   * is checked too.
+   */
   get isVacuum(): boolean {
     return !this.isReadOnly && !this.facts.hasAccess && BEGINS_WITH_VACUUM.test(this.#sql);
   }
 
-  /** Call it after the first step, which may have recompiled the statement. The list is the same until that happens again. */
+  /**
+   * Must be called after the first step, which may recompile the statement. Returns the same array until the
+   * next recompilation.
+   */
   columns(): readonly ResultColumn[] {
     const recompilations = this.engine.recompilations();
     if (recompilations !== this.#recompilations) this.#columns = undefined;
@@ -80,7 +89,7 @@ class CompiledColumn implements ResultColumn {
   readonly #column: number;
   #origin: ColumnOrigin | null | undefined;
 
-  /** @param ofExpression what it is where no column of a table says so */
+  /** @param ofExpression the type to report if the column has no declared type */
   constructor(engine: EngineStatement, column: number, ofExpression: string | undefined) {
     this.#engine = engine;
     this.#column = column;
@@ -88,7 +97,7 @@ class CompiledColumn implements ResultColumn {
     this.declaredType = engine.declaredType(column) ?? (ofExpression || undefined);
   }
 
-  /** Few protocols ask for it. */
+  /** The origin is looked up lazily because few protocols need it. */
   get origin(): ColumnOrigin | undefined {
     if (this.#origin === undefined) this.#origin = this.#engine.columnOrigin(this.#column) ?? null;
     return this.#origin ?? undefined;

@@ -1,4 +1,4 @@
-/** A page that is not what was written any more, met by a query, a write and a checkpoint (promise 6). */
+/** Tests how queries, writes and checkpoints handle a corrupt page (promise 6). */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { pageIndexOf } from "../../tests/support/page_index_of.ts";
@@ -17,7 +17,7 @@ const COUNT = "SELECT count(*), sum(length(v)) FROM t";
 const SCAN = "SELECT id FROM t WHERE v = x'00'";
 const CORRUPT = { code: "data_damaged", retry: "safe" };
 
-/** A table of about 100 pages. */
+/** Creates a table of about 100 pages. */
 async function fill(disk: SimDisk): Promise<StoreFixture> {
   const bench = await StoreFixture.open(disk, PAGE);
   await bench.write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
@@ -29,7 +29,7 @@ async function fill(disk: SimDisk): Promise<StoreFixture> {
   return bench;
 }
 
-/** The same in the `.db` file, opened anew: nothing is cached. */
+/** Like `fill`, but checkpoints the table into the `.db` file and reopens the store so that nothing is cached. */
 async function fillFile(): Promise<StoreFixture> {
   const bench = await fill(new SimDisk({ seed: 1 }));
   await bench.checkpoint();
@@ -37,7 +37,7 @@ async function fillFile(): Promise<StoreFixture> {
   return await StoreFixture.open(bench.disk, PAGE);
 }
 
-/** File and offset of a byte that the newest version of a page has in the log. */
+/** Returns the Raft log file and offset that store a given byte of a page's newest version. */
 function placeInLog(bench: StoreFixture, pageNumber: number, offset: number): [string, number] {
   const position = pageIndexOf(bench.database).locate(pageNumber, Infinity);
   ok(position !== undefined);
@@ -110,7 +110,7 @@ Deno.test("a checkpoint that meets a damaged page of the log records nothing, an
   const index = bench.store.publishedIndex;
   deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 80, index]);
   deepStrictEqual(readCheckpointMeta(bench.disk, "main"), { ...before, copiedThrough: index });
-  // The copy was cut short in the middle: what it overwrote is read from the log.
+  // The copy stopped halfway, so the pages that it overwrote are read from the Raft log.
   deepStrictEqual((await bench.read(bench.openView(), "SELECT count(*) FROM t WHERE id <= 50")).rows, [[50]]);
   bench.disk.flipBit(...place, 7);
   await bench.checkpoint();
@@ -129,7 +129,7 @@ Deno.test("a checkpoint that a full disk ends is no reason to end the process", 
   deepStrictEqual((await reopened.read(reopened.openView(), COUNT)).rows, [[100, 300_000]]);
 });
 
-/** Shrinks, grows and changes the table of `fillFile`. */
+/** Statements that shrink, grow and update the table created by `fillFile`. */
 const CHANGES = [
   "DELETE FROM t WHERE id BETWEEN 20 AND 60",
   "VACUUM",
@@ -149,7 +149,7 @@ Deno.test("a power failure at any operation of a checkpoint leaves all data read
   whole.onOperation = (operation) => operations.push(operation);
   await counted.checkpoint();
   const first = operations[0]!.number;
-  // Every operation that is not one more page, and some of those.
+  // Choose a sample of the page writes, and every other kind of operation.
   const chosen = operations.filter(({ kind, path }, i) =>
     kind !== "write" || path !== "db/main.db" || i % 10 === 0
   );

@@ -1,26 +1,27 @@
 /**
- * The narrow seam between walraft and a build of SQLite. Everything above it knows SQLite by these interfaces only;
- * `wasm/` implements them for two builds. `tests/contracts/sql_engine_contract.ts` says what an implementation must do.
+ * The interface between walraft and a SQLite build. Higher layers use SQLite only through these types, and
+ * `wasm/` implements them for two builds. `tests/contracts/sql_engine_contract.ts` specifies the required
+ * behavior.
  *
- * One engine instance holds one connection: what an instance loses when it dies is one database.
+ * Each engine instance holds one connection, so the death of an instance affects only one database.
  */
 import type { Clock, Random } from "../base/ports.ts";
 import type { SqlValue } from "./values.ts";
 
-/** The builds there are; the README of this folder says which suits which use. */
+/** The available SQLite builds. core/sql/README.md compares them. */
 export const ENGINE_NAMES = ["wa-sqlite", "sqlite-wasm"] as const;
 export type EngineName = typeof ENGINE_NAMES[number];
 
-/** Nodes of one cluster may differ: what is replicated is pages. */
+/** Nodes in one cluster may use different engines, because only pages are replicated. */
 export const DEFAULT_ENGINE: EngineName = "sqlite-wasm";
 
-/** The only build that reads databases whose texts are stored as UTF-16. */
+/** The only build that can read UTF-16 databases. */
 export const UTF16_ENGINE: EngineName = "wa-sqlite";
 
-/** The build for a database: `UTF16_ENGINE` for one in UTF-16, whatever the others are read with. */
+/** Selects the build for a database. A UTF-16 database always gets `UTF16_ENGINE`, regardless of configuration. */
 export type EngineFor = (isUtf16: boolean) => EngineModule | Promise<EngineModule>;
 
-/** The primary result codes that are told apart here (https://sqlite.org/rescode.html). */
+/** The primary result codes that walraft distinguishes (https://sqlite.org/rescode.html). */
 export const ResultCode = {
   ok: 0,
   error: 1,
@@ -39,7 +40,7 @@ export const ResultCode = {
   done: 101,
 } as const;
 
-/** Storage classes as `sqlite3_column_type` numbers them. */
+/** Storage classes, as returned by `sqlite3_column_type`. */
 export const StorageClass = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const;
 
 /** Categories of `sqlite3_limit` (https://sqlite.org/c3ref/c_limit_attached.html). */
@@ -47,7 +48,7 @@ export const EngineLimit = {
   valueBytes: 0,
   sqlBytes: 1,
   columns: 2,
-  /** Unknown to wa-sqlite, which was built without it: 0 before and after. */
+  /** wa-sqlite is built without this limit and always reports 0. */
   expressionDepth: 3,
   compoundSelects: 4,
   operations: 5,
@@ -56,30 +57,30 @@ export const EngineLimit = {
   likePatternBytes: 8,
   parameters: 9,
   triggerDepth: 10,
-  /** Since SQLite 3.53; an older engine ignores it. */
+  /** Requires SQLite 3.53; older engines ignore it. */
   parserDepth: 12,
 } as const;
 
-/** Options of `sqlite3_db_config` that take a switch (https://sqlite.org/c3ref/c_dbconfig_defensive.html). */
+/** Boolean options of `sqlite3_db_config` (https://sqlite.org/c3ref/c_dbconfig_defensive.html). */
 export const EngineOption = {
   foreignKeys: 1002,
   loadExtension: 1005,
   defensive: 1010,
-  /** The table sqlite_schema can be changed, and reserved names can be given. Only without `defensive`. */
+  /** Allows writing to sqlite_schema and using reserved names. Has no effect while `defensive` is on. */
   writableSchema: 1011,
-  /** A name in double quotes that no column has is a text: in queries, and in what triggers and views run. */
+  /** Treats a double-quoted name that matches no column as a string literal, in queries, triggers and views. */
   quotedTexts: 1013,
-  /** The same in CREATE TABLE and CREATE INDEX. */
+  /** Like `quotedTexts`, but for CREATE TABLE and CREATE INDEX. */
   quotedTextsInSchema: 1014,
 } as const;
 
-/** An answer of SQLite that is not OK. The connection stays usable. */
+/** An error result from SQLite. The connection remains usable. */
 export class SqliteError extends Error {
   override name = "SqliteError";
 
   /**
    * @param resultCode SQLite's extended result code
-   * @param sqlOffset byte offset in the statement text that the error points at, where SQLite knows it
+   * @param sqlOffset the byte offset of the error in the SQL, if SQLite reports one
    */
   constructor(readonly resultCode: number, message: string, readonly sqlOffset: number | undefined) {
     super(message);
@@ -90,71 +91,80 @@ export class SqliteError extends Error {
   }
 }
 
-/** Which file SQLite opens; the number of flags it uses elsewhere does not matter here. */
+/** The kind of file that SQLite is opening. Its other open flags are irrelevant here. */
 export type EngineFileKind = "database" | "wal" | "journal" | "temporary";
 
-/** What a file's `read` answers instead of a number of bytes: SQLite sees an I/O error, and the connection goes on. */
+/**
+ * Returned by a file's `read` instead of a byte count. SQLite gets an I/O error, but the connection remains
+ * usable.
+ */
 export const READ_REJECTED = -1;
 
-/** An open file. Every method may throw: SQLite then sees an I/O error and `EngineConnection.failure` keeps what was thrown. */
+/**
+ * An open file. If a method throws, SQLite gets an I/O error and the exception is stored in
+ * `EngineConnection.failure`.
+ */
 export interface EngineFile {
   /**
-   * Fills `into` from `offset`; returns the bytes found, or READ_REJECTED. The caller sets the rest to zero.
-   * `into` is memory of the engine: valid during the call only.
+   * Reads from `offset` into `into`, and returns the number of bytes read or READ_REJECTED. The caller zeroes
+   * the rest. `into` points into engine memory and is valid only during the call.
    */
   read(into: Uint8Array, offset: number): number;
-  /** False: full, SQLite answers SQLITE_FULL and rolls back. `bytes` is valid during the call only. */
+  /**
+   * Returns false if the file is full; SQLite then reports SQLITE_FULL and rolls back. `bytes` is valid only
+   * during the call.
+   */
   write(bytes: Uint8Array, offset: number): boolean;
   truncate(size: number): void;
   size(): number;
   /**
-   * SQLITE_FCNTL_COMMIT_PHASETWO: the transaction is committed. Comes exactly once for each commit of the database file,
-   * in every journal mode, never for a rollback.
+   * Signals that a transaction committed (SQLITE_FCNTL_COMMIT_PHASETWO). Called on the database file exactly
+   * once per commit, in every journal mode, and never for a rollback.
    */
   committed(): void;
   close(): void;
 }
 
-/** The files of one connection, as SQLite's VFS sees them. */
+/** The files that SQLite's VFS exposes to one connection. */
 export interface EngineFileSystem {
   open(kind: EngineFileKind): EngineFile;
-  /** Only the database and its `-wal` and `-journal` are asked for. */
+  /** Called only for the database, `-wal` and `-journal` files. */
   exists(kind: EngineFileKind): boolean;
 }
 
 export interface EngineHost {
   readonly fileSystem: EngineFileSystem;
-  /** SQL's `datetime('now')` reads `wallMs`. */
+  /** The time source for `datetime('now')`. */
   readonly clock: Pick<Clock, "wallMs">;
   /** Seeds SQL's `random()` and SQLite's WAL salts. */
   readonly random: Pick<Random, "bytes">;
-  /** Memory SQLite may allocate; beyond it a statement fails with SQLITE_NOMEM. */
+  /** The maximum memory that SQLite may allocate. A statement that needs more fails with SQLITE_NOMEM. */
   readonly heapBytesMax: number;
 }
 
-/** Compiled once per thread. */
+/** A SQLite build, compiled once per thread. */
 export interface EngineModule {
   readonly name: EngineName;
-  /** `EngineStatement.declaredType` knows declared types; without, it knows none. */
+  /** Whether the build supports `EngineStatement.declaredType`. If not, that method always returns undefined. */
   readonly knowsDeclaredTypes: boolean;
-  /** `EngineLimit.expressionDepth` is enforced by the compiler itself. */
+  /** Whether SQLite's compiler enforces `EngineLimit.expressionDepth`. */
   readonly limitsExpressionDepth: boolean;
-  /** A fresh instance, 2 to 3 ms. Nothing is shared between instances. */
+  /** Creates an instance, which takes 2 to 3 ms. Instances share no state. */
   createInstance(host: EngineHost): Promise<SqlEngine>;
 }
 
 export interface SqlEngine {
   readonly sqliteVersion: string;
-  /** Opens the one connection of the instance. */
+  /** Opens the instance's only connection. */
   open(mode: "read_only" | "read_write"): EngineConnection;
 }
 
-/** Numbers of the authorizer (https://sqlite.org/c3ref/c_alter_table.html). */
+/** The authorizer's decision on one access (https://sqlite.org/c3ref/c_alter_table.html). */
 export type AuthorizerVerdict = "allow" | "deny" | "ignore";
 
 /**
- * Called for every access while a statement is compiled, also for those SQLite compiles for itself at run time.
- * Absent arguments are "". `inner` is the innermost trigger or view that causes the access.
+ * Called for every access while a statement is compiled, including statements that SQLite compiles internally
+ * at run time. Missing arguments are "". `inner` is the innermost trigger or view responsible for the access.
  */
 export type Authorizer = (
   action: number,
@@ -165,128 +175,154 @@ export type Authorizer = (
 ) => AuthorizerVerdict;
 
 export interface PreparedText {
-  /** Undefined when the text holds only white space and comments. */
+  /** Undefined if the SQL contains only whitespace and comments. */
   readonly statement: EngineStatement | undefined;
-  /** The text after the first statement. */
+  /** The SQL that follows the first statement. */
   readonly rest: string;
 }
 
-/** A function that a protocol adds to SQLite's own. */
+/** A SQL function that a protocol adds to the built-in ones. */
 export interface AddedFunction {
-  /** The same arguments have the same result. */
+  /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
-  /** A number comes in front of its values: how many rows of the statement have called it before, as long as the value is a constant. */
+  /**
+   * If true, the function receives an extra first argument: the number of earlier rows in this statement that
+   * called it. The count is maintained only while the first SQL argument is a constant.
+   */
   readonly countsRows?: boolean;
   /**
-   * What it throws is the error of the statement. No operation of SQLite is shorter than a call.
+   * An exception becomes the statement's error. SQLite cannot interrupt the function while it runs.
    *
-   * @param shouldStop to be asked every few milliseconds by what may take long; throw then
+   * @param shouldStop slow functions must poll this every few milliseconds and throw when it returns true
    */
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
 }
 
-/** By their names in small letters: `regexp`, which SQLite has an operator for, and others that begin with `walraft_`. */
+/**
+ * Added functions by lowercase name. All names start with `walraft_`, except `regexp`, which implements the
+ * REGEXP operator.
+ */
 export type AddedFunctions = ReadonlyMap<string, AddedFunction>;
 
-/** What becomes of a row. */
+/** The kind of change made to a row. */
 export type RowChange = "added" | "changed" | "removed";
 export type RowWatcher = (change: RowChange, table: string) => void;
 
 export interface EngineConnection {
   /**
-   * Compiles the first statement of the text.
+   * Compiles the first statement in `sql`.
    *
-   * @param persistent the statement will be kept and run often
+   * @param persistent whether the statement will be cached and run many times
    * @throws SqliteError
    */
   prepare(sql: string, persistent: boolean): PreparedText;
   changes(): number | bigint;
   totalChanges(): number | bigint;
   lastInsertRowid(): number | bigint;
-  /** So that `last_insert_rowid` of one client is never that of another. */
+  /** Prevents one client from seeing another client's `last_insert_rowid`. */
   setLastInsertRowid(rowid: number | bigint): void;
-  /** What SQL's `changes()` says until something is changed. */
+  /** Sets the value that the SQL function `changes()` returns until the next change. */
   setChanges(changes: number | bigint): void;
-  /** False inside BEGIN … COMMIT. */
+  /** Returns false inside an explicit transaction. */
   isAutocommit(): boolean;
   setAuthorizer(authorizer: Authorizer): void;
-  /** `shouldStop` is asked about every `operations` virtual machine operations; true ends the statement with SQLITE_INTERRUPT. */
+  /**
+   * Polls `shouldStop` about every `operations` virtual machine operations. If it returns true, the statement
+   * fails with SQLITE_INTERRUPT.
+   */
   setProgressHandler(operations: number, shouldStop: () => boolean): void;
-  /** Returns the former value; -1 when the engine does not know the category. */
+  /** Returns the previous value, or -1 if the engine does not support the category. */
   setLimit(category: number, value: number): number;
   setOption(option: number, on: boolean): void;
   /**
-   * Tells of each row that changes from now on, by triggers and foreign keys too; undefined: no more. Tables of SQLite's own and
-   * virtual ones are left out. A statement that was compiled before may empty a table without a word.
+   * Reports every subsequent row change, including changes made by triggers and foreign keys. Pass undefined
+   * to stop. SQLite's internal tables and virtual tables are excluded. A statement compiled before this call
+   * may empty a table without reporting any rows.
    *
-   * @returns false where the build of SQLite cannot tell
+   * @returns false if this SQLite build cannot report row changes
    */
   watchRows(watcher: RowWatcher | undefined): boolean;
-  /** With any number of arguments. Statements may call it; views, triggers, indexes and checks may not. */
+  /**
+   * Adds a function that accepts any number of arguments. Statements may call it, but views, triggers,
+   * indexes and CHECK constraints may not.
+   */
   addFunction(name: string, added: AddedFunction, shouldStop: () => boolean): void;
-  /** `sqlite3_wal_checkpoint_v2(TRUNCATE)`. */
+  /** Equivalent to `sqlite3_wal_checkpoint_v2` in TRUNCATE mode. */
   checkpointTruncate(): void;
-  /** The first thing a file or the authorizer threw. The session must not be used further. */
+  /**
+   * The first exception thrown by a file or the authorizer. Once it is set, the session must not be used
+   * again.
+   */
   readonly failure: unknown;
   close(): void;
 }
 
-/** A column of a table, also of one that a view reads. */
+/** The table column behind a result column, even if it is read through a view. */
 export interface ColumnOrigin {
   readonly table: string;
   readonly column: string;
-  /** It refuses NULL. */
+  /** Whether the column is NOT NULL. */
   readonly isFilled: boolean;
-  /** It is the primary key, or a part of it. */
+  /** Whether the column is part of the primary key. */
   readonly isKey: boolean;
-  /** It gives out its own numbers, each once: AUTOINCREMENT. */
+  /** Whether the column is AUTOINCREMENT. */
   readonly counts: boolean;
 }
 
 /**
- * A compiled statement. Parameters and columns count from 0.
+ * A compiled statement. Parameter and column indexes start at 0.
  *
- * Text and blobs may be bound without a copy of their own: `clearBindings` must be called after each run.
+ * Bound strings and blobs may share a buffer with other bindings, so `clearBindings` must be called after
+ * each run.
  */
 export interface EngineStatement {
-  /** `sqlite3_stmt_readonly`. */
+  /** The result of `sqlite3_stmt_readonly`. */
   readonly isReadOnly: boolean;
-  /** EXPLAIN and EXPLAIN QUERY PLAN change nothing, whatever they explain. */
+  /**
+   * Whether this is EXPLAIN or EXPLAIN QUERY PLAN, which never write, regardless of the statement they
+   * explain.
+   */
   readonly isExplain: boolean;
   readonly parameterCount: number;
-  /** With its prefix; "" for `?`, "?7" for a numbered one. */
+  /** Returns the name including its prefix: "" for `?`, and "?7" for a numbered parameter. */
   parameterName(index: number): string;
   bindNull(index: number): void;
-  /** A safe integer, or a bigint of at most 64 bits. */
+  /** The value must be a safe integer or a bigint that fits in 64 bits. */
   bindInteger(index: number, value: number | bigint): void;
   bindReal(index: number, value: number): void;
-  /** As UTF-8; a lone surrogate becomes U+FFFD. */
+  /** Binds the string as UTF-8. Lone surrogates become U+FFFD. */
   bindText(index: number, value: string): void;
   bindBlob(index: number, value: Uint8Array): void;
   clearBindings(): void;
-  /** True: a row is there. False: done. @throws SqliteError */
+  /** Returns true if a row is available, and false when the statement is done. @throws SqliteError */
   step(): boolean;
-  /** Ends the run. Never throws: an error of the run was reported by `step`. */
+  /** Ends the current run. Never throws, because `step` has already reported any error. */
   reset(): void;
   /** Counts how often SQLite recompiled the statement because the schema changed. */
   recompilations(): number;
-  /** Columns and their names may change with a recompilation, which happens in `step`. */
+  /** The number and names of columns may change when `step` recompiles the statement. */
   columnCount(): number;
   columnName(column: number): string;
   /**
-   * The type as the CREATE TABLE has it (`sqlite3_column_decltype`). Undefined for expressions, for columns declared
-   * without a type, and always where the engine does not know declared types.
+   * Returns the type as written in CREATE TABLE (`sqlite3_column_decltype`). Returns undefined for
+   * expressions, for untyped columns, and on engines that do not support declared types.
    */
   declaredType(column: number): string | undefined;
-  /** What a column shows unchanged, by its own names. Undefined for expressions, and where `declaredType` knows nothing. */
+  /**
+   * Returns the table column that the result column reads directly. Returns undefined for expressions, and on
+   * engines that do not support declared types.
+   */
   columnOrigin(column: number): ColumnOrigin | undefined;
   columnType(column: number): number;
-  /** A number when it is a safe integer. */
+  /** Returns a number for a safe integer, and a bigint otherwise. */
   columnInteger(column: number): number | bigint;
   columnReal(column: number): number;
-  /** As UTF-8, whatever the database's encoding. A view into the engine: valid until the next call on the connection. */
+  /**
+   * Returns UTF-8 regardless of the database encoding. The result points into engine memory and is valid
+   * until the next call on the connection.
+   */
   columnText(column: number): Uint8Array;
-  /** A view like that of `columnText`. */
+  /** The result has the same lifetime as the result of `columnText`. */
   columnBlob(column: number): Uint8Array;
   finalize(): void;
 }

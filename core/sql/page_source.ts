@@ -3,37 +3,43 @@ import type { DiskFile } from "../base/ports.ts";
 import { isUtf16, sqliteVersionOf } from "../pages/database_header.ts";
 
 /**
- * Where a connection finds the pages of its database. Calls are synchronous and come on the thread of the
- * connection. What a call throws ends the session that made it.
+ * Supplies database pages to a connection. Calls are synchronous and run on the connection's thread. An
+ * exception ends the calling session.
  */
 export interface PageSource {
   /** A power of two from 512 to 65,536. */
   readonly pageSize: number;
-  /** 0 for a database that nothing was written to yet. */
+  /** Returns 0 for a database that has never been written. */
   pageCount(): number;
-  /** Fills `into`, which is one page long. False when there is no such page: it reads as zeros. */
+  /**
+   * Fills `into`, which is one page long. Returns false if the page does not exist, in which case it counts
+   * as all zeros.
+   */
   readPage(pageNumber: PageNumber, into: Uint8Array): boolean;
 }
 
-/** Whether a database stores its texts as UTF-16, which never changes: what walraft creates is in UTF-8. */
+/**
+ * Whether the database stores text as UTF-16. The encoding never changes, and walraft creates only UTF-8
+ * databases.
+ */
 export function storesUtf16(source: PageSource): boolean {
   const page = new Uint8Array(source.pageSize);
   return source.readPage(1, page) && isUtf16(page);
 }
 
-/** See `sqliteVersionOf`; undefined for a database without pages. */
+/** Returns the SQLite version in page 1 (see `sqliteVersionOf`), or undefined if the database has no pages. */
 export function sqliteVersionIn(source: PageSource): number | undefined {
   const page = new Uint8Array(source.pageSize);
   return source.readPage(1, page) ? sqliteVersionOf(page) : undefined;
 }
 
-/** A page source that can be moved. */
+/** A page source that can be moved to a different Raft log index. */
 export interface ViewSource extends PageSource {
-  /** `pageCount` and `readPage` answer as of this log index. */
+  /** The Raft log index at which `pageCount` and `readPage` read. */
   at: LogIndex;
 }
 
-/** The pages of a plain `.db` file, which are the same at every index. */
+/** Reads pages from a plain `.db` file. The pages are the same at every index. */
 export function fileSource(file: DiskFile, pageSize: number, pageCount: number): ViewSource {
   return {
     pageSize,

@@ -6,8 +6,8 @@ const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * Binds all parameters: every one the statement has must be given, and none that it does not have. NULL must be
- * said, a missing value is more often a mistake.
+ * Binds all parameters, rejecting both missing and extra values. NULL must be passed explicitly, because a
+ * missing value is usually a mistake.
  *
  * @throws NodeError parameter_mismatch
  */
@@ -36,7 +36,7 @@ function bindByName(statement: EngineStatement, parameters: { readonly [name: st
   for (let index = 0; index < statement.parameterCount; index += 1) {
     const name = statement.parameterName(index);
     if (name === "" || name.startsWith("?")) {
-      // `?5` alone leaves numbers 1 to 4 without a name: nothing reads them.
+      // `?5` on its own leaves parameters 1 to 4 unnamed and unused.
       throw mismatch(`parameter ${index + 1} has no name, but the values were given by name`);
     }
     const key = given.has(name) ? name : name.slice(1);
@@ -71,7 +71,7 @@ function bindNumber(statement: EngineStatement, index: number, value: number, na
   else bindReal(statement, index, value, name);
 }
 
-/** SQLite would store NaN as NULL without a word. */
+/** Rejects NaN, which SQLite would silently store as NULL. */
 function bindReal(statement: EngineStatement, index: number, value: number, name: () => string): void {
   if (Number.isNaN(value)) throw mismatch(`parameter ${name()} is NaN, which SQLite cannot store`);
   statement.bindReal(index, value);

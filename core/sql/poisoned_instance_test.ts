@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
 
 /**
- * About 4,000 terms exhaust the stack in SQLite's compiler, on a fresh instance; these do so whatever the state of the JIT. The check
- * that prevents it is switched off, to see what then happens.
+ * About 4,000 terms overflow the stack in SQLite's compiler on a fresh instance. This expression has enough
+ * to do so in any JIT state. The tests disable the depth check to provoke the overflow.
  */
 const POISON = `SELECT 1${"+1".repeat(20_000)}`;
-/** Without the limit of `expression_depth.ts`; the other engine has one of its own, and does not die. */
+/** Disables the limit in `expression_depth.ts`. Only wa-sqlite then crashes; sqlite-wasm has its own limit. */
 const UNCHECKED = { expressionDepthMax: Infinity };
 
 Deno.test("an expression that is too deep is refused before SQLite sees it, naming the limit", async () => {

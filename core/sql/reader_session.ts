@@ -35,29 +35,29 @@ export interface QueryJob {
   readonly sql: string;
   readonly parameters: SqlParameters;
   readonly viewIndex: LogIndex;
-  /** On the session's clock. */
+  /** The deadline, on the session's clock. */
   readonly deadlineMs: Milliseconds;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
-  /** Run it only if this is still the schema. */
+  /** If set, the query is rejected unless the schema cookie still has this value. */
   readonly schemaCookie?: number | undefined;
-  /** Compile it and say what it takes and gives; it may write. */
+  /** If true, the statement is described rather than run, so it may be a write. */
   readonly isDescribed?: boolean | undefined;
-  /** What it takes for the time; undefined: what the clock says. */
+  /** Overrides the current time that SQL sees. Defaults to the wall clock. */
   readonly wallMs?: Milliseconds | undefined;
 }
 
-/** A read-only connection that can be moved between views. Calls are synchronous; one at a time. */
+/** A read-only connection that can be moved between views. Calls are synchronous and must not overlap. */
 export class ReaderSession {
   readonly #session: SqlSession;
   readonly #files: ViewFiles;
   readonly #writers: ResultWriters;
   readonly #resultLimits: ResultLimits;
   readonly #procedures: Procedures;
-  /** Of the schema that SQLite has loaded. */
+  /** The cookie of the schema that SQLite has loaded. */
   #schemaCookie: number | undefined;
 
-  /** Makes an instance of SQLite (2 to 3 ms); reads nothing yet. */
+  /** Creates a SQLite instance, which takes 2 to 3 ms. No pages are read yet. */
   static async open(options: ReaderSessionOptions): Promise<ReaderSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
     const files = new ViewFiles(options.source, limits.temporaryBytesMax);
@@ -83,20 +83,20 @@ export class ReaderSession {
     };
   }
 
-  /** The session cannot be used any more; open a new one over the same source (promise 7). */
+  /** Whether the session is unusable and must be replaced by a new one on the same source (promise 7). */
   get isDead(): boolean {
     return this.#session.isDead;
   }
 
-  /** To be called before a query that is a CALL. */
+  /** Must be called before running a CALL statement. */
   async prepareCalls(): Promise<void> {
     await this.#procedures.prepare();
   }
 
   /**
-   * Runs one statement that changes nothing, at a view.
+   * Runs one read-only statement against a view.
    *
-   * @throws NodeError of every code that a statement can earn; `engine_failed` when the session died
+   * @throws NodeError any statement error, or `engine_failed` if the session died
    */
   query(job: QueryJob): { readonly fields: EncodedFields } {
     return this.#session.guard(() => {
@@ -134,9 +134,10 @@ export class ReaderSession {
   };
 
   /**
-   * To be asked after each run that has succeeded. Says once of each text that is short with which schema that is so.
+   * Call this after each successful run. If the statement can run inline, returns the schema cookie for which
+   * that holds. Each statement is reported only once.
    *
-   * @throws NodeError as `query`
+   * @throws NodeError as `query` does
    */
   findShort(sql: string): number | undefined {
     if (!this.#session.isUsedAgain(sql)) return undefined;
@@ -146,8 +147,9 @@ export class ReaderSession {
   }
 
   /**
-   * The first query at a view reads outside of a transaction; from the second on a transaction stays open, which
-   * spares SQLite the check for changes each time. A view never changes, so it cannot hold anything up.
+   * The first query on a view runs outside a transaction. From the second query on, a transaction stays open
+   * so that SQLite can skip its check for changes. Views are immutable, so the open transaction blocks
+   * nothing.
    */
   #moveTo(index: LogIndex): void {
     const session = this.#session;
@@ -163,8 +165,9 @@ export class ReaderSession {
   }
 
   /**
-   * SQLite compiles with the schema that it has loaded, and looks for another one only when a program runs. This program does
-   * nothing else. Kept statements go, because not every one can be compiled again as it was: see `SqlSession.use`.
+   * SQLite compiles against its loaded schema and detects a schema change only when a statement runs, so this
+   * runs a no-op query. Cached statements are discarded because some cannot be recompiled automatically; see
+   * `SqlSession.use`.
    */
   #loadSchema(schemaCookie: number): void {
     if (schemaCookie === this.#schemaCookie) return;

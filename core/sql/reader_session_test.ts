@@ -7,7 +7,7 @@ import { errorOf, queryJson, SqlDatabase } from "../../tests/support/sql_databas
 import { ENGINE_NAMES } from "./engine.ts";
 import type { ReaderSession } from "./reader_session.ts";
 
-/** Index 1 makes the table; index n + 1 adds row n. */
+/** Creates the table at index 1 and adds row n at index n + 1. */
 async function openWithHistory(rows: number, pages = new MemoryPages()): Promise<SqlDatabase> {
   const database = await SqlDatabase.open({ pages });
   database.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT)");
@@ -73,7 +73,7 @@ for (const engine of ENGINE_NAMES) {
       ["EXPLAIN SELECT * FROM t ORDER BY 2 LIMIT 0", "sql_error", "rows"],
     ];
     for (const [sql, atFirst, later] of responses) {
-      // A transaction stays open from the second query at a view on.
+      // From the second query on a view, a transaction stays open.
       for (const index of [1, 1, 2, 2, 1, 2]) {
         const response = ask(sql, index);
         const expected = index === 1 ? atFirst : later;
@@ -283,7 +283,7 @@ Deno.test("the time limit holds while SQLite compiles, which views upon views ma
   database.batch(views);
   const reader = await database.openReader({ progressOperations: 20 });
   database.clock.stepMs = 1;
-  // Its plan is short: there is nothing to stop but the compiler.
+  // The program itself is short, so only compilation can time out.
   const job = { sql: "EXPLAIN QUERY PLAN SELECT 1 FROM v7 LIMIT 0", parameters: [], viewIndex: 1 };
   const query = {
     ...job,

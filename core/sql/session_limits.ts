@@ -1,28 +1,29 @@
 import { LIMITS } from "../base/limits.ts";
 
-/** The bounds of one session. Tests make them small; everyone else takes the defaults. */
+/** The limits of one session. Only tests override the defaults. */
 export interface SessionLimits {
   readonly transactionBytesMax: number;
-  /** A larger transaction spans several entries. */
+  /** A larger transaction is split across several Raft log entries. */
   readonly entryBytesMax: number;
   readonly walBytesMax: number;
   readonly temporaryBytesMax: number;
   readonly heapBytesMax: number;
-  /** A text, a blob, a row. */
+  /** The maximum size of a string, blob or row. */
   readonly valueBytesMax: number;
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;
   readonly idempotencyAnswerBytesMax: number;
-  /** Infinity leaves it to the stack; see expression_depth.ts. */
+  /** Infinity disables the check, leaving only the stack size as a limit. See expression_depth.ts. */
   readonly expressionDepthMax: number;
   readonly cachedStatementCountMax: number;
-  /** See `outdated_indexes.ts`. */
+  /** The largest database whose computed indexes are rebuilt up front. See `outdated_indexes.ts`. */
   readonly reindexedAtOnceBytesMax: number;
-  /** SQLite's page cache, in KiB. */
+  /** The size of SQLite's page cache, in KiB. */
   readonly cacheKib: number;
   /**
-   * Virtual machine operations between two looks at the cancel flag and the clock. An operation may take milliseconds, such as
-   * `json_extract` of a large value: with 4,000 a query over such rows went on for seconds after its end. A look costs 0.1 µs.
+   * The number of virtual machine operations between checks of the cancel flag and the clock. One operation,
+   * such as `json_extract` on a large value, can take milliseconds, so an interval of 4,000 would overrun
+   * deadlines by seconds. A check costs 0.1 µs.
    */
   readonly progressOperations: number;
 }

@@ -6,16 +6,16 @@ import { ResultCode, SqliteError } from "./engine.ts";
 export const CORRUPT_INDEX = 779;
 const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
 
-/** What a session knows about why SQLite gave up. */
+/** Session state that explains why SQLite failed. */
 export interface FailureContext {
-  /** Why the policy denied something. */
+  /** The reason why the statement policy denied an access, if it did. */
   readonly refusal: string | undefined;
   readonly stopped: "timeout" | "cancelled" | undefined;
-  /** The name and value of the limit whose end made SQLite say "full" or "out of memory". */
+  /** The limit that caused SQLite to report "full" or "out of memory", if any. */
   readonly exceeded: { readonly name: string; readonly value: number } | undefined;
 }
 
-/** SQLite's error as one of walraft's. */
+/** Converts a SQLite error to a `NodeError`. */
 export function toSqlError(error: SqliteError, context: FailureContext): NodeError {
   const details: ErrorDetails = {
     sqlite_code: error.resultCode,
@@ -55,8 +55,9 @@ function patternTooLong(details: ErrorDetails): NodeError {
 }
 
 /**
- * A trigger or view has a text in double quotes, which SQLite was told to take for a name. An error in the statement itself
- * would have an offset, but for a RETURNING clause, which is a trigger to SQLite.
+ * Whether the error comes from a double-quoted string in a trigger or view that SQLite treated as a column
+ * name. An error in the statement itself has an offset, except in a RETURNING clause, which SQLite implements
+ * as a trigger.
  */
 export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   if (!(error instanceof SqliteError) || error.sqlOffset !== undefined) return false;
@@ -64,7 +65,7 @@ export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   return name !== undefined && !sql.includes(name);
 }
 
-/** @returns the name of the function that SQLite does not know */
+/** @returns the function name, if this is a "no such function" error */
 export function missingFunction(error: unknown): string | undefined {
   return error instanceof SqliteError ? /^no such function: (\w+)$/.exec(error.message)?.[1] : undefined;
 }
@@ -77,7 +78,7 @@ export function rejected(reason: string): NodeError {
   return new NodeError("statement_refused", `Cannot run the statement: ${reason}`);
 }
 
-/** The same error, saying which statement of a batch it is about. */
+/** Adds the failing statement's position in its batch to an error. */
 export function inBatch(error: NodeError, index: number, count: number): NodeError {
   const message = `Statement ${index + 1} of ${count}: ${error.message}`;
   return new NodeError(error.code, message, { ...error.details, statement_index: index }, { cause: error });

@@ -46,7 +46,10 @@ export interface SqlSessionOptions {
   readonly functions?: AddedFunctions | undefined;
 }
 
-/** What a reader and a writer have in common: one connection, its policy, its statements, its end. */
+/**
+ * The part common to readers and writers: one connection with its policy, statement cache and failure
+ * handling.
+ */
 export class SqlSession {
   readonly connection: EngineConnection;
   readonly policy = new StatementPolicy();
@@ -57,9 +60,9 @@ export class SqlSession {
   #stopped: "timeout" | "cancelled" | undefined;
   #isDead = false;
   #acceptsQuotedTexts = false;
-  /** What `datetime('now')` says; undefined: what the clock says. */
+  /** Overrides the time that `datetime('now')` returns. Defaults to the wall clock. */
   wallMs: Milliseconds | undefined;
-  /** Set by the writer: why its WAL refused a frame. */
+  /** Returns the limit that made the WAL reject a frame. Set by the writer. */
   exceededByWrite: () => { readonly name: string; readonly value: number } | undefined = () => undefined;
 
   static async open(options: SqlSessionOptions, mode: "read_only" | "read_write"): Promise<SqlSession> {
@@ -94,18 +97,25 @@ export class SqlSession {
     connection.setProgressHandler(options.limits.progressOperations, () => this.shouldStop());
   }
 
-  /** What reads the database: after the writer chose its modes, or the reader its first view. */
+  /**
+   * Applies settings that read the database. Call it after the writer has set its modes or the reader has
+   * moved to its first view.
+   */
   configure(): void {
     this.internal(`PRAGMA cache_size = -${this.#options.limits.cacheKib}`);
   }
 
-  /** Something was thrown that is not a result of SQLite: the memory of the instance cannot be trusted (promise 7). */
+  /**
+   * Whether the session is closed or an unexpected exception has left the instance's memory untrustworthy
+   * (promise 7).
+   */
   get isDead(): boolean {
     return this.#isDead;
   }
 
   /**
-   * Does a part of a request. SQLite's errors come out as those of walraft; anything else ends the session.
+   * Runs part of a request. SQLite errors are converted to `NodeError`, and any unexpected exception kills
+   * the session.
    *
    * @throws NodeError
    */
@@ -147,7 +157,7 @@ export class SqlSession {
   }
 
   /**
-   * Compiles one statement of a user, or takes it from the cache, and hands it to `work`.
+   * Compiles one user statement, or takes it from the cache, and passes it to `work`.
    *
    * @throws NodeError, SqliteError
    */
@@ -178,8 +188,9 @@ export class SqlSession {
   }
 
   /**
-   * Texts in double quotes are SQLite's own default, so schemas made elsewhere have them. In a query they would hide misspelt
-   * names. So triggers and views may have them, and what a caller sends may not.
+   * SQLite accepts double-quoted string literals by default, so imported schemas may contain them. In a
+   * query, however, they would hide misspelled names. They are therefore allowed in triggers and views, but
+   * not in the client's own SQL.
    */
   #prepare(sql: string, isShort: boolean): PreparedText {
     this.#acceptQuotedTexts(false);
@@ -192,7 +203,7 @@ export class SqlSession {
     }
   }
 
-  /** Functions of protocols are added when a text first calls them: most sessions need none. */
+  /** Registers protocol functions on first use, because most sessions need none. */
   #prepareWithFunctions(sql: string, isShort: boolean): PreparedText {
     const { functions } = this.#options;
     for (;;) {
@@ -201,14 +212,14 @@ export class SqlSession {
       } catch (error) {
         const name = functions === undefined ? undefined : missingFunction(error);
         const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
-        // With any number of arguments: the same function is never missing twice.
+        // Added functions accept any number of arguments, so the same one cannot be reported missing twice.
         if (added === undefined) throw error;
         this.connection.addFunction(name!, added, () => this.shouldStop());
       }
     }
   }
 
-  /** After a change SQLite compiles every kept statement anew. */
+  /** Changing this option makes SQLite recompile every cached statement. */
   #acceptQuotedTexts(on: boolean): void {
     if (on === this.#acceptsQuotedTexts) return;
     this.#acceptsQuotedTexts = on;
@@ -239,18 +250,18 @@ export class SqlSession {
     this.#cache.put(sql, compiled);
   }
 
-  /** To be asked after each run that has succeeded. True once for each text and schema: with the second run. */
+  /** Call this after each successful run. Returns true on the second run, so once per statement and schema. */
   isUsedAgain(sql: string): boolean {
     const compiled = this.#cache.find(sql);
     return compiled !== undefined && !compiled.facts.changesSchema && ++compiled.runs === 2;
   }
 
-  /** Kept statements no longer say the truth about what they touch. */
+  /** Discards cached statements, whose recorded facts may be stale after a schema change. */
   forgetStatements(): void {
     this.#cache.clear();
   }
 
-  /** Runs `work` with a deadline on the clock port. */
+  /** Runs `work` with a deadline on the session's clock. */
   withDeadline<T>(deadlineMs: Milliseconds, work: () => T): T {
     this.#deadlineMs = deadlineMs;
     try {
@@ -260,17 +271,20 @@ export class SqlSession {
     }
   }
 
-  /** SQLite asks once more whether to stop, after the commit: a statement would fail although it is done. */
+  /**
+   * Clears the deadline on commit. SQLite polls the progress handler once more afterward, which could fail a
+   * committed statement.
+   */
   cannotStopAnyMore(): void {
     this.#deadlineMs = Infinity;
   }
 
-  /** Of the present request. */
+  /** Whether the current request has timed out or been canceled. */
   get isStopped(): boolean {
     return this.#stopped !== undefined;
   }
 
-  /** The time is up, or the caller has given up. */
+  /** Checks whether the deadline has passed or the caller has canceled. */
   shouldStop(): boolean {
     if (this.#deadlineMs === Infinity) return false;
     const nowMs = this.#options.clock.nowMs();
@@ -280,8 +294,8 @@ export class SqlSession {
   }
 
   /**
-   * Runs a statement of walraft's own, past the policy and without a deadline, and keeps it compiled. Returns what `read` makes of the
-   * first row.
+   * Runs and caches an internal statement, bypassing the policy and the deadline. Returns the result of
+   * `read` for the first row.
    */
   internal<T>(
     sql: string,
@@ -308,8 +322,8 @@ export class SqlSession {
   }
 
   /**
-   * Runs a query of walraft's own that may take long: its time counts as that of the request. Returns what `read` makes of each
-   * row.
+   * Runs a potentially slow internal query under the request's deadline. Returns the result of `read` for
+   * each row.
    */
   examine<T>(sql: string, parameters: SqlParameters, read: (row: EngineStatement) => T): T[] {
     return this.policy.internally(() => {
@@ -322,7 +336,7 @@ export class SqlSession {
     });
   }
 
-  /** As `examine`, and keeps it compiled: for texts of which there are few. */
+  /** Like `examine`, but caches the statement permanently. Use it only for a small, fixed set of statements. */
   examineAgain<T>(sql: string, parameters: SqlParameters, read: (row: EngineStatement) => T): T[] {
     return this.policy.internally(() => {
       const statement = this.#internalStatement(sql);
@@ -338,12 +352,12 @@ export class SqlSession {
     if (known !== undefined) return known;
     const { statement } = this.connection.prepare(sql, true);
     assert(statement !== undefined, () => `No statement in ${sql}`);
-    // PRAGMAs act while they are compiled: nothing is gained by keeping them.
+    // PRAGMAs take effect during compilation, so they gain nothing from this cache.
     this.#internal.set(sql, statement);
     return statement;
   }
 
-  /** A dead instance is only dropped: a call into it could throw again. */
+  /** A dead instance is simply abandoned, because calling into it could throw again. */
   close(): void {
     if (this.#isDead) return;
     this.#isDead = true;
@@ -364,7 +378,10 @@ function readAll<T>(
   return rows;
 }
 
-/** After anything but a result of SQLite the instance must not be called again, not even to tidy up. */
+/**
+ * Runs `work` and then `tidy`. After an unexpected exception `tidy` is skipped, because the instance must not
+ * be called again.
+ */
 export function finishing<T>(work: () => T, tidy: () => void): T {
   let result: T;
   try {
@@ -377,7 +394,7 @@ export function finishing<T>(work: () => T, tidy: () => void): T {
   return result;
 }
 
-/** An error that leaves the instance sound. */
+/** Whether the instance remains usable after this error. */
 export function isOrdinary(error: unknown): boolean {
   return error instanceof NodeError || error instanceof SqliteError;
 }

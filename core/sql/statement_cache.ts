@@ -1,7 +1,7 @@
 import { RecentMap } from "../base/recent_map.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 
-/** Compiled statements by their text; those that were not used for a while are closed. */
+/** Caches compiled statements by their SQL, and finalizes the least recently used ones. */
 export class StatementCache {
   readonly #statements: RecentMap<string, CompiledStatement>;
 
@@ -9,12 +9,12 @@ export class StatementCache {
     this.#statements = new RecentMap(countMax);
   }
 
-  /** To look at, not to run. */
+  /** Returns a statement for inspection only. Use `take` to run it. */
   find(sql: string): CompiledStatement | undefined {
     return this.#statements.get(sql);
   }
 
-  /** The statement is the caller's until it is `put` back: while it runs nobody else can get or close it. */
+  /** Checks out a statement until `put` returns it. Meanwhile no other caller can take or finalize it. */
   take(sql: string): CompiledStatement | undefined {
     const statement = this.#statements.get(sql);
     if (statement === undefined || statement.isTaken) return undefined;
@@ -22,12 +22,12 @@ export class StatementCache {
     return statement;
   }
 
-  /** The statement must be reset. */
+  /** The statement must already have been reset. */
   put(sql: string, statement: CompiledStatement): void {
     statement.isTaken = false;
     if (this.#statements.get(sql) === statement) return;
     const gone = this.#statements.set(sql, statement);
-    // One that is taken comes back, and finds its place or makes another one.
+    // An evicted statement that is still in use is not finalized; `put` will add it again.
     if (gone?.isTaken === false) gone.engine.finalize();
   }
 

@@ -1,6 +1,6 @@
 import type { Statement } from "./values.ts";
 
-/** About what statements take in memory. */
+/** Estimates the memory that the statements occupy, in bytes. */
 export function statementsSize(statements: readonly Statement[]): number {
   return statements.reduce((bytes, statement) => bytes + statementSize(statement), 0);
 }

@@ -2,10 +2,10 @@ import type { EngineFile } from "./engine.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** What all temporary files of a connection may hold together. */
+/** The byte budget shared by all temporary files of one connection. */
 export class TemporarySpace {
   readonly bytesMax: number;
-  /** A write was refused since this was last set to false. */
+  /** Set when a write is rejected. The session resets it. */
   wasExceeded = false;
   #bytes = 0;
 
@@ -28,8 +28,8 @@ export class TemporarySpace {
 }
 
 /**
- * A temporary file of SQLite, in memory outside of WebAssembly: unlike the memory of an instance, it is given back
- * when the file is closed.
+ * A SQLite temporary file, held in memory outside WebAssembly. Unlike instance memory, it is released when
+ * the file is closed.
  */
 export class TemporaryFile implements EngineFile {
   readonly #space: TemporarySpace;
@@ -76,7 +76,7 @@ export class TemporaryFile implements EngineFile {
     const chunks = Math.ceil(this.#size / CHUNK_BYTES);
     this.#space.giveBack((this.#chunks.length - chunks) * CHUNK_BYTES);
     this.#chunks.length = chunks;
-    // What is cut off must read as zeros if the file grows over it again.
+    // The truncated region must read as zeros if the file grows again.
     this.#chunks.at(-1)?.fill(0, this.#size - (chunks - 1) * CHUNK_BYTES);
   }
 

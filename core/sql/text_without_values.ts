@@ -1,9 +1,12 @@
-/** Characters that are shown: enough to recognise a statement. */
+/** The number of characters shown, which is enough to recognize a statement. */
 const SHOWN_LENGTH_MAX = 200;
-/** Characters that are read: a long value or comment may come first. */
+/** The number of characters scanned. It is larger because a long value or comment may come first. */
 const READ_LENGTH_MAX = 4_000;
 
-/** Comments, values, then what may hold digits or quotes and is no value: parameters, quoted names, words. */
+/**
+ * Matches comments, literals, and tokens that may contain digits or quotes but are not literals: parameters,
+ * quoted names and words.
+ */
 const PARTS = new RegExp(
   [
     String.raw`(?:--[^\n]*|/\*[^]*?(?:\*/|$)|\s)+`,
@@ -14,7 +17,10 @@ const PARTS = new RegExp(
   "gu",
 );
 
-/** The beginning of a statement for operators and logs: `?` stands for each value, which may be a secret of its client. */
+/**
+ * Returns the start of a statement for operators and logs. Literals are replaced with `?` because they may be
+ * sensitive.
+ */
 export function textWithoutValues(sql: string): string {
   const read = sql.slice(0, READ_LENGTH_MAX);
   let text = "";

@@ -1,15 +1,15 @@
 /** SQLite's five storage classes as JavaScript values. */
 
-/** `bigint` only where a number would lose digits. A REAL is a number, an INTEGER a safe number or a bigint. */
+/** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
 
 /**
- * A value to bind. A number that is a safe integer and not -0 is bound as INTEGER, another number as REAL;
- * `{ real }` forces REAL (so that 3.0 stays a REAL in a column without a type); booleans become 0 and 1.
+ * A value to bind. A safe integer other than -0 is bound as INTEGER, and any other number as REAL. `{ real }`
+ * forces REAL, so that 3.0 stays a REAL in an untyped column. Booleans become 0 and 1.
  */
 export type SqlParameter = SqlValue | boolean | { readonly real: number };
 
-/** By position, or by name with or without the prefix `:`, `@`, `$`. */
+/** Positional or named parameters. Names may omit the `:`, `@` or `$` prefix. */
 export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]: SqlParameter };
 
 export interface Statement {
@@ -18,19 +18,22 @@ export interface Statement {
 }
 
 /**
- * What SQLite would keep with a client's connection. Statements run on connections that many clients share, so they bring it
- * along where it differs from that of a fresh one.
+ * A client's connection state. Many clients share each SQLite connection, so a request carries this state
+ * whenever it differs from the defaults.
  */
 export interface ClientState {
   readonly foreignKeys: boolean;
-  /** With foreign keys switched off, for a batch: refuse it when it leaves rows without those they refer to. */
+  /** Whether to reject a batch that runs with foreign keys off and leaves dangling references. */
   readonly checksForeignKeys?: boolean;
-  /** What `last_insert_rowid()` and `changes()` say. Missing in what a member of an older version passes on: 0. */
+  /**
+   * The values of `last_insert_rowid()` and `changes()`. They default to 0, because older nodes omit them
+   * when forwarding.
+   */
   readonly lastInsertRowid?: number | bigint;
   readonly changes?: number | bigint;
 }
 
-/** Rows of one table that a request would change. */
+/** The number of rows that a request would change in one table. */
 export interface TableChanges {
   readonly table: string;
   readonly added: number;
@@ -40,23 +43,23 @@ export interface TableChanges {
 
 /** `json`, `msgpack`, or the name of a format that a protocol has registered. */
 export type ResultFormat = string;
-/** Of the formats of the API; others have one shape. */
+/** Applies only to the API formats. Other formats have a fixed row shape. */
 export type RowShape = "arrays" | "objects";
 
 /**
- * An answer, encoded where its SQL ran, so that the main thread only copies it. In the formats of the API the bytes are keys and
- * values without the map around them: others can be added.
+ * A response that was encoded where its SQL ran, so that the main thread only has to copy it. In the API
+ * formats, the bytes are keys and values without the enclosing map, so that more fields can be appended.
  */
 export interface EncodedFields {
   readonly format: ResultFormat;
-  /** Number of keys in `bytes`, in the formats of the API. */
+  /** The number of keys in `bytes`, for the API formats. */
   readonly count: number;
   readonly bytes: Uint8Array;
-  /** Missing in what a member of an older version passes on. */
+  /** Absent in responses relayed from older nodes. */
   readonly outcome?: StatementOutcome;
 }
 
-/** What the last statement did, for whoever cannot read the bytes. */
+/** The outcome of the last statement, for callers that do not decode the response bytes. */
 export interface StatementOutcome {
   readonly rowCount: number;
   readonly changes: number | bigint;

@@ -7,7 +7,7 @@ import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 
 const SCHEMA_COOKIE_OFFSET = 40;
 
-/** The files of a reader: one read-only database, as it was at one log index. */
+/** A reader's file system, which exposes one read-only database as of one Raft log index. */
 export class ViewFiles implements EngineFileSystem {
   readonly temporarySpace: TemporarySpace;
   readonly #database: ViewDatabaseFile;
@@ -31,17 +31,23 @@ export class ViewFiles implements EngineFileSystem {
     return this.#database.viewIndex;
   }
 
-  /** Only while no transaction is open. */
+  /** Must not be called while a transaction is open. */
   moveTo(index: LogIndex): void {
     this.#database.moveTo(index);
   }
 
-  /** SQLite changes this number with the schema (https://sqlite.org/fileformat2.html#schema_cookie). */
+  /**
+   * Returns the number that SQLite changes on every schema change
+   * (https://sqlite.org/fileformat2.html#schema_cookie).
+   */
   schemaCookie(): number {
     return this.#database.schemaCookie();
   }
 
-  /** Asked before each page, since one operation may read millions of them. When it says yes, SQLite sees an I/O error. */
+  /**
+   * Polled before each page read, because one operation may read millions of pages. If it returns true,
+   * SQLite gets an I/O error.
+   */
   set shouldStop(shouldStop: () => boolean) {
     this.#database.shouldStop = shouldStop;
   }
@@ -51,7 +57,10 @@ class ViewDatabaseFile implements EngineFile {
   readonly #source: ViewSource;
   readonly #pageSize: number;
   readonly #scratch: Uint8Array;
-  /** Page 1 as presented. SQLite reads 16 bytes of it at the start of each transaction. */
+  /**
+   * Page 1 as presented to SQLite. It is cached because SQLite reads 16 bytes of it at the start of each
+   * transaction.
+   */
   readonly #firstPage: Uint8Array;
   #hasFirstPage = false;
   #pageCount = 0;
@@ -107,7 +116,7 @@ class ViewDatabaseFile implements EngineFile {
     return this.#firstPage;
   }
 
-  /** The end of an overflow chain is read without going through SQLite's cache, in part. */
+  /** Serves partial page reads, which SQLite makes at the end of an overflow chain, bypassing its cache. */
   #readScratch(pageNumber: number): Uint8Array {
     if (!this.#source.readPage(pageNumber, this.#scratch)) this.#scratch.fill(0);
     return this.#scratch;

@@ -26,7 +26,10 @@ const SCHEMA = [
   "CREATE TRIGGER logged AFTER INSERT ON item BEGIN INSERT INTO log(what, item) VALUES ('add ' || new.kind, new.id); END",
 ];
 
-/** One request. Many violate a constraint, some are large enough to spill a small cache, some change the schema. */
+/**
+ * Generates one request. Many violate a constraint, some are large enough to spill a small cache, and some
+ * change the schema.
+ */
 function randomRequest(random: SeededRandom, round: number): Step[] {
   const id = () => random.integer(1, 400);
   const kind = () => random.pick(["red", "green", "blue"]);
@@ -77,7 +80,7 @@ function randomRequest(random: SeededRandom, round: number): Step[] {
   return random.pick(makers)();
 }
 
-/** The same request natively, as one transaction. False when it failed. */
+/** Runs the request as one transaction in native SQLite, and returns whether it succeeded. */
 function runNatively(native: DatabaseSync, steps: readonly Step[]): boolean {
   const isAlone = steps.length === 1;
   try {
@@ -100,7 +103,7 @@ function nativeRows(native: DatabaseSync, sql: string): unknown[][] {
   return native.prepare(sql).all().map((row) => Object.values(row));
 }
 
-/** Opens the bytes as a file in native SQLite; the file is gone afterwards. */
+/** Opens the bytes as a temporary file in native SQLite. */
 function withNativeFile<T>(bytes: Uint8Array, use: (native: DatabaseSync) => T): T {
   const directory = Deno.makeTempDirSync();
   try {
@@ -121,10 +124,10 @@ for (const seed of [1, 2, 3]) {
     const random = new SeededRandom(seed);
     const native = new DatabaseSync(":memory:");
     const pages = new MemoryPages(random.pick([512, 1024, 4096]));
-    // A cache of a few pages makes SQLite spill in the middle of transactions; a small WAL makes it checkpoint often.
+    // A tiny cache forces spills in the middle of transactions, and a small WAL forces frequent checkpoints.
     const limits = { cacheKib: 32, walBytesMax: 100_000 };
     const database = await SqlDatabase.open({ pages, seed, limits });
-    // A second store that is given the same frames, as a follower is.
+    // This second store receives the same frames, as a follower would.
     const follower = new MemoryPages(pages.pageSize);
     const reader = await database.openReader();
     const expected = new Map<number, unknown[][][]>();

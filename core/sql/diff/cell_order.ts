@@ -1,4 +1,4 @@
-/** SQLite's order of values (https://sqlite.org/datatype3.html#sort_order), between the rows of two connections. */
+/** Compares values from two connections in SQLite's sort order (https://sqlite.org/datatype3.html#sort_order). */
 import { type EngineStatement, StorageClass } from "../engine.ts";
 
 const RANKS: Readonly<Record<number, number>> = {
@@ -11,7 +11,11 @@ const RANKS: Readonly<Record<number, number>> = {
 
 const SPACE = 0x20;
 
-/** Negative when the value of `a` comes first. @param collation one of SQLite's own three: no query runs with another */
+/**
+ * Returns a negative number if the value in `a` sorts first.
+ *
+ * @param collation one of SQLite's three built-in collations; queries cannot use any other
+ */
 export function compareCells(
   a: EngineStatement,
   b: EngineStatement,
@@ -23,7 +27,10 @@ export function compareCells(
   return RANKS[typeA]! - RANKS[typeB]! || compareOfRank(a, typeA, b, typeB, column, collation);
 }
 
-/** The same type and the same value: 1 is not 1.0, and 'a' is not 'A' in any collation. */
+/**
+ * Whether both type and value are identical: 1 differs from 1.0, and 'a' differs from 'A' regardless of
+ * collation.
+ */
 export function isSameCell(a: EngineStatement, b: EngineStatement, column: number): boolean {
   const type = a.columnType(column);
   return type === b.columnType(column) && compareOfRank(a, type, b, type, column, "BINARY") === 0;
@@ -40,7 +47,7 @@ function compareOfRank(
   if (typeA === StorageClass.null) return 0;
   if (typeA === StorageClass.blob) return compareBytes(a.columnBlob(column), b.columnBlob(column));
   if (typeA === StorageClass.text) return compareTexts(a.columnText(column), b.columnText(column), collation);
-  // JavaScript compares a bigint with a number exactly.
+  // Comparing a bigint with a number is exact in JavaScript.
   const x = typeA === StorageClass.integer ? a.columnInteger(column) : a.columnReal(column);
   const y = typeB === StorageClass.integer ? b.columnInteger(column) : b.columnReal(column);
   return x < y ? -1 : x > y ? 1 : 0;
@@ -59,7 +66,7 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** Behind a NUL that both have, SQLite looks at the lengths only. */
+/** Implements NOCASE. After a NUL that both strings share, SQLite compares only their lengths. */
 function compareWithoutCase(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {

@@ -6,7 +6,7 @@ import { ComparedDatabase, type ComparisonOptions, type Definition, folded } fro
 import type { DiffResult, DiffTask } from "./diff_types.ts";
 import { RowCopies } from "./row_copies.ts";
 
-/** What has one name on both sides, or is on one side only. */
+/** The two definitions of one schema object. Either side may be missing. */
 interface Pair {
   readonly before: Definition | undefined;
   readonly after: Definition | undefined;
@@ -15,10 +15,10 @@ interface Pair {
 const latest = ({ before, after }: Pair): Definition => (after ?? before)!;
 
 /**
- * What has to change in the database `from` so that it becomes `to`.
+ * Computes the changes that turn the database `from` into `to`.
  *
- * @param options `rowBytesMax`: rows are listed until they take about so much
- * @throws NodeError as a query; `not_found` for a table that no side has
+ * @param options `rowBytesMax` is the approximate maximum total size of the listed rows
+ * @throws NodeError any query error, or `not_found` if the requested table exists on neither side
  */
 export async function compareDatabases(
   sources: readonly [from: PageSource, to: PageSource],
@@ -73,7 +73,10 @@ class Comparison {
     return { answer: { schema, tables }, unlisted: compared.flatMap(({ unlisted }) => unlisted ?? []) };
   }
 
-  /** What users made, or what belongs to one table. Tables come by their names, each before its indexes and triggers. */
+  /**
+   * Returns all user-created objects, or the objects of one table. They are sorted by table name, with each
+   * table before its indexes and triggers.
+   */
   #pairs(only: string | undefined): Pair[] {
     const byName = (database: ComparedDatabase): Map<string, Definition> =>
       new Map(
@@ -93,7 +96,7 @@ class Comparison {
       .sort((a, b) => place(a) < place(b) ? -1 : 1);
   }
 
-  /** Those whose rows are compared. */
+  /** Selects the tables whose rows are compared. */
   #tables(pairs: readonly Pair[], only: string | undefined): Pair[] {
     if (only === undefined) {
       return pairs.filter(({ before, after }) => before?.storesRows || after?.storesRows);

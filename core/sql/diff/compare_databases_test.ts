@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { ComparedFiles, type Counted } from "../../../tests/support/compared_files.ts";
 import { ENGINE_NAMES } from "../engine.ts";
 
-/** Compares a database with what further statements make of it. */
+/** Compares the database created by `base` with the same database after `change`. */
 function changing(base: string, change: string, table?: string): Promise<Counted> {
   return new ComparedFiles(base, `${base}; ${change}`).count(100, table);
 }
@@ -181,7 +181,7 @@ for (const engine of ENGINE_NAMES) {
     const limits = { temporaryBytesMax: 0, heapBytesMax: 1_000_000, cacheKib: 64 };
     const { tables } = await new ComparedFiles(made(2_000), made(2_001), engine, { limits }).count();
     deepStrictEqual(tables.map(({ added, changed }) => [added, changed]), shapes.map(() => [1, 0]));
-    // The same limits stop a sort.
+    // Confirm that these limits are too small for a sort.
     const otherKey = made(2_000).replace("(k, v)", "(k PRIMARY KEY, v)");
     await rejects(
       new ComparedFiles(made(2_000), otherKey, engine, { limits }).count(),

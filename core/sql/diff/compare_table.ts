@@ -1,4 +1,7 @@
-/** Reads a table on both sides in one order, side by side. It holds no rows but those that it lists. */
+/**
+ * Compares a table by reading both sides in the same order and merging them. Only the listed rows are held in
+ * memory.
+ */
 import { type EngineStatement, type RowChange, StorageClass } from "../engine.ts";
 import { compareCells, isSameCell } from "./cell_order.ts";
 import type { ComparedDatabase, NextRow, TableShape } from "./compared_database.ts";
@@ -8,7 +11,7 @@ import { matchRows, type RowMatching } from "./row_matching.ts";
 
 export interface TableSide {
   readonly database: ComparedDatabase;
-  /** Undefined: it lacks the table. */
+  /** Undefined if the table does not exist on this side. */
   readonly shape: TableShape | undefined;
 }
 
@@ -16,22 +19,22 @@ export interface TableTask {
   readonly start: DiffPlace;
   readonly rowsMax: number;
   readonly copies: RowCopies;
-  /** Goes on behind the rows that are listed. */
+  /** Whether to keep counting differences after the last listed row. */
   readonly countsAll: boolean;
 }
 
 export interface ComparedTable {
   readonly diff: TableDiff;
-  /** The first row that differs and is not listed. */
+  /** The position of the first differing row that was not listed. */
   readonly unlisted: DiffPlace | undefined;
 }
 
-/** The rows of one side. */
+/** Iterates over the rows of one side. */
 class Cursor {
   readonly row: EngineStatement;
   readonly #next: NextRow;
   hasRow: boolean;
-  /** Rows before the present one. */
+  /** The number of rows before the current one. */
   passed: number;
 
   constructor(row: EngineStatement, next: NextRow, passed: number) {
@@ -50,7 +53,7 @@ class Cursor {
 export function compareTable(from: TableSide, to: TableSide, task: TableTask): ComparedTable {
   const shapes = [from.shape, to.shape].filter((shape) => shape !== undefined);
   const matching = matchRows(shapes, from.database.isUtf16 || to.database.isUtf16);
-  // OFFSET finds a place again whatever the key is, and passes a row many times faster than it is compared.
+  // OFFSET can resume with any kind of key, and skipping a row is many times faster than comparing it.
   const read = <T>({ database, shape }: TableSide, passed: number, use: (cursor: Cursor) => T): T =>
     database.read(
       `${matching.select(shape)} LIMIT -1 OFFSET ${passed}`,

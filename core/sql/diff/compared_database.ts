@@ -14,24 +14,27 @@ export interface ComparisonOptions {
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
-  /** On the clock. */
+  /** The deadline, in terms of `clock.nowMs()`. */
   readonly deadlineMs: Milliseconds;
 }
 
-/** An entry of the schema. */
+/** A schema object. */
 export interface Definition {
   readonly type: string;
   readonly name: string;
-  /** The table that it belongs to. */
+  /** The table that the object belongs to. */
   readonly table: string;
   readonly sql: string;
-  /** Users did not make it, but SQLite, a virtual table or walraft. */
+  /** Whether the object was created by SQLite, a virtual table or walraft rather than by a user. */
   readonly isInternal: boolean;
-  /** A table whose rows are not those of another table, or computed. */
+  /**
+   * Whether this is a table that stores its own rows, rather than computing them or reading them from another
+   * table.
+   */
   readonly storesRows: boolean;
 }
 
-/** A column in the order of rows. */
+/** One column of a table's sort key. */
 export interface KeyColumn {
   readonly name: string;
   readonly collation: string;
@@ -40,34 +43,34 @@ export interface KeyColumn {
 
 export interface TableShape {
   readonly name: string;
-  /** As `SELECT *` gives them. */
+  /** The columns in the order of `SELECT *`. */
   readonly columns: readonly string[];
-  /** Empty: none is declared. */
+  /** Empty if the table declares no primary key. */
   readonly key: readonly KeyColumn[];
-  /** SQLite allows NULL in such a key, and in any number of rows. */
+  /** Whether the key may contain NULL, which SQLite allows in any number of rows. */
   readonly keyMayBeNull: boolean;
 }
 
-/** Says whether there is a row. */
+/** Advances to the next row and returns whether there is one. */
 export type NextRow = () => boolean;
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
 const integer = (row: EngineStatement, column: number): number => Number(row.columnInteger(column));
 
-/** `hidden` of `PRAGMA table_xinfo`; 2 and 3 are generated columns. */
+/** A value of the `hidden` column in `PRAGMA table_xinfo`. The values 2 and 3 mark generated columns. */
 const HIDDEN_IN_VIRTUAL_TABLE = 1;
-/** An index of full texts that shows the rows of another table. */
+/** Matches a full-text index whose content is stored in another table. */
 const EXTERNAL_CONTENT = /^CREATE VIRTUAL[^]*[(,]\s*content\s*=\s*(?!''|"")[^\s,)]/i;
-/** They lie in the header of the file, and programs keep the version of their schema there. */
+/** These values are stored in the file header, and applications use them to version their schema. */
 const PRAGMAS = ["user_version", "application_id"];
 
-/** Names are the same to SQLite when they differ in the case of ASCII letters only. */
+/** Normalizes a name as SQLite does, ignoring the case of ASCII letters only. */
 export function folded(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
-/** One side of a comparison: a connection of its own to pages that do not change. */
+/** One side of a comparison: a dedicated connection to an immutable set of pages. */
 export class ComparedDatabase {
   readonly isUtf16: boolean;
   readonly #session: SqlSession;
@@ -105,7 +108,8 @@ export class ComparedDatabase {
     );
     const kinds = new Map(this.#all("PRAGMA main.table_list", (row) => [text(row, 1), text(row, 2)]));
     const external = new Set(entries.filter(({ sql }) => EXTERNAL_CONTENT.test(sql)).map(({ name }) => name));
-    // SQLite goes by the name, and so takes the table of such an index for a part of it when it is called `INDEX_content`.
+    // SQLite detects shadow tables by name, so it mistakes an external content table called `INDEX_content`
+    // for one.
     const isShadow = (name: string): boolean =>
       kinds.get(name) === "shadow" && !external.has(name.replace(/_content$/, ""));
     const owners = new Set(kinds.keys().filter(isShadow).map((name) => name.replace(/_[^_]*$/, "")));
@@ -136,7 +140,7 @@ export class ComparedDatabase {
     return {
       name: table,
       columns: columns.map(({ name }) => name),
-      // An INTEGER PRIMARY KEY has no index: it is the rowid.
+      // An INTEGER PRIMARY KEY is the rowid, so it has no index.
       key: indexed ?? declared.map(({ name }) => ({ name, collation: "BINARY", isDescending: false })),
       keyMayBeNull: indexed !== undefined && declared.some(({ isFilled }) => !isFilled),
     };
@@ -159,7 +163,7 @@ export class ComparedDatabase {
   }
 
   /**
-   * Runs a query as one of a client, which may not read all tables of walraft's own.
+   * Runs a query with a client's permissions, which exclude some system tables.
    *
    * @throws NodeError
    */
@@ -167,7 +171,7 @@ export class ComparedDatabase {
     const session = this.#session;
     const run = (row: EngineStatement): T => {
       const step = (): boolean => row.step();
-      // Both sides are read at once, and each has to word its own errors.
+      // Reads from the two sides are interleaved, and each session must translate its own errors.
       return use(row, () => session.guard(step));
     };
     return session.guard(() =>

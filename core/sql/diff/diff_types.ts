@@ -1,8 +1,11 @@
-/** What a comparison of two databases finds. The names are those of the HTTP API. */
+/** The results of comparing two databases. Field names match the HTTP API. */
 import type { RowChange } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 
-/** `{ real }` is a REAL that a number would not tell from an INTEGER. Of a long text or blob, only the beginning is there. */
+/**
+ * `{ real }` is a REAL that would look like an INTEGER as a plain number. `{ begins, bytes }` is a truncated
+ * string or blob.
+ */
 export type DiffValue = SqlValue | { readonly real: number } | {
   readonly begins: string | Uint8Array;
   readonly bytes: number;
@@ -10,20 +13,23 @@ export type DiffValue = SqlValue | { readonly real: number } | {
 
 export interface RowDiff {
   readonly change: RowChange;
-  /** A value for each column of the `TableDiff`; null where the row is missing. */
+  /** One value per column of the `TableDiff`, or null if the row does not exist on this side. */
   readonly before: readonly DiffValue[] | null;
   readonly after: readonly DiffValue[] | null;
-  /** Of a changed row: positions of the columns that differ. */
+  /** For a changed row, the indexes of the columns that differ. */
   readonly differs: readonly number[];
 }
 
 export interface TableDiff extends Readonly<Record<RowChange, number>> {
   readonly table: string;
-  /** Those of both sides. On a side that lacks one, it is NULL. */
+  /** The columns of both sides. A column that is missing on one side reads as NULL there. */
   readonly columns: readonly string[];
-  /** Positions of the columns by which rows are matched. Empty: the sides have no key in common, so rows are matched by all values. */
+  /**
+   * The indexes of the columns used to match rows. Empty if the sides have no common key; rows are then
+   * matched on all values.
+   */
   readonly key: readonly number[];
-  /** The first ones, in the order of the key. */
+  /** The first differing rows, in key order. */
   readonly rows: readonly RowDiff[];
 }
 
@@ -31,12 +37,12 @@ export interface SchemaDiff {
   /** `table`, `index`, `view`, `trigger`, or `pragma`. */
   readonly type: string;
   readonly name: string;
-  /** The statement that makes it; null where it is missing. */
+  /** The statement that creates the object, or null if the object does not exist on this side. */
   readonly before: string | null;
   readonly after: string | null;
 }
 
-/** A place among the rows of a table: so many rows of each side lie before it. */
+/** A position in a table comparison, given as the number of preceding rows on each side. */
 export interface DiffPlace {
   readonly table: string;
   readonly from: number;
@@ -44,15 +50,18 @@ export interface DiffPlace {
 }
 
 export type DiffTask =
-  /** Compares the schemas, and counts the rows of all tables or of one. `rowsMax` of each table are listed. */
+  /**
+   * Compares the schemas and counts differing rows in one table or all tables. Lists up to `rowsMax` rows per
+   * table.
+   */
   | { readonly kind: "count"; readonly table?: string | undefined; readonly rowsMax: number }
-  /** Lists as many rows as fit into an answer. */
+  /** Lists as many rows as fit in one response. */
   | { readonly kind: "list"; readonly start: DiffPlace };
 
 export interface DiffResult {
   readonly answer:
     | { readonly schema: readonly SchemaDiff[]; readonly tables: readonly TableDiff[] }
     | Pick<TableDiff, "table" | "rows">;
-  /** For each table with rows that are not listed, the first of these. */
+  /** The position of the first unlisted row in each table that has any. */
   readonly unlisted: readonly DiffPlace[];
 }

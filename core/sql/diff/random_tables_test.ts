@@ -1,4 +1,7 @@
-/** Random pairs of tables. What is expected comes from joins in another SQLite, which share nothing with a merge in order. */
+/**
+ * Compares random pairs of tables. Expected results come from joins in native SQLite, which are independent
+ * of the merge under test.
+ */
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
@@ -9,7 +12,7 @@ import type { DiffValue, RowDiff } from "./diff_types.ts";
 
 const SEEDS = 80;
 
-/** Neighbours in the order of some collation, type or encoding. */
+/** Values that sort next to each other under some collation, type or encoding. */
 const VALUES = [
   ...[
     "NULL",
@@ -33,9 +36,9 @@ const TYPES = ["", "", "", "TEXT", "INT", "REAL", "NUMERIC"];
 
 interface Shape {
   readonly kind: "rowid" | "integer" | "index" | "without_rowid";
-  /** Of the kinds `index` and `without_rowid`. */
+  /** Used only for the kinds `index` and `without_rowid`. */
   readonly key: readonly { name: string; collation: string; direction: string }[];
-  /** Types of the columns a, b, c; there is d, or e, on one side only. */
+  /** The types of columns a, b and c. The extra column, d or e, exists on one side only. */
   readonly types: readonly string[];
   readonly extra: "d" | "e" | undefined;
   readonly generated: "VIRTUAL" | "STORED" | undefined;
@@ -62,7 +65,7 @@ class Drawing {
     };
   }
 
-  /** Mostly the same. */
+  /** Returns a shape that is usually equal or similar to `shape`. */
   otherShape(shape: Shape): Shape {
     const other = this.shape();
     const key = this.#key(shape.key.map(({ name }) => name).reverse());
@@ -89,7 +92,7 @@ class Drawing {
     }));
   }
 
-  /** The rowid, a, b, c, and a value for the extra column. */
+  /** Each row holds the rowid, a, b, c and a value for the extra column. */
   rows(count: number): string[][] {
     return Array.from({ length: count }, () => [
       `${this.#random.integer(-5, 55)}`,
@@ -125,7 +128,7 @@ function script(
     INSERT OR IGNORE INTO ${table} (${given.filter(Boolean).join(", ")}) VALUES ${tuples.join(", ")}`;
 }
 
-/** When a row of x is one of y; undefined: they have no key in common. */
+/** Returns the condition that matches a row of x with a row of y, or undefined if they have no common key. */
 function joinOf(x: Shape, y: Shape): string | undefined {
   const names = ({ kind, key }: Shape) =>
     kind === "rowid" || kind === "integer" ? kind : key.map(({ name }) => name).sort().join();
@@ -140,7 +143,7 @@ function joinOf(x: Shape, y: Shape): string | undefined {
   return [...equal, ...tie].join(" AND ");
 }
 
-/** A value in a form that tells types apart. */
+/** Formats a value together with its type. */
 function spelled(value: DiffValue): string {
   if (value === null) return "null";
   if (typeof value === "string") return `text ${Buffer.from(value).toString("hex")}`;
@@ -178,7 +181,7 @@ function expectedLines(
     select([table], join === undefined ? "" : `WHERE NOT EXISTS (SELECT 1 FROM ${other} WHERE ${join})`)
       .flat();
   const added = alone("y", "x");
-  // Without a key, each row cancels one with the same values.
+  // Without a key, each removed row cancels out one added row with the same values.
   const removed = alone("x", "y").filter((row) => {
     const at = join === undefined ? added.indexOf(row) : -1;
     if (at >= 0) added.splice(at, 1);
@@ -193,7 +196,7 @@ function expectedLines(
   ].sort();
 }
 
-/** The columns that a diff has, in any order. */
+/** Returns the columns expected in the diff, sorted by name. */
 function columnsOf(x: Shape, y: Shape): string[] {
   const names = [x, y].flatMap((
     { kind, extra, generated },

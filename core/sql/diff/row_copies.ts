@@ -2,13 +2,13 @@ import { LIMITS } from "../../base/limits.ts";
 import { type EngineStatement, type RowChange, StorageClass } from "../engine.ts";
 import type { DiffValue, RowDiff } from "./diff_types.ts";
 
-/** What a row, and a value that is no text or blob, count for in the size of an answer. */
+/** The estimated response size of each row and each value, excluding string and blob contents. */
 const ROW_BYTES = 64;
 const VALUE_BYTES = 16;
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Copies the rows of one answer out of SQLite, and knows when there are enough. */
+/** Copies the rows for one response out of SQLite and tracks the remaining byte budget. */
 export class RowCopies {
   #bytesLeft: number;
 
@@ -59,7 +59,7 @@ export class RowCopies {
   }
 }
 
-/** A character that was cut in two is left out. */
+/** Decodes UTF-8, dropping a final character that truncation split. */
 function decode(bytes: Uint8Array, isCut: boolean): string {
   const text = UTF8.decode(bytes);
   return isCut ? text.replace(/\ufffd$/, "") : text;

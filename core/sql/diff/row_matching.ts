@@ -1,22 +1,28 @@
-/** How the rows of a table on one side find those on the other: both sides are read in one order. Pure. */
+/**
+ * Plans how to match a table's rows across the two sides, by choosing one order in which to read both.
+ * Performs no I/O.
+ */
 import { quoted } from "../writer/stored_table.ts";
 import { folded, type KeyColumn, type TableShape } from "./compared_database.ts";
 
-/** A term of ORDER BY. */
+/** One ORDER BY term. */
 export interface OrderTerm extends Omit<KeyColumn, "name"> {
-  /** Position in the result. */
+  /** The index of the column in the result. */
   readonly column: number;
 }
 
 export interface RowMatching {
-  /** The first columns of both queries, as `TableDiff` names them. Further ones are there for the order only. */
+  /**
+   * The leading columns of both queries, as named in `TableDiff`. Any further columns are used only for
+   * sorting.
+   */
   readonly columns: readonly string[];
-  /** See `TableDiff`. */
+  /** See `TableDiff.key`. */
   readonly key: readonly number[];
   readonly order: readonly OrderTerm[];
-  /** Position of the rowid, where it tells rows apart that have NULL in their key. */
+  /** The index of the rowid column, if it is needed to distinguish rows that have NULL in their key. */
   readonly rowid: number | undefined;
-  /** The query of a side, without LIMIT; undefined: that side lacks the table. */
+  /** Builds one side's query, without LIMIT. `shape` is undefined if that side lacks the table. */
   select(shape: TableShape | undefined): string;
 }
 
@@ -25,8 +31,8 @@ const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
 const ascending = (column: number): OrderTerm => ({ column, collation: "BINARY", isDescending: false });
 
 /**
- * @param shapes of the sides that have the table; the last one says how columns are called and ordered
- * @param hasUtf16 a side stores its texts so
+ * @param shapes the table's shape on each side that has it; the last one determines column names and order
+ * @param hasUtf16 whether either side stores text as UTF-16
  */
 export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): RowMatching {
   const declared = columnsOf(shapes);
@@ -36,7 +42,7 @@ export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): Row
   const columns = isByRowid ? [rowidName!, ...declared] : declared;
   const names = columns.map(folded);
   const terms = key?.map(({ name, ...term }) => ({ ...term, column: names.indexOf(folded(name)) })) ??
-    // 1 and 1.0 are equal in the order: their types follow the columns.
+    // 1 and 1.0 sort as equal, so the values are followed by their types as tiebreakers.
     [...names, ...names].map((_, column) => ascending(column));
   const order = hasUtf16 ? terms.flatMap(inUtf8Order) : terms;
   const hasTies = key !== undefined && shapes.some(({ keyMayBeNull }) => keyMayBeNull);
@@ -65,7 +71,10 @@ function columnsOf(shapes: readonly TableShape[]): string[] {
   return [...byName.values()];
 }
 
-/** Undefined: the sides have none in common, or it needs the rowid and columns have taken all its names. */
+/**
+ * Returns undefined if the sides have no common key, or if the key needs the rowid and columns shadow all its
+ * aliases.
+ */
 function commonKey(
   shapes: readonly TableShape[],
   rowidName: string | undefined,
@@ -78,13 +87,13 @@ function commonKey(
   if (needsRowid && rowidName === undefined) return undefined;
   if (key.length === 0) return [{ name: rowidName!, collation: "BINARY", isDescending: false }];
   if (agreeIn(({ name, collation }) => `${collation} ${folded(name)}`)) return key;
-  // What is unique in any collation is unique in this one.
+  // A key that is unique under any collation is also unique under BINARY.
   return key.map((column) => ({ ...column, collation: "BINARY" }));
 }
 
 /**
- * BINARY orders by the stored bytes, and those of UTF-16 have another order than those of UTF-8. RTRIM always looks at UTF-8, and
- * what it finds equal differs in length only.
+ * BINARY compares stored bytes, which sort differently in UTF-16 and UTF-8. RTRIM always compares UTF-8, and
+ * strings that it considers equal differ only in length, so BINARY can then break the tie.
  */
 function inUtf8Order(term: OrderTerm): OrderTerm[] {
   return term.collation === "BINARY" ? [{ ...term, collation: "RTRIM" }, term] : [term];

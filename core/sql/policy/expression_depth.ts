@@ -1,17 +1,18 @@
 /**
- * An upper bound on the depth of the deepest expression in a statement, without compiling it.
+ * Computes an upper bound on a statement's expression depth without compiling it.
  *
- * The pinned build of SQLite does not check the depth of expressions: a chain of about 3,500 operators such as `1+1+1…`
- * exhausts the stack in the middle of the compiler and costs the instance (promise 7). Deep nesting is stopped by the parser's
- * own limit; what has to be found here are chains of operators on one level. In the tree of a chain each run of operators of
- * one binding strength is as deep as it is long, and runs of different strength hang below each other. The
- * bound is exact for a chain of one operator and may be too high, never too low, for a mixture.
+ * The pinned wa-sqlite build does not check expression depth, so a chain of about 3,500 operators such as
+ * `1+1+1…` overflows the stack in the compiler and kills the instance (promise 7). The parser already limits
+ * nesting, so this check targets operator chains within one nesting level. In the parse tree, a run of
+ * operators with equal precedence is as deep as it is long, and runs with different precedence stack on top
+ * of each other. The bound is exact for a chain of one operator. For mixed operators it may be too high, but
+ * never too low.
  *
- * What it cannot see is an expression that grows out of several statements, such as views that use views. Those still
- * cost the instance, and only that.
+ * The check cannot detect depth that accumulates across statements, such as views built on views. Such an
+ * expression still kills the instance, but nothing else.
  */
 
-/** Binding strength of the operators written as words; larger binds tighter (https://sqlite.org/lang_expr.html). */
+/** The precedence of keyword operators. Higher values bind more tightly (https://sqlite.org/lang_expr.html). */
 const WORD_STRENGTH: ReadonlyMap<string, number> = new Map([
   ["OR", 0],
   ["AND", 1],
@@ -46,9 +47,9 @@ const SYMBOL_STRENGTH: ReadonlyMap<string, number> = new Map([
   ["~", 9],
 ]);
 const STRENGTHS = 10;
-/** The rest of a longer operator must not count again. */
+/** Two-character operators, whose second character must not count as another operator. */
 const SYMBOL_PAIRS: ReadonlySet<string> = new Set(["||", "->", "<<", ">>", "<=", ">=", "<>", "==", "!="]);
-/** No word that matters is longer. */
+/** The length of the longest relevant keyword. */
 const WORD_LENGTH_MAX = 8;
 const SPACE = 0x20;
 const PARENTHESIS_OPEN = 0x28;
@@ -57,7 +58,7 @@ const COMMA = 0x2c;
 const SEMICOLON = 0x3b;
 const QUOTES: ReadonlyMap<number, string> = new Map([[0x27, "'"], [0x22, '"'], [0x60, "`"], [0x5b, "]"]]);
 
-/** Words that end an expression on their level. They are reserved, so they cannot be names. */
+/** Keywords that end the current expression. They are reserved, so they cannot be identifiers. */
 const SEPARATORS: ReadonlySet<string> = new Set([
   "ELSE",
   "FROM",
@@ -75,10 +76,10 @@ const SEPARATORS: ReadonlySet<string> = new Set([
   "WHERE",
 ]);
 
-/** One parenthesis or CASE. */
+/** One nesting level, opened by a parenthesis or CASE. */
 class Level {
   isCase = false;
-  /** Longest run of operators of each strength in the expression so far, and the runs that go on. */
+  /** For each precedence, the longest operator run in the expression so far, and the current run. */
   readonly #longest = new Uint32Array(STRENGTHS);
   readonly #running = new Uint32Array(STRENGTHS);
   #operandDepth = 0;
@@ -116,7 +117,7 @@ class Level {
   }
 }
 
-/** The levels that are open, kept for the next time one is opened: a list of 100,000 rows opens as many. */
+/** The stack of open levels. Level objects are reused, because a list of 100,000 rows opens 100,000 levels. */
 class Levels {
   readonly #levels: Level[] = [new Level()];
   #top = 0;
@@ -125,7 +126,7 @@ class Levels {
     return this.#levels[this.#top]!;
   }
 
-  /** Levels around the innermost one. */
+  /** The number of levels that enclose the current one. */
   get outerCount(): number {
     return this.#top;
   }
@@ -155,9 +156,10 @@ class Levels {
 }
 
 /**
- * See the head of this file. Linear in the length of the text.
+ * Returns the upper bound described at the top of this file, in time linear in the length of the SQL.
  *
- * @param depthMax a text that nests deeper is read no further: each level costs memory. The result is larger then, but not the depth.
+ * @param depthMax scanning stops beyond this nesting depth, because each level uses memory; the result then
+ * exceeds `depthMax` but is not the true depth
  */
 export function expressionDepth(sql: string, depthMax: number): number {
   const levels = new Levels();
@@ -194,13 +196,13 @@ function noteWord(levels: Levels, word: string, previousWord: string): void {
   if (strength !== undefined) levels.current.operator(strength);
   else if (word === "CASE") levels.open(true);
   else if (word === "END" && levels.current.isCase) levels.close();
-  // `IS DISTINCT FROM` goes on.
+  // The FROM in `IS DISTINCT FROM` does not end the expression.
   else if (SEPARATORS.has(word) && !(word === "FROM" && previousWord === "DISTINCT")) {
     levels.current.endExpression();
   }
 }
 
-/** End of the token at `position`; negative for white space, comments, literals and quoted names. */
+/** Returns the end of the token at `position`, negated for whitespace, comments, literals and quoted names. */
 function endOfToken(sql: string, position: number, code: number): number {
   if (isLetter(code) || isDigit(code)) {
     let end = position + 1;
@@ -209,7 +211,7 @@ function endOfToken(sql: string, position: number, code: number): number {
   }
   if (code <= SPACE) return -(position + 1);
   if (code === COMMA || code === PARENTHESIS_OPEN || code === PARENTHESIS_CLOSE) return position + 1;
-  // A doubled quote reads as two literals, one after the other: no operator is lost.
+  // An escaped quote scans as two adjacent literals, which does not affect the operator count.
   const closing = QUOTES.get(code);
   if (closing !== undefined) return -endAfter(sql, closing, position + 1);
   const pair = sql.slice(position, position + 2);
@@ -223,7 +225,7 @@ function endAfter(sql: string, text: string, from: number): number {
   return found < 0 ? sql.length : found + text.length;
 }
 
-/** No text shorter than this can be deeper: each level of depth takes an operator and an operand. */
+/** Whether SQL of this length could exceed `depth`. Each level needs at least an operator and an operand. */
 export function canBeDeeperThan(depth: number, sqlLength: number): boolean {
   return sqlLength >= 2 * depth;
 }
@@ -236,7 +238,7 @@ function isDigit(code: number): boolean {
   return code >= 0x30 && code <= 0x39;
 }
 
-/** Digits may hold a point, an exponent, a hexadecimal number: all of it one token. */
+/** Includes the dot, so that decimals scan as one token, as exponents and hexadecimal numbers do. */
 function isWordPart(code: number): boolean {
   return isLetter(code) || isDigit(code) || code === 0x24 || code === 0x2e;
 }

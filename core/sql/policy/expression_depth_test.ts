@@ -21,7 +21,7 @@ Deno.test("runs of different operators are counted apart, and lists do not add u
 });
 
 Deno.test("nesting adds to the chain around it", () => {
-  // A parenthesis is a level of its own: it may be the call of a function.
+  // Each parenthesis counts as a level, because it may be a function call.
   assert.equal(expressionDepth("SELECT 1 + (2 + (3 + 4 + 5))"), 7);
   assert.equal(expressionDepth("SELECT CASE WHEN a THEN 1 + 2 ELSE 3 END + 4"), 4);
   const nested = Array.from({ length: 10 }).reduce((inner: string) => `(${inner}${"+1".repeat(400)})`, "1");

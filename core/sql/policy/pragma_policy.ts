@@ -1,9 +1,9 @@
 /**
- * The PRAGMAs that are allowed; all others are refused. A list of what is allowed, because each release of SQLite may
- * add a PRAGMA that changes files or the state of a connection which many callers share.
+ * Defines which PRAGMAs are allowed. This is an allowlist because any SQLite release may add a PRAGMA that
+ * modifies files or the state of a connection that many clients share.
  */
 
-/** With any argument, or none: they only report. */
+/** PRAGMAs that are read-only with or without an argument. */
 const REPORTING: ReadonlySet<string> = new Set([
   "collation_list",
   "compile_options",
@@ -26,7 +26,7 @@ const REPORTING: ReadonlySet<string> = new Set([
   "table_xinfo",
 ]);
 
-/** Without an argument they report; with one they would change the connection or the file format. */
+/** PRAGMAs that are read-only without an argument, but would change the connection or file format with one. */
 const REPORTING_WITHOUT_ARGUMENT: ReadonlySet<string> = new Set([
   "analysis_limit",
   "auto_vacuum",
@@ -63,7 +63,7 @@ const REPORTING_WITHOUT_ARGUMENT: ReadonlySet<string> = new Set([
   "writable_schema",
 ]);
 
-/** They change the database itself, in pages that are replicated, or last until the end of the transaction. */
+/** PRAGMAs that are safe because they change only replicated pages, or last only until the transaction ends. */
 const CHANGING: ReadonlySet<string> = new Set([
   "application_id",
   "defer_foreign_keys",
@@ -83,7 +83,10 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ["page_size", "the page size of a database is fixed when it is created"],
 ]);
 
-/** `PRAGMA name`, with a value or without. Nowhere may two parts take the same spaces: a million of them would take days. */
+/**
+ * Matches `PRAGMA name` with an optional value. No two parts may match the same whitespace, or backtracking
+ * over a million spaces would take days.
+ */
 const SETTING =
   /^\s*PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]+)['"]?(?:\s*\))?)?(?:\s*;)?\s*$/i;
 
@@ -92,23 +95,24 @@ const SWITCH = /^(?:\d+|on|off|yes|no|true|false)$/i;
 const OFF = /^(?:0|off|no|false)$/i;
 
 /**
- * Settings that programs ask for when they open a database, and that hold here anyway or would change nothing that anybody could
- * see: the values that are taken, and the query whose answer is that of SQLite with such a setting. "" stands for no value.
+ * Settings that applications commonly request on connect, and that are either already in effect or have no
+ * visible effect here. Each entry gives the accepted values ("" means no value) and a query that returns what
+ * SQLite would return.
  */
 const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: string]>> = {
   journal_mode: [/^(wal)?$/i, "SELECT 'wal' AS journal_mode"],
   foreign_keys: [/^([1-9]\d*|on|yes|true)$/i, "SELECT 1 AS foreign_keys WHERE 0"],
-  // sqlite-wasm has no such PRAGMA. The bytes of a text tell, once the schema is read.
+  // sqlite-wasm lacks this PRAGMA. Once the schema is loaded, the bytes of a string reveal the encoding.
   encoding: [
     /^(utf-?8)?$/i,
     "SELECT CASE hex(CAST('a' AS BLOB)) WHEN '61' THEN 'UTF-8' WHEN '6100' THEN 'UTF-16le' ELSE 'UTF-16be' END " +
     "AS encoding FROM (SELECT count(*) FROM sqlite_schema)",
   ],
-  // Writers wait in line whatever the value is.
+  // Writers are queued regardless of this value.
   busy_timeout: [/^\d+$/, "SELECT $value AS timeout"],
-  // A write is on the disks of a majority before it is answered, which is more than any value asks for.
+  // A write is durable on a majority before it is acknowledged, which is stronger than any of these levels.
   synchronous: [/^(\d|off|normal|full|extra)$/i, "SELECT 0 AS synchronous WHERE 0"],
-  // Nodes copy their logs into the files by themselves.
+  // Nodes checkpoint automatically.
   wal_checkpoint: [
     /^(passive|full|restart|truncate)?$/i,
     "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed",
@@ -116,21 +120,21 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   wal_autocheckpoint: [NUMBER, "SELECT $value AS wal_autocheckpoint"],
   journal_size_limit: [NUMBER, "SELECT $value AS journal_size_limit"],
   locking_mode: [/^normal$/i, "SELECT 'normal' AS locking_mode"],
-  // How much a connection keeps in memory, and where: each node decides that.
+  // Each node controls how much memory its connections use.
   cache_size: [NUMBER, "SELECT 0 AS cache_size WHERE 0"],
   cache_spill: [SWITCH, "SELECT 0 AS cache_spill WHERE 0"],
   mmap_size: [NUMBER, "SELECT $value AS mmap_size"],
   shrink_memory: [/^$/, "SELECT 0 AS shrink_memory WHERE 0"],
   temp_store: [/^([0-2]|default|file|memory)$/i, "SELECT 0 AS temp_store WHERE 0"],
   threads: [NUMBER, "SELECT $value AS threads"],
-  // How a query is planned, or read, without another answer.
+  // These settings affect how a query is planned or executed, but not its result.
   analysis_limit: [NUMBER, "SELECT $value AS analysis_limit"],
   automatic_index: [SWITCH, "SELECT 0 AS automatic_index WHERE 0"],
   read_uncommitted: [SWITCH, "SELECT 0 AS read_uncommitted WHERE 0"],
   cell_size_check: [SWITCH, "SELECT 0 AS cell_size_check WHERE 0"],
   checkpoint_fullfsync: [SWITCH, "SELECT 0 AS checkpoint_fullfsync WHERE 0"],
   fullfsync: [SWITCH, "SELECT 0 AS fullfsync WHERE 0"],
-  // There are no functions that a schema could misuse.
+  // A schema has no access to functions that it could misuse.
   trusted_schema: [SWITCH, "SELECT 0 AS trusted_schema WHERE 0"],
   ignore_check_constraints: [OFF, "SELECT 0 AS ignore_check_constraints WHERE 0"],
   legacy_alter_table: [OFF, "SELECT 0 AS legacy_alter_table WHERE 0"],
@@ -140,14 +144,14 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   writable_schema: [OFF, "SELECT 0 AS writable_schema WHERE 0"],
 };
 
-/** The query that stands for a PRAGMA which would change nothing; undefined for every other text. */
+/** Returns the query that replaces a no-op PRAGMA, or undefined for any other SQL. */
 export function settledPragma(sql: string): string | undefined {
   const [, name = "", value = ""] = SETTING.exec(sql) ?? [];
   const [values, response] = SETTLED[name.toLowerCase()] ?? [];
   return values?.test(value) ? response?.replace("$value", value) : undefined;
 }
 
-/** Why the PRAGMA is refused; undefined when it is allowed. */
+/** Returns the reason for rejecting the PRAGMA, or undefined if it is allowed. */
 export function rejectPragma(name: string, argument: string): string | undefined {
   const pragma = name.toLowerCase();
   if (REPORTING.has(pragma) || CHANGING.has(pragma)) return undefined;

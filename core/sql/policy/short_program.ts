@@ -1,16 +1,22 @@
 import type { SqlSession } from "../sql_session.ts";
 
-/** A text that is longer is not looked at. A longer program takes milliseconds to compile, as each session has to. */
+/**
+ * Longer SQL and longer programs never run inline: they take milliseconds to compile, and every session must
+ * compile them.
+ */
 const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
-/** Tables and indexes: a session that is opened, or meets another schema, loads 100 of them in a millisecond. */
+/**
+ * The maximum number of schema objects. A session loads about 100 per millisecond when it opens or the schema
+ * changes.
+ */
 const SCHEMA_SIZE_MAX = 500;
 
 /**
- * Operations of SQLite's virtual machine (https://sqlite.org/opcode.html) that take a few microseconds each: they move along an
- * index, compare, copy, and change a row. Not here: functions, most of which may take any time; `Count` and `Clear`, which walk
- * through a whole table in one step; `RowData`, with which recursive queries go on; triggers, which are programs of their own;
- * virtual tables.
+ * Virtual machine operations (https://sqlite.org/opcode.html) that take only a few microseconds each, such as
+ * stepping through an index, comparing, copying or changing a row. The list excludes functions, most of which
+ * can run arbitrarily long; `Count` and `Clear`, which scan a whole table in one step; `RowData`, which
+ * drives recursive queries; triggers, which are separate programs; and virtual tables.
  */
 const SHORT_OPERATIONS = words(`
   Init Goto Halt Transaction Noop Explain Trace Once Close Gosub Return BeginSubrtn InitCoroutine
@@ -26,22 +32,22 @@ const SHORT_OPERATIONS = words(`
   OpenWrite HaltIfNull MemMax RowSetAdd RowSetRead RowSetTest FkCheck FkCounter FkIfZero
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
-/** Those that cost no more than arithmetic on the same values. */
+/** Functions that cost no more than arithmetic on the same values. */
 const SHORT_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
 `);
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
-/** Those that add or compare. */
+/** Aggregates that only add or compare. */
 const SHORT_AGGREGATES = words("count sum total avg min max");
 
-/** Columns of EXPLAIN. */
+/** Column indexes in the output of EXPLAIN. */
 const OPCODE_COLUMN = 1;
 const P4_COLUMN = 5;
 const TEXT = new TextDecoder();
 
 /**
- * Whether each operation of a statement's program takes microseconds. How many it runs depends on the data: that is for whoever
- * runs it to limit. Call it inside `guard`.
+ * Whether every operation in the statement's program takes only microseconds. The number of operations
+ * depends on the data, so the caller must limit it. Must be called inside `guard`.
  *
  * @throws NodeError, SqliteError
  */
@@ -64,7 +70,7 @@ export function isShortText(session: SqlSession, sql: string): boolean {
   });
 }
 
-/** @param operand the fourth one, as EXPLAIN writes it: a function with its number of arguments */
+/** @param operand the P4 operand as EXPLAIN prints it, which for a function is its name and argument count */
 function isShort(opcode: string, operand: string): boolean {
   if (SHORT_OPERATIONS.has(opcode)) return true;
   const functionName = operand.replace(/\(.*$/, "");

@@ -45,12 +45,12 @@ const LONG = [
   "PRAGMA user_version",
 ];
 
-/** Compiles a text, and asks as after its second run. */
+/** Compiles the query, then calls `findShort` twice, as if the query had run twice. */
 function isShortQuery(reader: ReaderSession, sql: string, viewIndex: number): boolean {
   try {
     queryJson(reader, sql, [], viewIndex);
   } catch {
-    // Parameters are missing.
+    // Missing parameters are expected; the statement only needs to be compiled.
   }
   strictEqual(reader.findShort(sql), undefined, "with the first run");
   return reader.findShort(sql) !== undefined;
@@ -60,7 +60,7 @@ function isShortWrite(database: SqlDatabase, sql: string): boolean {
   try {
     database.execute(sql);
   } catch {
-    // Parameters are missing.
+    // Missing parameters are expected; the statement only needs to be compiled.
   }
   strictEqual(database.writer.isShort(sql), false, "with the first run");
   return database.writer.isShort(sql);

@@ -37,7 +37,7 @@ const TEMPORARY_OBJECTS: ReadonlySet<number> = new Set([
   Action.createTempView,
 ]);
 
-/** Compiled statements may be out of date after one of these. */
+/** Actions that may invalidate compiled statements. */
 const SCHEMA_CHANGES: ReadonlySet<number> = new Set([
   Action.createIndex,
   Action.createTable,
@@ -52,7 +52,7 @@ const SCHEMA_CHANGES: ReadonlySet<number> = new Set([
   Action.dropVirtualTable,
 ]);
 
-/** Actions whose first argument is a new or changed object, or a table that is read or written. */
+/** Actions whose first argument names the object being created, changed, read or written. */
 const NAMES_FIRST: ReadonlySet<number> = new Set([
   ...SCHEMA_CHANGES,
   Action.delete,
@@ -70,7 +70,7 @@ const NAMES_SECOND: ReadonlySet<number> = new Set([
   Action.alterTable,
 ]);
 
-/** Actions that change a table which is there; its name is the first argument, but for ALTER TABLE. */
+/** Actions that change an existing table. The table name is the first argument, except for ALTER TABLE. */
 const TABLE_CHANGES: ReadonlySet<number> = new Set([
   Action.delete,
   Action.dropTable,
@@ -80,37 +80,43 @@ const TABLE_CHANGES: ReadonlySet<number> = new Set([
 ]);
 const NO_TABLES: readonly string[] = [];
 
-/** Names that walraft keeps to itself, shadow tables of a virtual table `walraft` included. */
+/** Names reserved for walraft, including the shadow tables of a virtual table named `walraft`. */
 const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
 
-/** Of these, what anybody may read; procedures change it (`procedures/built_in/`). */
+/** The system tables that any client may read. Only built-in procedures write to them (`procedures/built_in/`). */
 const SHOWN_NAME = /^sqlite_walraft_(modules|jobs|timers|cache)$/i;
 
-/** What the authorizer saw while one statement was compiled. */
+/** The accesses that the authorizer observed while one statement was compiled. */
 export interface StatementFacts {
-  /** Something was accessed at all. VACUUM accesses nothing. */
+  /** Whether the authorizer was called at all. VACUUM never calls it. */
   readonly hasAccess: boolean;
-  /** Rows, or objects of the schema. */
+  /** Whether the statement may insert or update rows or schema objects. */
   readonly adds: boolean;
   readonly changesSchema: boolean;
-  /** Tables whose rows or columns it changes, some of them more than once. */
+  /** The tables whose rows or columns the statement changes. May contain duplicates. */
   readonly changedTables: readonly string[];
-  /** ALTER TABLE does not tell the authorizer the new name. */
+  /**
+   * Whether this is ALTER TABLE, which needs an extra check because the authorizer does not receive the new
+   * name.
+   */
   readonly altersTable: boolean;
-  /** A trigger or view runs inside, so RAISE(FAIL) is possible. */
+  /** Whether the statement runs a trigger or view, which makes RAISE(FAIL) possible. */
   readonly hasInner: boolean;
-  /** Some PRAGMAs act while they are compiled, so a compiled one must not be kept. */
+  /** Whether this is a PRAGMA. Some PRAGMAs take effect during compilation, so they must not be cached. */
   readonly isPragma: boolean;
-  /** What it does to a savepoint: allowed inside a transaction only, so a compiled one must not be kept. */
+  /**
+   * The savepoint operation, if any. Such statements are allowed only inside a transaction, so they must not
+   * be cached.
+   */
   readonly savepoint: "BEGIN" | "RELEASE" | "ROLLBACK" | undefined;
 }
 
 type Mode = "user" | "transaction" | "internal" | "vacuum";
 
 /**
- * What a statement may do. It asks SQLite's own compiler (the authorizer), so comments, quoting and names of every kind
- * cannot deceive it. It also judges what SQLite compiles at run time on behalf of a statement, such as the
- * accesses of a virtual table to other tables.
+ * Decides what a statement may do. The policy runs as SQLite's authorizer, so comments, quoting and unusual
+ * names cannot evade it. It also covers SQL that SQLite compiles at run time on a statement's behalf, such as
+ * a virtual table's accesses to other tables.
  */
 export class StatementPolicy {
   #mode: Mode = "user";
@@ -153,7 +159,7 @@ export class StatementPolicy {
     return reject(action, first, second, database);
   }
 
-  /** Forgets what was seen before; call it before each statement is compiled. */
+  /** Resets the recorded facts. Must be called before each statement is compiled. */
   begin(): void {
     this.#rejection = undefined;
     this.#hasAccess = false;
@@ -179,17 +185,17 @@ export class StatementPolicy {
     };
   }
 
-  /** Why something was denied since `begin`. */
+  /** The reason for the first denial since `begin`, if any. */
   get refusal(): string | undefined {
     return this.#rejection;
   }
 
-  /** Runs walraft's own statements. */
+  /** Runs walraft's internal statements, which bypass the policy. */
   internally<T>(work: () => T): T {
     return this.#in("internal", work);
   }
 
-  /** Runs a statement inside a transaction over several requests: savepoints are allowed there. */
+  /** Runs a statement inside an interactive transaction, where savepoints are allowed. */
   inTransaction<T>(work: () => T): T {
     return this.#in("transaction", work);
   }
@@ -211,9 +217,10 @@ export class StatementPolicy {
 }
 
 /**
- * Inside of a statement of walraft's own, a trigger of a user's may fire, by a foreign key: it keeps away from walraft's tables.
+ * Whether a user's trigger is accessing a system table. A foreign key action can fire such a trigger during
+ * an internal statement, and the trigger must still obey the policy.
  *
- * @param inner the trigger, or a part of the statement, which has a reserved name then
+ * @param inner the trigger's name, or a reserved name if the access comes from part of the internal statement
  */
 function isOfUser(action: number, table: string, inner: string): boolean {
   if (inner === "" || !NAMES_FIRST.has(action) || !isReservedName(table) || isReservedName(inner)) {
@@ -254,7 +261,7 @@ function reject(action: number, first: string, second: string, database: string)
   }
 }
 
-/** VACUUM INTO attaches the file it would write; VACUUM attaches a nameless temporary database. */
+/** Plain VACUUM attaches an unnamed temporary database, whereas VACUUM INTO attaches its output file. */
 function rejectInVacuum(action: number, first: string): string | undefined {
   if (action !== Action.attach || first === "") return undefined;
   return "VACUUM INTO would write a file of this node; download a backup instead";

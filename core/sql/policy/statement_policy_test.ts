@@ -3,10 +3,10 @@ import { ENGINE_NAMES } from "../engine.ts";
 import { settledPragma } from "./pragma_policy.ts";
 import { codeOf, errorOf, queryJson, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-/** In a batch it is obeyed (writer/foreign_key_check_test.ts). */
+/** This PRAGMA is rejected on its own but honored in a batch (see writer/foreign_key_check_test.ts). */
 const ALONE = "PRAGMA foreign_keys = OFF";
 
-/** Statement by statement, with a word its refusal must contain. */
+/** Rejected statements, each with a pattern that its error message must match. */
 const REJECTED: [string, RegExp][] = [
   ["ATTACH 'x.db' AS other", /one database/],
   ["ATTACH '' AS other", /one database/],
@@ -162,7 +162,7 @@ Deno.test("harmless PRAGMAs and EXPLAIN are allowed everywhere", async () => {
 
 Deno.test("the policy also holds for what SQLite compiles at run time", async () => {
   const database = await openPrepared();
-  // An FTS5 table may name any table as its content, and reads it with statements of its own.
+  // An FTS5 table can use any table as its content, and reads it with internal statements.
   database.execute(
     "CREATE VIRTUAL TABLE spy USING fts5(key, answer, content='walraft_idempotency', content_rowid='created_at_ms')",
   );

@@ -10,13 +10,13 @@ const WATCH_AWAITS = `(onAwait) => {
   });
 }`;
 
-/** The promises of one call that were awaited, or rejected without a handler. */
+/** Tracks the promises that one call awaited, and the promises that were rejected without a handler. */
 export class AsyncWork {
   readonly #context: QuickJSContext;
   readonly #stopTracking: () => void;
-  /** Holds a raw value for as long as it takes to make a handle from it. */
+  /** Scratch storage for converting a raw QuickJS value into a handle. */
   readonly #slot: QuickJSHandle;
-  /** By raw value. The handle keeps the promise alive, so that its address is not reused. */
+  /** Unhandled rejections by raw value. The handle keeps the promise alive so that its address is not reused. */
   readonly #unhandled = new Map<bigint, QuickJSHandle>();
   readonly #awaited: QuickJSHandle[] = [];
 

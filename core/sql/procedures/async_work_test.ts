@@ -3,7 +3,7 @@ import { moduleText } from "../../../tests/support/module_text.ts";
 import { callModule, deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-/** The module has none of the bundled library, so these results hold for modules stored by any version. */
+/** The module omits the bundled library, so the results apply to modules deployed by any version. */
 async function withModule(procedures: string, topLevel = ""): Promise<SqlDatabase> {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a UNIQUE)");

@@ -1,23 +1,23 @@
-/** What procedures have done, for the metrics of a node. */
+/** Procedure and job counters for the node's metrics. */
 export interface CallTotals {
-  /** Of the procedures of users. */
+  /** Counts calls to user procedures only. */
   calls: number;
   failedCalls: number;
   callMs: number;
   addedJobs: number;
   takenJobs: number;
-  /** From when a job was due until it was taken. */
+  /** The total time between jobs becoming due and being taken. */
   jobWaitMs: number;
   doneJobs: number;
-  /** Attempts, by the word of the worker or by the end of its lease. */
+  /** Counts failed attempts, whether the worker reported the failure or its lease expired. */
   failedJobs: number;
-  /** Jobs whose last attempt has failed. */
+  /** Counts jobs whose final attempt failed. */
   givenUpJobs: number;
 }
 
 export type JobCount = Exclude<keyof CallTotals, "calls" | "failedCalls" | "callMs">;
 
-/** Sums that go from sessions to their executor, and from there to the node. */
+/** Accumulates counters as they pass from sessions to their executor, and from there to the node. */
 export class CallCounts {
   #totals: Partial<CallTotals> | undefined;
 
@@ -34,7 +34,7 @@ export class CallCounts {
     return this.#totals?.[name] ?? 0;
   }
 
-  /** What was added since the last call; undefined: nothing. */
+  /** Returns and resets the counters, or returns undefined if nothing was added. */
   take(): Partial<CallTotals> | undefined {
     const totals = this.#totals;
     this.#totals = undefined;

@@ -9,20 +9,20 @@ import { SessionTables } from "./session_tables.ts";
 import type { SharedCode } from "./shared_code.ts";
 import { sourceLines } from "./source_lines.ts";
 
-/** A module of the database that was called. */
+/** A module that this session has looked up for a call. */
 export interface KnownModule {
   readonly name: string;
   readonly hash: string;
   readonly procedures: readonly string[];
   readonly reads: readonly string[];
   readonly toSource: RunningScript["toSource"];
-  /** Started with the first call that it has to answer. */
+  /** Loaded on the first call that needs it. */
   script: Script | undefined;
 }
 
 const { name: TABLE } = MODULE_TABLE;
 
-/** The modules of one session that were called, in a memory of their own. */
+/** The modules that one session has called. They run in a WebAssembly memory dedicated to that session. */
 export class LoadedModules {
   readonly #deps: ProcedureRunDeps;
   readonly #engine: ScriptEngine | undefined;
@@ -31,7 +31,7 @@ export class LoadedModules {
   readonly #tables: SessionTables;
   readonly #modules = new Map<string, KnownModule>();
   #memory: ScriptMemory | undefined;
-  /** What the scripts speak to. */
+  /** The current run, which receives the scripts' host calls. */
   #running: ProcedureRun | undefined;
 
   constructor(
@@ -47,7 +47,7 @@ export class LoadedModules {
     this.#tables = new SessionTables(deps.session, deps.clock, () => {});
   }
 
-  /** They can run without `prepare`. */
+  /** Whether scripts can run without a call to `prepare`. */
   get isReady(): boolean {
     return this.#engine === undefined || this.#memory?.isSpent === false;
   }
@@ -63,19 +63,18 @@ export class LoadedModules {
     }
   }
 
-  /** Gives the memory back. */
+  /** Releases the script memory. */
   close(): void {
     this.#modules.clear();
     this.#memory?.close();
     this.#memory = undefined;
   }
 
-  /** A script runs. */
   get isRunning(): boolean {
     return this.#running !== undefined;
   }
 
-  /** @throws NodeError when there is none */
+  /** @throws NodeError if the module does not exist */
   find(name: string): KnownModule {
     const [stored] = this.#tables.all(`SELECT hash FROM ${TABLE} WHERE name = ?`, name);
     if (stored === undefined) {
@@ -94,7 +93,7 @@ export class LoadedModules {
     return module;
   }
 
-  /** @throws NodeError when it does not run any more */
+  /** @throws NodeError if the module fails to load */
   scriptOf(module: KnownModule): Script {
     if (module.script?.isClosed === false) return module.script;
     const { name, toSource } = module;
@@ -102,13 +101,13 @@ export class LoadedModules {
     return module.script = this.#start(this.#loading(name, toSource), this.#code.unpack(row?.code, name));
   }
 
-  /** Without a deadline: an error has to be told. */
+  /** Reads the source map without a deadline, so that an error can still be reported after a timeout. */
   #mapOf(name: string): string | null | undefined {
     const read = `SELECT map FROM ${TABLE} WHERE name = ? AND map IS NOT NULL`;
     return this.#deps.session.internal(read, [name], (row) => new TextDecoder().decode(row.columnText(0)));
   }
 
-  /** See `ModuleHost`. */
+  /** See `ModuleHost.inspect`. */
   inspect(name: string, code: string, map: string | null): string {
     return this.#code.tried(code, () => this.#try(name, code, map));
   }
@@ -164,14 +163,14 @@ export class LoadedModules {
   }
 }
 
-/** Scripts need `prepare` first. */
+/** Thrown when a script is run before `prepare` has been called. */
 export class NotPrepared extends NodeError {
   constructor() {
     super("internal", "Cannot run a procedure: its memory is not open");
   }
 }
 
-/** Most errors of most modules are never asked where they come from: the map is read with the first one. */
+/** Loads the source map lazily on the first error, because most modules never need it. */
 function linesOf(readMap: () => string | null | undefined): RunningScript["toSource"] {
   let lines: RunningScript["toSource"] | undefined;
   return (stack) => (lines ??= sourceLines(readMap() ?? ""))(stack);

@@ -4,7 +4,10 @@ import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 
 /** Defaults that do not depend on the node's environment. */
 const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
-/** Maximum JSON length of locales and options. Real ones are far shorter, and ICU cannot be interrupted while it parses them. */
+/**
+ * The maximum JSON length of locales and options. Real ones are far shorter, and ICU cannot be interrupted
+ * while it parses them.
+ */
 const SETTINGS_LENGTH_MAX = 2_048;
 /** Creating a formatter costs about as much as using it 50 times, and a module uses only a few. */
 const FORMATTERS_MAX = 64;

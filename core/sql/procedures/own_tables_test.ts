@@ -26,7 +26,7 @@ async function shop(): Promise<SqlDatabase> {
   return database;
 }
 
-/** What stock SQLite makes of the file, which is then checked as an upload. */
+/** Modifies the database file with native SQLite, then validates it as an upload. */
 async function elsewhere(database: SqlDatabase, change: (file: DatabaseSync) => void): Promise<void> {
   const directory = Deno.makeTempDirSync();
   try {
@@ -105,7 +105,7 @@ Deno.test("a module whose stored code was damaged says so, and is deployed again
 Deno.test("what a user makes that refers to walraft's own tables does not reach them from inside", async () => {
   const database = await shop();
   database.execute("INSERT INTO item VALUES (1, 1)", [], { idempotencyKey: "k", keyTable: "hidden" });
-  // The removal of a module deletes the row that refers to it, and that fires a trigger of the user's.
+  // Removing the module cascades to the referencing row, which fires the user's trigger.
   database.batch([
     "CREATE TABLE own(module REFERENCES sqlite_walraft_modules(name) ON DELETE CASCADE)",
     "INSERT INTO own VALUES ('shop')",

@@ -5,12 +5,12 @@ import type { SqlValue } from "../values.ts";
 
 const UTF8_BYTES_MAX = 3;
 
-/** The code of a module as its database has it: with a library, a fifth of its length. */
+/** Compresses a module's code for storage. Code with a bundled library shrinks to about a fifth of its size. */
 export function packCode(code: string): Uint8Array {
   return new Uint8Array(deflateRawSync(code, { level: 9 }));
 }
 
-/** @throws NodeError for what somebody has written into a file by hand */
+/** @throws NodeError if the stored value is invalid, for example because the file was edited by hand */
 export function unpackCode(stored: SqlValue | undefined): string {
   try {
     const bytes = inflateRawSync(stored as Uint8Array, {

@@ -6,11 +6,11 @@ import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
 const MODULES = new URL("../../../tests/formats/modules/", import.meta.url).pathname;
 
-/** JSON texts in the form that plain mode writes. */
+/** Generates JSON in the form that plain mode writes. */
 const { json } = fc.letrec<{ json: string }>((tie) => {
   const key = fc.oneof(
     fc.constantFrom("int64", "base64", "real", "object", "__proto__", "toJSON", "constructor", "then"),
-    // Objects put integer keys first.
+    // Exclude integer keys, which JavaScript objects reorder.
     fc.string().filter((name) => !/^\d+$/.test(name)),
   );
   const leaf = fc.oneof(

@@ -16,7 +16,7 @@ import {
   ScriptStopped,
 } from "./script_engine.ts";
 
-/** The columns of the row that CALL has: what the procedure has returned, as JSON, and the lines that it has printed, or null. */
+/** The row that CALL returns: the procedure's result as JSON, and its printed output or null. */
 export type ProcedureResponse = readonly [result: string, printed: string | null];
 
 export interface ProcedureRunDeps {
@@ -26,28 +26,28 @@ export interface ProcedureRunDeps {
   readonly onPrinted?: ScriptEngine["onPrinted"];
 }
 
-/** Runs a statement of a procedure in the transaction that is open. */
+/** Runs one of a procedure's statements in the open transaction. */
 export type RunStatement = (statement: Statement, target: ResponseTarget) => EncodedFields;
 
-/** A call, or the first run of a module. */
+/** Describes a procedure call or the initial load of a module. */
 export interface RunningScript {
   readonly title: string;
-  /** Milliseconds that it may compute, its statements not counted. */
+  /** The time limit for JavaScript execution, excluding time spent in SQL statements. */
   readonly limit: { readonly name: string; readonly value: Milliseconds };
   readonly runStatement: RunStatement;
-  /** Names the places of a stack in the files of the author. */
+  /** Maps a stack trace to the author's source files. */
   readonly toSource: (stack: string) => string;
 }
 
 type Thrown = NonNullable<ErrorDetails["thrown"]>;
 
-/** What a module's code tells of an error. */
+/** An error as reported by a module's code. */
 interface ThrownError {
   readonly name?: string;
   readonly message: string;
   readonly code?: string | number;
   readonly stack?: string;
-  /** Place in the errors of the statements of this call. */
+  /** If the error came from a SQL statement, its number among this call's statement errors. */
   readonly statement?: number;
 }
 
@@ -57,23 +57,23 @@ export const RESPONSE_LIMITS = {
   bytesName: "procedure_answer_bytes",
 };
 const UTF8 = new TextDecoder();
-/** Errors of statements that a procedure may throw on as they are. */
+/** The number of recent statement errors kept so that a procedure can rethrow them unchanged. */
 const ERRORS_KEPT = 64;
-/** What QuickJS has not because a procedure must not wait. */
+/** Matches errors about globals that are deliberately missing because procedures must not wait. */
 const MISSING = /^'?(fetch|WebSocket|XMLHttpRequest|setTimeout|setInterval|setImmediate)'? is not defined$/;
 
-/** One call of a procedure, or the first run of a module: its statements, its time, what it prints, how it ends. */
+/** Tracks the statements, time limit, printed output and outcome of one procedure call or module load. */
 export class ProcedureRun implements ScriptHost {
   readonly #script: RunningScript;
   readonly #deps: ProcedureRunDeps;
-  /** Of its last statements, by the number of the error. */
+  /** The most recent statement errors, by error number. */
   readonly #errors = new Map<number, NodeError>();
   #errorCount = 0;
   readonly #lines: string[] = [];
   #printedLength = 0;
-  /** When it has had its time, without that of its statements. */
+  /** The script's deadline. It is extended by the time spent in SQL statements. */
   #endMs: Milliseconds;
-  /** A statement has ended the session, or the transaction. */
+  /** Set when a statement has killed the session or ended the transaction. */
   #failure: { readonly error: unknown } | undefined;
 
   constructor(script: RunningScript, deps: ProcedureRunDeps) {
@@ -82,7 +82,10 @@ export class ProcedureRun implements ScriptHost {
     this.#endMs = deps.clock.nowMs() + script.limit.value;
   }
 
-  /** @param run gives the text of the module: `=` and the result, or `!` and the error, both as JSON */
+  /**
+   * @param run returns the module's output: `=` followed by the result, or `!` followed by the error, both as
+   * JSON
+   */
   answer(run: () => string): ProcedureResponse {
     const text = this.guard(run);
     if (text.startsWith("=")) return [text.slice(1), this.#takePrinted() ?? null];
@@ -105,7 +108,7 @@ export class ProcedureRun implements ScriptHost {
     return new NodeError("procedure_failed", text, details);
   }
 
-  /** @throws NodeError, SqliteError, and what a statement has ended the session with */
+  /** @throws NodeError, SqliteError, or the error with which a statement killed the session */
   guard<T>(run: () => T): T {
     try {
       const result = run();
@@ -127,7 +130,7 @@ export class ProcedureRun implements ScriptHost {
     return new NodeError("statement_timeout", message, { limit, ...this.#details({ stack: scriptStack }) });
   }
 
-  /** Where it was, and what it had printed, as far as there is such. */
+  /** Builds error details from the stack trace and printed output, where available. */
   #details({ stack, ...others }: Thrown): Pick<ErrorDetails, "thrown" | "printed"> {
     const thrown = stack ? { ...others, stack: this.#script.toSource(stack) } : others;
     const printed = this.#takePrinted();
@@ -148,7 +151,7 @@ export class ProcedureRun implements ScriptHost {
     if (space > 0) this.#lines.push(line.slice(0, space));
   }
 
-  /** For its answer or its error. */
+  /** Returns and clears the printed output, for inclusion in the response or error. */
   #takePrinted(): string | undefined {
     if (this.#lines.length === 0) return undefined;
     const cut = this.#printedLength - 1 - LIMITS.procedurePrintedLengthMax;
@@ -158,7 +161,7 @@ export class ProcedureRun implements ScriptHost {
   }
 
   ask(sql: string, values: string): string {
-    // It is stopped soon, but goes on for some steps.
+    // After a failure, the script runs for a few more steps before it is interrupted.
     if (this.#failure !== undefined) return "{}";
     const { session, clock, writers } = this.#deps;
     const { connection } = session;
@@ -171,7 +174,8 @@ export class ProcedureRun implements ScriptHost {
     } catch (error) {
       if (connection.failure !== undefined || !isOrdinary(error)) return this.#end(error);
       const known = error instanceof SqliteError ? session.toNodeError(error) : error as NodeError;
-      // SQLite has rolled it back. What the procedure did next would be committed statement by statement.
+      // SQLite rolled back the transaction. If the procedure continued, each later statement would commit on
+      // its own.
       if (isInTransaction && connection.isAutocommit()) {
         return this.#end(new NodeError(known.code, `${this.#script.title}: ${known.message}`, known.details));
       }
@@ -211,7 +215,7 @@ export function whileLoading(session: SqlSession): RunStatement {
   };
 }
 
-/** @throws NodeError for what the library of a module never sends */
+/** @throws NodeError if the values are malformed, which never happens with the bundled library */
 function parseValues(values: string): SqlParameters {
   try {
     return toParameters(JSON.parse(values));
@@ -220,13 +224,13 @@ function parseValues(values: string): SqlParameters {
   }
 }
 
-/** A list of values, or an object with their names. */
+/** Converts an array of values or an object of named values. */
 export function toParameters(values: unknown): SqlParameters {
   if (Array.isArray(values)) return values.map(toParameter);
   return Object.fromEntries(Object.entries(values ?? {}).map(([name, value]) => [name, toParameter(value)]));
 }
 
-/** A value as the API has it in JSON. What is no such value is left to whoever binds it. */
+/** Decodes a value from the API's JSON encoding. Invalid values are rejected later, when they are bound. */
 function toParameter(value: unknown): SqlParameter {
   if (typeof value !== "object" || value === null) return value as SqlParameter;
   const { int64, base64, real } = value as { int64?: string; base64?: string; real?: string | number };
@@ -235,7 +239,7 @@ function toParameter(value: unknown): SqlParameter {
   return { real: Number(real) };
 }
 
-/** @param text what the module has made of it: nothing in it is certain */
+/** @param text the module's output, which is untrusted */
 function toThrown(text: string): ThrownError {
   let thrown: { readonly [field in keyof ThrownError]: unknown };
   try {
@@ -256,10 +260,13 @@ function toThrown(text: string): ThrownError {
   };
 }
 
-/** The library that is bundled with a module, from wherever its author has it. */
+/** Matches the path of the library bundled with a module, wherever the author installed it. */
 const LIBRARY = /\bnet\/(?:client|common)\//;
 
-/** The author's line, for protocols whose errors are a number and a text; empty where it is not known. */
+/**
+ * Returns the error's location in the author's code, or "" if unknown. It goes in the message because some
+ * protocols have no error details.
+ */
 function placeIn({ thrown }: Pick<ErrorDetails, "thrown">): string {
   const places = (thrown?.stack ?? "").matchAll(/([^\s()]+:\d+):\d+\)?$/gm).map(([, place]) => place!);
   const place = places.find((each) => !each.startsWith(`${SCRIPT_FILE_NAME}:`) && !LIBRARY.test(each));

@@ -1,4 +1,4 @@
-/** What procedures of users can do to a session, and how it goes on. */
+/** Tests that a session survives misbehaving user procedures. */
 import assert from "node:assert/strict";
 import { sessionDatabase } from "../../../net/client/procedures/session_database.ts";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
@@ -10,7 +10,7 @@ import { callModule, deployModule } from "../../../tests/support/script_module.t
 
 const UNCHECKED = { expressionDepthMax: Infinity };
 
-/** A module `m` whose procedure `ok` has to work after all that the others do. The clock goes on with each look at it. */
+/** Deploys a module `m` with the given procedures, plus `ok`, which checks that the session still works. */
 async function started(
   procedures: string,
   options: Parameters<typeof SqlDatabase.open>[0] = {},
@@ -26,7 +26,7 @@ async function started(
   return database;
 }
 
-/** @returns the error, when the next call has worked and the table is as it was */
+/** Returns the procedure's error, after checking that the next call works and the table is unchanged. */
 async function failing(database: SqlDatabase, procedure: string, input: unknown = null) {
   const error = errorOf(() => callModule(database, `m.${procedure}`, input));
   assert.equal(database.writer.isDead, false);
@@ -73,7 +73,7 @@ Deno.test("a module that cannot be loaded says why, leaves nothing behind, and i
   for (const [code, message] of cases) {
     assert.match(errorOf(() => deployModule(database, "x", code)).message, message);
   }
-  // 1 MB each: what is not given back would not fit.
+  // Each attempt allocates 1 MB, so a leak would exhaust the memory.
   const large = `var kept = "x".repeat(1e6) + Math.random(); throw new Error("no")`;
   for (let i = 0; i < 100; i++) {
     assert.match(errorOf(() => deployModule(database, "x", large)).message, /no$/);
@@ -259,7 +259,7 @@ Deno.test("an error names the lines of its author's files", async () => {
   const broken = { name: "top", hash: "", code: "\nthrow new Error('no')", map };
   const thrown = errorOf(() => database.execute("CALL modules.deploy(?)", [JSON.stringify(broken)]));
   assert.match(thrown.details.thrown!.stack!, /top\.ts:3:1/);
-  // Nobody has checked it.
+  // Source maps are not validated on deployment.
   const unmapped = { ...broken, map: "no map" };
   const other = errorOf(() => database.execute("CALL modules.deploy(?)", [JSON.stringify(unmapped)]));
   assert.match(other.details.thrown!.stack!, /module\.js:2:/);

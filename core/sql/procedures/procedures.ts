@@ -20,43 +20,43 @@ import type { ScriptEngine } from "./script_engine.ts";
 import { type OnOwnWrite, SessionTables } from "./session_tables.ts";
 import { SELECT_SHARED_MODULES, SharedCode, type SharedModule } from "./shared_code.ts";
 
-/** What a session does for the procedures that it runs. */
+/** The services that a session provides to the procedures it runs. */
 export interface ProcedureContext {
   readonly run: RunStatement;
-  /** Runs a batch within the transaction that is open. Missing: nothing is run that needs it. */
+  /** Runs a batch inside the open transaction. Absent in contexts whose procedures never need it. */
   readonly runBatch?: (statements: readonly Statement[], target: ResponseTarget) => EncodedFields;
-  /** Called before walraft's own tables are written. Missing: only procedures run that read. */
+  /** Called before a system table is written. If absent, only read-only procedures may run. */
   readonly onWrite?: OnOwnWrite;
-  /** For procedures that are declared to read. Missing: this one. */
+  /** The context for procedures declared read-only. Defaults to this context. */
   readonly reading?: ProcedureContext;
 }
 
-/** What the sessions of an executor share. Where a part is missing, the session has its own. */
+/** State shared by all sessions of an executor. A session creates its own instance of any omitted part. */
 export interface ProcedureOptions {
   readonly clock: Clock;
-  /** Runs procedures; missing: there are none. */
+  /** The JavaScript engine. If absent, user procedures are unavailable. */
   readonly scripts?: ScriptEngine | undefined;
-  /** What the executor knows of code that databases share. */
+  /** The executor's cache of module code that is shared between databases. */
   readonly code?: SharedCode | undefined;
   readonly counts?: CallCounts | undefined;
-  /** Hears when QuickJS or a module begins to load, and when that has ended. */
+  /** Called when QuickJS or a module starts and finishes loading. */
   readonly onLoading?: ((isLoading: boolean) => void) | undefined;
 }
 
-/** Whether a statement is a CALL that runs JavaScript, and needs `Procedures.prepare`. */
+/** Whether a statement is a CALL that runs JavaScript and therefore needs `Procedures.prepare`. */
 export function needsScripts(sql: string): boolean {
   if (!isCall(sql)) return false;
   const { module = "" } = parseCall(sql) ?? {};
   return module === "modules" || !Object.hasOwn(BUILT_IN, module);
 }
 
-/** Makes the row of a CALL from a `ProcedureResponse`. */
+/** Builds the result row of a CALL from a `ProcedureResponse`. */
 export const PROCEDURE_RESPONSE = "SELECT /*json|text*/ ? AS result, ? AS printed";
 
 const UTF8 = new TextDecoder();
 const TIME_LIMIT = { name: "procedure_ms", value: LIMITS.procedureMsMax };
 
-/** The procedures of one session: those in the modules of its database, and those that every database has. */
+/** Runs one session's procedures, both built-in ones and those in the database's modules. */
 export class Procedures {
   readonly #session: SqlSession;
   readonly #clock: Clock;
@@ -64,7 +64,7 @@ export class Procedures {
   readonly #code: SharedCode;
   readonly #counts: CallCounts;
   #deployed: SharedModule[] = [];
-  /** What the open transaction has done to jobs. */
+  /** Job metric increments from the open transaction. */
   readonly #uncommitted: (readonly [what: JobCount, amount: number])[] = [];
   #fence = new WriteFence();
 
@@ -85,7 +85,7 @@ export class Procedures {
     );
   }
 
-  /** A request that needs scripts may come; if not, `prepare` comes first. */
+  /** Whether scripts can run now. If not, call `prepare` first. */
   get isReady(): boolean {
     return this.#modules.isReady;
   }
@@ -94,15 +94,15 @@ export class Procedures {
     await this.#modules.prepare();
   }
 
-  /** Gives the memory of the modules back. */
+  /** Releases the modules' memory. */
   close(): void {
     this.#modules.close();
   }
 
   /**
-   * Inside a transaction that the caller takes back when it fails.
+   * Must be called inside a transaction, which the caller rolls back on failure.
    *
-   * @throws NodeError, SqliteError, and whatever has ended the session
+   * @throws NodeError, SqliteError, or the error that killed the session
    */
   call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
     const { length } = this.#uncommitted;
@@ -124,7 +124,7 @@ export class Procedures {
     this.#fence.beforeWrite();
   }
 
-  /** Counts what the transaction has done to jobs. */
+  /** Adds the committed transaction's job counts to the metrics. */
   countCommitted(): void {
     for (const [what, amount] of this.#uncommitted) this.#counts.add(what, amount);
   }
@@ -163,7 +163,10 @@ export class Procedures {
     }
   }
 
-  /** Code that the cluster has to have before it has what has run since the last call. */
+  /**
+   * Returns the shared code deployed since the last call. The cluster must store this code before the writes
+   * that reference it.
+   */
   takeDeployed(): readonly SharedModule[] {
     const deployed = this.#deployed;
     this.#deployed = [];
@@ -171,10 +174,10 @@ export class Procedures {
   }
 
   /**
-   * Puts shared code into the table of modules.
+   * Replaces references to shared code in the modules table with the code itself.
    *
-   * @param missing hashes of code that the cluster does not have
-   * @throws NodeError as `SharedCode.find`
+   * @param missing the hashes of code that the cluster does not have, which are skipped
+   * @throws NodeError as `SharedCode.find` does
    */
   embedCode(missing: readonly string[]): void {
     const tables = new SessionTables(this.#session, this.#clock);
@@ -192,7 +195,7 @@ export class Procedures {
     return stored;
   }
 
-  /** SQLite reads the argument: it may be any expression. */
+  /** Evaluates the argument with SQLite, because it may be any SQL expression. */
   #inputOf({ argument }: ProcedureCall, parameters: SqlParameters): string {
     if (/^\(\s*\)$/.test(argument)) return "null";
     const [only] = Array.isArray(parameters) ? parameters : [];
@@ -247,13 +250,13 @@ export class Procedures {
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
     const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
-    // Modules that an earlier version deployed throw on a cached value with a malformed tag.
+    // Modules deployed by older versions throw if a cached value contains a malformed tag.
     const escapes = this.#modules.isRunning && call.module === "cache";
     return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
   }
 }
 
-/** Its answers are written and read apart from those around it: a batch may have a CALL that runs another one. */
+/** Uses a separate result writer, because a CALL inside one batch may run another batch. */
 function rowsOfBatch(
   statements: readonly UserStatement[],
   runBatch: ProcedureContext["runBatch"],

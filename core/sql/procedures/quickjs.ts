@@ -24,17 +24,17 @@ import {
 } from "./script_engine.ts";
 
 const PAGE_BYTES = 65_536;
-/** What the engine itself was built to begin with. */
+/** The initial memory size that the QuickJS build requires. */
 const FIRST_PAGES = 256;
 
-/** Promise jobs to run between two checks of the time limit. */
+/** The number of promise jobs to run between checks of the time limit. */
 const JOBS_PER_CHECK = 64;
 
 const NO_BYTES = new Uint8Array();
 const UTF8 = new TextEncoder();
 const UTF8_TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** What the build offers beside its functions. */
+/** The Emscripten memory and string helpers that the build exposes. */
 interface Heap {
   HEAPU8: Uint8Array;
   _malloc(bytes: number): number;
@@ -44,8 +44,9 @@ interface Heap {
 }
 
 /**
- * Texts cross the border in large pieces: the engine of this process turns them faster than the build's own loops. And where the memory
- * is full, the build would write to address 0.
+ * Loads the build and replaces two kinds of helpers. Strings are converted with the host's encoder, which is
+ * faster than the build's own loops. A failed allocation throws, because the build would otherwise write to
+ * address 0.
  */
 async function loadHeap(options: object): Promise<Heap> {
   const unresponsive = { print: () => {}, printErr: () => {} };
@@ -59,7 +60,8 @@ async function loadHeap(options: object): Promise<Heap> {
     if (address === 0) throw new ScriptError("InternalError: out of memory");
     return address;
   };
-  // Asked for the length of a text first, then to write it.
+  // The library asks for a string's length and then writes it, so the encoded bytes are kept between the two
+  // calls.
   let encoded = NO_BYTES;
   heap.lengthBytesUTF8 = (text) => (encoded = UTF8.encode(text)).length;
   heap.stringToUTF8 = (_, address) => {
@@ -72,7 +74,7 @@ async function loadHeap(options: object): Promise<Heap> {
   return heap;
 }
 
-/** Named here, and not looked up while the program runs, so that a bundle has all of it. */
+/** The build is imported statically so that the bundler includes all of it. */
 const BUILD = {
   type: "sync",
   importFFI: () => Promise.resolve(QuickJSFFI),
@@ -80,13 +82,14 @@ const BUILD = {
 } as unknown as QuickJSSyncVariant;
 
 /**
- * QuickJS as WebAssembly. Its own limit of memory does not bind, so the memory itself has one.
+ * Runs QuickJS as WebAssembly. QuickJS's own memory limit is not effective, so the WebAssembly memory is
+ * capped instead.
  *
  * @param compile returns the result of `compileQuickJs`; called once
  */
 export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"] {
   let wasmModule: WebAssembly.Module | undefined;
-  /** The one used last at the end. */
+  /** The open memories, with the most recently used last. */
   const open = new Set<Memory>();
   return async () => {
     wasmModule ??= compile();
@@ -126,7 +129,7 @@ class Memory implements ScriptMemory {
       this.#instance.memory.buffer.byteLength > LIMITS.procedureMemoryKeptBytesMax;
   }
 
-  /** The collector takes it when nobody knows it any more. */
+  /** Drops all references to the memory so that it can be garbage collected. */
   close(): void {
     this.#engine = this.#instance = undefined;
     this.#open.delete(this);
@@ -160,7 +163,7 @@ class Memory implements ScriptMemory {
     try {
       return work();
     } catch (error) {
-      // Nobody knows what is in it now.
+      // After an unexpected error, the state of the memory is unknown.
       if (!(error instanceof ScriptError || error instanceof ScriptStopped)) this.close();
       throw error;
     }
@@ -225,7 +228,7 @@ class QuickJsScript implements Script {
     return this.#memory.use(() => {
       try {
         const text = this.#call(name, input);
-        // The module catches the error with which a locale method stops it.
+        // The module may have caught the error that a locale method threw to stop it.
         if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
         const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
         this.#endCall();
@@ -267,7 +270,10 @@ class QuickJsScript implements Script {
     if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
   }
 
-  /** An async function turns an interrupt into a rejection, and its caller continues. Unwinding stops it but ruins the instance. */
+  /**
+   * An async function turns an interrupt into a rejection, and its caller continues. Throwing through
+   * WebAssembly stops the script, but leaves the instance unusable.
+   */
   #abortIfStopped(): void {
     if (!this.#wasStopped) return;
     this.#memory.close();
@@ -306,13 +312,16 @@ class QuickJsScript implements Script {
       context?.dispose();
       context?.runtime.dispose();
     } catch {
-      // It finds what a script has left that ran out of memory or time.
+      // Disposal fails if a script leaked objects when it ran out of memory or time.
       this.#memory.close();
     }
     this.forget();
   }
 
-  /** Its memory is gone, or will be when nothing here knows it. */
+  /**
+   * Drops the handles without disposing of them. Used when the memory is closed or about to be garbage
+   * collected.
+   */
   forget(): void {
     this.#context = undefined;
     this.#function = undefined;

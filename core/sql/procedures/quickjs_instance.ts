@@ -53,7 +53,7 @@ let trackerAdapter: WebAssembly.Module | undefined;
 
 /** One instance of a module from `compileQuickJs`. Its local time is UTC. */
 export class QuickJsInstance {
-  /** By runtime address. */
+  /** The trackers by runtime address. */
   readonly #trackers = new Map<number, RejectionTracker>();
   #trackerIndex = 0;
 

@@ -1,25 +1,31 @@
-/** The narrow seam between walraft and whatever runs the JavaScript of users. */
+/** The interface between walraft and the engine that runs user JavaScript. */
 
-/** What scripts call the text that they were loaded from, in the lines of an error. */
+/** The file name of a module's code in stack traces. */
 export const SCRIPT_FILE_NAME = "module.js";
 
 export interface ScriptEngine {
-  /** Hears what each call has printed, for the log of the node. */
+  /** Receives each call's printed output, for the server log. */
   readonly onPrinted?: ((procedure: string, printed: string) => void) | undefined;
-  /** A memory for the scripts of one database. Nothing in it reaches anything but its `ScriptHost`. */
+  /**
+   * Opens a memory for one database's scripts. The scripts can access nothing outside it except their
+   * `ScriptHost`.
+   */
   open(): Promise<ScriptMemory>;
 }
 
 export interface ScriptMemory {
-  /** The engine has failed, or has taken much, or others needed the room: open another one before the next request. */
+  /**
+   * Whether the memory has failed, grown too large or been evicted. If so, open a new one before the next
+   * request.
+   */
   readonly isSpent: boolean;
   /**
-   * Runs the text of a module, which has to define the function `walraft`.
+   * Evaluates a module's code, which must define the function `walraft`.
    *
    * @throws ScriptError, ScriptStopped
    */
   load(code: string, host: ScriptHost): Script;
-  /** Gives it back, with all its scripts. */
+  /** Releases the memory and all its scripts. */
   close(): void;
 }
 
@@ -36,30 +42,30 @@ export interface Script {
   close(): void;
 }
 
-/** What a script finds as the functions `walraftAsk` and `walraftPrint`. None of these may throw. */
+/** The host functions exposed to scripts as `walraftAsk` and `walraftPrint`. No method may throw. */
 export interface ScriptHost {
-  /** Runs a statement with its values, a list as JSON; answers in JSON. */
+  /** Runs a statement. Both `values` and the result are JSON. */
   ask(sql: string, values: string): string;
   print(line: string): void;
-  /** Asked again and again while a script runs. */
+  /** Polled while a script runs. */
   shouldStop(): boolean;
 }
 
-/** The script has thrown where it must not, or its memory is full. */
+/** The script threw an uncaught exception or ran out of memory. */
 export class ScriptError extends Error {
   override name = "ScriptError";
 
-  /** @param scriptStack where the script was, if it has thrown */
+  /** @param scriptStack the script's stack trace, if it threw */
   constructor(message: string, readonly scriptStack?: string) {
     super(message);
   }
 }
 
-/** `ScriptHost.shouldStop` has said so. */
+/** The script was interrupted because `ScriptHost.shouldStop` returned true. */
 export class ScriptStopped extends Error {
   override name = "ScriptStopped";
 
-  /** @param scriptStack where the script was */
+  /** @param scriptStack the script's stack trace when it was interrupted */
   constructor(message: string, readonly scriptStack: string) {
     super(message);
   }

@@ -1,21 +1,24 @@
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-// Not used: `import.meta.resolve` knows only packages that a module of this process imports.
+// This import is unused, but `import.meta.resolve` can resolve only packages that some module imports.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { compileQuickJs } from "./quickjs_instance.ts";
 import type { ScriptEngine, ScriptMemory } from "./script_engine.ts";
 
-/** As the bundled build calls it. */
+/** The file name in the bundled build. */
 const ASSET_NAME = "quickjs.wasm";
 
-/** Path of the WebAssembly file of QuickJS: beside the program, where the bundled build puts it, else in the npm package. */
+/**
+ * Returns the path of the QuickJS WebAssembly file: next to the program in a bundled build, otherwise in the
+ * npm package.
+ */
 export function scriptFile(): string {
   const beside = new URL(`./${ASSET_NAME}`, import.meta.url);
   if (beside.protocol === "file:" && existsSync(fileURLToPath(beside))) return fileURLToPath(beside);
   return fileURLToPath(import.meta.resolve("@jitl/quickjs-wasmfile-release-sync/wasm"));
 }
 
-/** What runs procedures in this process. It is loaded with the first of them. */
+/** Returns the script engine for this process. QuickJS is loaded on first use. */
 export function scriptsOf(
   file: string = scriptFile(),
   onPrinted?: ScriptEngine["onPrinted"],

@@ -10,10 +10,13 @@ const RENAME =
   `UPDATE sqlite_schema SET name = replace(name, ?1, ?2), tbl_name = ?2, sql = replace(sql, ?1, ?2)
   WHERE tbl_name = ?1`;
 
-/** Called before something is written, `rows_for_leader` behind it. May refuse it by an error. */
+/**
+ * Called before a system table is written, or afterward for `rows_for_leader`. It may throw to reject the
+ * write.
+ */
 export type OnOwnWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 
-/** Walraft's own tables in the database of a session. */
+/** Provides access to the system tables of a session's database. */
 export class SessionTables implements SystemTables {
   readonly #session: SqlSession;
   readonly #clock: Clock;
@@ -63,7 +66,8 @@ export class SessionTables implements SystemTables {
   open({ name, definition }: SystemTable): void {
     if (this.#has(name)) return;
     this.#onWrite("new_table");
-    // SQLite gives nobody a name with its prefix, but takes one that is there.
+    // SQLite refuses to create a table with the `sqlite_` prefix but accepts an existing one, so create it
+    // and then rename it.
     const plain = plainName(name);
     this.#session.examine(`CREATE TABLE ${plain}${definition}`, [], () => undefined);
     changeSchemaText(this.#session, RENAME, [plain, name]);
@@ -72,7 +76,7 @@ export class SessionTables implements SystemTables {
   close({ name }: SystemTable): void {
     if (!this.#has(name) || this.all(`SELECT 1 FROM ${name} LIMIT 1`).length > 0) return;
     this.#onWrite("old_table");
-    // Nor does it drop a table with such a name.
+    // SQLite refuses to drop a table with the `sqlite_` prefix, so rename it first.
     const plain = plainName(name);
     changeSchemaText(this.#session, RENAME, [name, plain]);
     this.#session.examine(`DROP TABLE ${plain}`, [], () => undefined);

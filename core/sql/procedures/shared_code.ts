@@ -5,37 +5,43 @@ import { RecentMap } from "../../base/recent_map.ts";
 import type { SqlValue } from "../values.ts";
 import { packCode, unpackCode } from "./packed_code.ts";
 
-/** The code of a module as the cluster has it, once for all databases. */
+/** Module code that the cluster stores once for all databases. */
 export interface SharedModule {
-  /** SHA-256 of the code, in hexadecimal digits. */
+  /** The SHA-256 hash of the code, in hexadecimal. */
   readonly hash: string;
   readonly packed: Uint8Array;
 }
 
-/** In front of the hash that a database has in place of long code: no packed code begins so. */
+/** The byte that precedes a hash stored in place of the code. Compressed code never starts with it. */
 const MARK = 0xff;
 const HASH_BYTES = 32;
-/** Modules whose code is elsewhere. There has to be the table. */
+/** Selects the modules that reference shared code. The modules table must exist. */
 export const SELECT_SHARED_MODULES = `SELECT id, name, lower(hex(substr(code, 2))) AS hash
   FROM sqlite_walraft_modules WHERE length(code) = ${1 + HASH_BYTES} AND substr(code, 1, 1) = x'ff'`;
-/** The hashes of all these, as JSON. */
+/** Selects the hashes of all referenced shared code, as a JSON array. */
 export const SELECT_SHARED = `SELECT json_group_array(DISTINCT hash) FROM (${SELECT_SHARED_MODULES})`;
-/** Modules whose trial is remembered, and the length of what each may tell then: its migrations are part of that. */
+/**
+ * The number of trial results to cache, and the maximum length of each. A result includes the module's
+ * migrations.
+ */
 const TRIED_MAX = 64;
 const TRIED_LENGTH_MAX = 256 * 1024;
 
 /**
- * The code of modules, as far as an executor knows it. Short code lies in its database. Long code lies in the cluster once, and its
- * databases have the hash: the node brings it to an executor that lacks it.
+ * An executor's cache of module code. Small modules are stored in their database. Large ones are stored once
+ * per cluster, and databases keep only the hash. The node sends shared code to any executor that lacks it.
  */
 export class SharedCode {
-  /** What was used least recently first. */
+  /** Compressed code by hash, least recently used first. */
   readonly #known = new Map<string, Uint8Array>();
   #bytes = 0;
-  /** What code has told of itself, by its hash. */
+  /** The facts that each module reported in its trial run, by code hash. */
   readonly #facts = new RecentMap<string, string>(TRIED_MAX);
 
-  /** @returns what the table of modules has then; `shared` is what the cluster has to have */
+  /**
+   * @returns `stored`, the value for the modules table, and `shared`, the code that the cluster must store,
+   * if any
+   */
   pack(code: string, mayShare: boolean): { readonly stored: Uint8Array; readonly shared?: SharedModule } {
     const hash = hashOf(code);
     const packed = this.#known.get(hash) ?? packCode(code);
@@ -45,21 +51,21 @@ export class SharedCode {
   }
 
   /**
-   * @param stored what the table of modules has
-   * @param module for an error
-   * @throws NodeError with `module_code` when this executor lacks the code
+   * @param stored the value from the modules table
+   * @param module the module name, for error messages
+   * @throws NodeError with `module_code` if this executor lacks the code
    */
   unpack(stored: SqlValue | undefined, module: string): string {
     const isHash = stored instanceof Uint8Array && stored.length === 1 + HASH_BYTES && stored[0] === MARK;
     return isHash ? this.find(stored.subarray(1).toHex(), module) : unpackCode(stored);
   }
 
-  /** @throws NodeError as `unpack` */
+  /** @throws NodeError as `unpack` does */
   find(hash: string, module: string): string {
     return unpackCode(this.packed(hash, module));
   }
 
-  /** @throws NodeError as `unpack` */
+  /** @throws NodeError as `unpack` does */
   packed(hash: string, module: string): Uint8Array {
     const packed = this.#known.get(hash);
     if (packed === undefined) throw lacking(hash, module);
@@ -79,7 +85,10 @@ export class SharedCode {
     }
   }
 
-  /** Runs the code on trial, unless it has passed here already. @param run gives what the code tells of itself */
+  /**
+   * Runs the code in a trial unless a successful result is cached. @param run performs the trial and returns
+   * the module's facts
+   */
   tried(code: string, run: () => string): string {
     const hash = hashOf(code);
     const known = this.#facts.get(hash);
@@ -94,7 +103,10 @@ function hashOf(code: string): string {
   return createHash("sha256").update(code).digest("hex");
 }
 
-/** The node runs the statement again if the cluster has the code. If not, the user gets these words. */
+/**
+ * If the cluster has the code, the node supplies it and retries the statement. Otherwise this error reaches
+ * the user.
+ */
 function lacking(hash: string, module: string): NodeError {
   const message = `Cannot run the module ${module}: this cluster does not have its code; deploy it again`;
   return new NodeError("not_found", message, { module_code: hash });

@@ -1,20 +1,21 @@
 import { originalPositionFor, type SourceMapInput, TraceMap } from "@jridgewell/trace-mapping";
 
-/** A line of QuickJS, such as `    at buy (module.js:4:60)`. It counts lines and columns from 1. */
+/** Matches a QuickJS stack frame, such as `    at buy (module.js:4:60)`. Lines and columns start at 1. */
 const FRAME = /^(\s*at )(?:(\S+) \()?module\.js:(\d+):(\d+)\)?$/;
 
 /**
- * Names the places of a stack in the author's files.
+ * Creates a function that maps a stack trace to the author's source files.
  *
- * @param map source map of the module, version 3, as JSON
- * @returns makes a stack of lines that the map knows; as it was when it knows none
+ * @param map the module's version 3 source map, as JSON
+ * @returns a function that keeps only the frames it can map, or returns the stack unchanged if it can map
+ * none
  */
 export function sourceLines(map: string): (stack: string) => string {
   let trace: TraceMap;
   try {
     trace = new TraceMap(map as SourceMapInput);
   } catch {
-    // Nobody has checked it, and an error without lines is better than another error.
+    // The map was never validated. An unmapped stack is more useful than a second error.
     return (stack) => stack;
   }
   return (stack) => {

@@ -5,15 +5,16 @@ import type { OnOwnWrite } from "./session_tables.ts";
 import { SELECT_SHARED, type SharedModule } from "./shared_code.ts";
 
 const PREFIX = "sqlite_walraft_";
-/** All but the table of idempotency keys, which earlier versions have, too. */
+/** Selects all system tables except the idempotency table, which older versions also support. */
 export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
   PREFIX.length + 1
 })) FROM sqlite_schema
   WHERE type = 'table' AND substr(name, 1, ${PREFIX.length}) = '${PREFIX}' AND name <> '${PREFIX}idempotency'`;
 
 /**
- * What has the name of one of these tables, or belongs to one, and is not as walraft makes it. Uploaded files may bring it: a trigger
- * could change what a procedure stores. Tables that only later versions know are let in, and nobody here uses them.
+ * Finds objects that are named after or attached to a system table but differ from walraft's definition. An
+ * upload could contain one, such as a trigger that alters what a procedure stores. System tables from newer
+ * versions are accepted and ignored.
  */
 export const FOREIGN_SYSTEM_TABLES = {
   sql: `SELECT name FROM sqlite_schema
@@ -21,29 +22,35 @@ export const FOREIGN_SYSTEM_TABLES = {
       AND coalesce(sql, '') NOT IN (SELECT value FROM json_each(?2))`,
   parameters: [
     JSON.stringify(SYSTEM_TABLES.map(({ name }) => name)),
-    // The indexes of constraints have no text.
+    // Indexes created for constraints have no SQL.
     JSON.stringify(["", ...SYSTEM_TABLES.map(({ name, definition }) => `CREATE TABLE ${name}${definition}`)]),
   ],
 };
 
 const UTF8 = new TextDecoder();
-/** In front of the hash of code that a database shares with others, among the names of its tables. */
+/** Distinguishes shared code hashes from table names in `SystemTableUpdate.names`. */
 export const CODE_PREFIX = "code:";
 
-/** What a database has of walraft's own: names of tables without their prefix, and hashes of code. */
+/**
+ * A database's system tables, named without their prefix, and the hashes of the shared code that it
+ * references.
+ */
 export interface SystemTableUpdate {
   readonly names: readonly string[];
-  /** Code among these that the cluster may lack. */
+  /** Referenced code that the cluster may not have yet. */
   readonly code: readonly SharedModule[];
 }
 
-/** Watches which tables of walraft's own a database has, because the cluster keeps a list of them (`core/group/system_tables/`). */
+/**
+ * Tracks which system tables a database has, so that the cluster can maintain its list of them
+ * (`core/group/system_tables/`).
+ */
 export class SystemTableChanges {
   readonly #session: SqlSession;
-  /** Asked for once by each session, in case that somebody has changed them without one. */
+  /** Each session reports the tables at least once, in case they were changed outside any session. */
   #isKnown = false;
   hasChanged = false;
-  /** Why the database may get none now. */
+  /** If set, the reason why system tables cannot currently be created. */
   refusal: string | undefined;
 
   constructor(session: SqlSession) {
@@ -58,7 +65,7 @@ export class SystemTableChanges {
     this.hasChanged ||= !this.#isKnown || what !== "rows";
   };
 
-  /** @param deployed code that may be new */
+  /** @param deployed shared code that may be new to the cluster */
   take(deployed: readonly SharedModule[]): SystemTableUpdate {
     this.hasChanged = false;
     this.#isKnown = true;

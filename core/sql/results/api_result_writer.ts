@@ -2,19 +2,22 @@ import type { ResultColumn, ResultWriter } from "./result_writer.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 import type { EncodedFields, RowShape } from "../values.ts";
 
-/** `columns`, `types` and `rows`; `changes` and `last_insert_rowid`. */
+/** Rows use the keys `columns`, `types` and `rows`. An outcome uses `changes` and `last_insert_rowid`. */
 const KEYS_OF_ROWS = 3;
 const KEYS_OF_OUTCOME = 2;
 
-/** The columns of a statement, encoded once and written with every answer. */
+/** A statement's column metadata, encoded once and reused in every response. */
 interface EncodedColumns {
-  /** `"columns":[…],"types":[…]` as keys and their values. */
+  /** The encoded fields `"columns":[…],"types":[…]`. */
   readonly bytes: Uint8Array;
-  /** Object rows: the key before each value. */
+  /** The encoded key of each column, when rows are objects. */
   readonly keys: readonly Uint8Array[];
 }
 
-/** Answers as the HTTP API documents them: `changes`, `last_insert_rowid`, `columns`, `types`, `rows`; a batch has `results`. */
+/**
+ * Writes responses in the HTTP API's format: `changes`, `last_insert_rowid`, `columns`, `types` and `rows`,
+ * or `results` for a batch.
+ */
 export class ApiResultWriter implements ResultWriter {
   readonly #encoder: ValueEncoder;
   readonly #rowShape: RowShape;
@@ -26,7 +29,7 @@ export class ApiResultWriter implements ResultWriter {
   #isBatch = false;
   #statementCount = 0;
   #hasRows = false;
-  /** Where the fields of the statement begin, and the array of rows. */
+  /** The offsets at which the current statement's fields and its array of rows start. */
   #start = 0;
   #rowsMark = 0;
   #keyCount = 0;
@@ -163,7 +166,7 @@ export class ApiResultWriter implements ResultWriter {
     return encoded;
   }
 
-  /** With the encoder itself, whose text so far stays before it. */
+  /** Borrows the main encoder, saving and restoring its contents. */
   #encodeColumns(columns: readonly ResultColumn[]): EncodedColumns {
     const encoder = this.#encoder;
     const given = columns.map(({ name }) => name);
@@ -193,8 +196,8 @@ export class ApiResultWriter implements ResultWriter {
 }
 
 /**
- * Object rows need distinct keys, or a value would be lost without a word: the second column `id` becomes `id_2`, the
- * third `id_3`. `columns` lists the keys as they are in the rows.
+ * Makes column names unique so that object rows do not silently lose values: a second `id` becomes `id_2`,
+ * and a third `id_3`. The `columns` field lists the renamed keys.
  */
 export function distinctNames(names: readonly string[]): string[] {
   const taken = new Set(names);

@@ -102,7 +102,7 @@ Deno.test("repeated column names get a number, past names that are taken", () =>
 
 const COLUMNS = ["TEXT", undefined].map((declaredType) => ({ name: "a", declaredType }));
 
-/** Every kind of value. */
+/** Writes rows that contain every kind of value. */
 function writeSample(writer: ResultWriter): void {
   writer.beginRows(COLUMNS);
   const rows: ((writer: ResultWriter) => void)[][] = [

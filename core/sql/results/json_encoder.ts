@@ -12,12 +12,13 @@ const PADDING = 0x3d;
 const PLAIN_LENGTH_MAX = 64;
 const UTF8_BYTES_PER_UNIT_MAX = 3;
 const TEXT = new TextEncoder();
-/** Not fatal: SQLite stores any bytes as text. A byte order mark is text like any other. */
+/** Decoding is lenient because SQLite can store any bytes as text. A byte order mark is preserved. */
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
- * JSON as the API documents it: an integer beyond ±(2^53 − 1) is `{"int64":"…"}`, a blob `{"base64":"…"}`, an infinity
- * `{"real":"Infinity"}`. A REAL always has a point or an exponent, so that `3.0` is not taken for an INTEGER.
+ * Encodes the API's JSON format. An integer beyond ±(2^53 − 1) becomes `{"int64":"…"}`, a blob
+ * `{"base64":"…"}`, and infinity `{"real":"Infinity"}`. A REAL always has a decimal point or an exponent, so
+ * that `3.0` is not mistaken for an INTEGER.
  */
 export class JsonEncoder implements ValueEncoder {
   readonly #out = new OutputBuffer();
@@ -77,7 +78,10 @@ export class JsonEncoder implements ValueEncoder {
     else this.#smallInteger(value);
   }
 
-  /** Digits straight into the buffer up to 2^31; larger ones are rare. */
+  /**
+   * Writes digits directly into the buffer for values from 0 up to 2^31. Other values are rare and take a
+   * slower path.
+   */
   #smallInteger(value: number): void {
     if (value !== (value | 0) || value < 0) {
       this.#out.ascii(String(value));
@@ -130,7 +134,10 @@ export class JsonEncoder implements ValueEncoder {
     if (!this.#plain(value)) this.#escapedString(value);
   }
 
-  /** Keys and names of types: nothing to escape, and too short for an encoder. */
+  /**
+   * A fast path for short ASCII strings that need no escaping, such as keys and type names. Returns false for
+   * other strings.
+   */
   #plain(value: string): boolean {
     const { length } = value;
     if (length > PLAIN_LENGTH_MAX) return false;
@@ -156,7 +163,7 @@ export class JsonEncoder implements ValueEncoder {
     this.#escaped(value);
   }
 
-  /** The rest of a string, closing quote included. */
+  /** Writes the rest of a string, including the closing quote. */
   #escaped(value: string): void {
     const out = this.#out;
     const quoted = JSON.stringify(value);

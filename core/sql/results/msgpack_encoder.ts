@@ -2,14 +2,14 @@ import { wellFormed } from "../../base/utf8.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 
-/** A text up to this length has its length in its tag. */
+/** The longest string whose length fits in its tag byte. */
 const FIX_TEXT_LENGTH_MAX = 31;
 const TWO_POWER_32 = 0x1_0000_0000;
 const TEXT = new TextEncoder();
 
 /**
- * msgpack (https://github.com/msgpack/msgpack/blob/master/spec.md): INTEGER as the shortest int, REAL as float 64, text
- * as str, blob as bin.
+ * Encodes msgpack (https://github.com/msgpack/msgpack/blob/master/spec.md): INTEGER as the shortest int, REAL
+ * as float 64, text as str, and blobs as bin.
  */
 export class MsgpackEncoder implements ValueEncoder {
   readonly #out = new OutputBuffer();
@@ -124,7 +124,10 @@ export class MsgpackEncoder implements ValueEncoder {
     this.#out.append(bytes);
   }
 
-  /** Lengths: in the tag itself, or in one byte (where `tag8` is not 0), two or four behind it. */
+  /**
+   * Writes a tag and a length. The length goes in the tag itself, or in the following one (if `tag8` is not
+   * 0), two or four bytes.
+   */
   #head(count: number, fixTag: number, fixMax: number, tag8: number, tag16: number): void {
     if (count <= fixMax) this.#out.byte(fixTag | count);
     else if (tag8 !== 0 && count <= 0xff) this.#tagged8(tag8, count);

@@ -3,17 +3,18 @@ import { assert } from "../../base/assert.ts";
 const SHORT_TEXT_BYTES_MAX = 24;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** What a value is; lists and maps are where they are expected. */
+/** The kind of a scalar value. Callers know from context where arrays and maps occur. */
 export type MsgpackKind = "null" | "integer" | "float" | "text" | "blob";
 
 /**
- * Reads answers as `msgpack_encoder.ts` writes them (https://github.com/msgpack/msgpack/blob/master/spec.md),
- * value by value and without a copy. The bytes are walraft's own: what does not fit is a defect, and an AssertionError.
+ * Reads responses written by `msgpack_encoder.ts` (https://github.com/msgpack/msgpack/blob/master/spec.md),
+ * one value at a time and without copying. The input comes from walraft itself, so malformed data is a bug
+ * and causes an AssertionError.
  */
 export class MsgpackReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  /** Where the next value begins. */
+  /** The position of the next value. */
   offset = 0;
 
   constructor(bytes: Uint8Array) {
@@ -21,7 +22,7 @@ export class MsgpackReader {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** Of the next value, which must not be an array. */
+  /** Returns the kind of the next value, which must not be an array. */
   kind(): MsgpackKind {
     const tag = this.#view.getUint8(this.offset);
     if (tag <= 0x7f || tag >= 0xe0 || (tag >= 0xcc && tag <= 0xd3)) return "integer";
@@ -42,7 +43,7 @@ export class MsgpackReader {
     return this.#unsigned(tag === 0xdc ? 2 : 4);
   }
 
-  /** Number of keys; each is followed by its value. */
+  /** Reads the number of keys. Each key is followed by its value. */
   mapLength(): number {
     const tag = this.#tag();
     if (tag >= 0x80 && tag <= 0x8f) return tag & 0x0f;
@@ -50,7 +51,7 @@ export class MsgpackReader {
     return this.#unsigned(tag === 0xde ? 2 : 4);
   }
 
-  /** Whether the next value is a list. */
+  /** Whether the next value is an array. */
   get isArray(): boolean {
     const tag = this.#view.getUint8(this.offset);
     return (tag >= 0x90 && tag <= 0x9f) || tag === 0xdc || tag === 0xdd;
@@ -88,7 +89,7 @@ export class MsgpackReader {
     return bytes.length > SHORT_TEXT_BYTES_MAX ? UTF8.decode(bytes) : shortText(bytes);
   }
 
-  /** A text as UTF-8, or a blob: a view. */
+  /** Returns the bytes of a UTF-8 string or a blob, without copying them. */
   bytes(): Uint8Array {
     const tag = this.#tag();
     const length = tag >= 0xa0 && tag <= 0xbf ? tag & 0x1f : this.#unsigned(lengthBytes(tag));
@@ -96,7 +97,7 @@ export class MsgpackReader {
     return this.#bytes.subarray(this.offset - length, this.offset);
   }
 
-  /** Passes over the next value, arrays with all they hold. */
+  /** Skips the next value, including all elements of an array. */
   skip(): void {
     for (let left = 1; left > 0; left--) {
       if (this.isArray) left += this.arrayLength();
@@ -124,7 +125,7 @@ export class MsgpackReader {
   }
 }
 
-/** Names of fields and columns: a call of the decoder costs more than they do. */
+/** Decodes a short string, such as a field or column name, without the overhead of calling TextDecoder. */
 function shortText(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) {

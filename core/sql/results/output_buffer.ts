@@ -1,13 +1,13 @@
 const CAPACITY_BYTES_MIN = 256;
-/** A larger buffer is not kept for the next answer. */
+/** The largest buffer that is kept for the next response. */
 const KEPT_BYTES_MAX = 1024 * 1024;
 
-/** Bytes of an answer under construction. Used again from answer to answer, so that small ones allocate once. */
+/** A growable buffer for building a response. It is reused, so a small response needs only one allocation. */
 export class OutputBuffer {
   bytes: Uint8Array<ArrayBuffer> = new Uint8Array(CAPACITY_BYTES_MIN);
   length = 0;
 
-  /** Makes room for `count` more bytes; `bytes` may be a new array afterwards. */
+  /** Ensures capacity for `count` more bytes. This may replace the `bytes` array. */
   reserve(count: number): void {
     const needed = this.length + count;
     if (needed <= this.bytes.length) return;
@@ -28,7 +28,7 @@ export class OutputBuffer {
     this.length += 1;
   }
 
-  /** Text known to be ASCII: keys and numbers. */
+  /** Appends a string that is known to be ASCII, such as a key or a number. */
   ascii(text: string): void {
     this.reserve(text.length);
     for (let index = 0; index < text.length; index += 1) {
@@ -37,7 +37,10 @@ export class OutputBuffer {
     this.length += text.length;
   }
 
-  /** Appends the text if it is ASCII; else nothing, and false. For short texts: a call of an encoder costs more. */
+  /**
+   * Appends the string if it is ASCII, and returns whether it was. For short strings this is faster than
+   * TextEncoder.
+   */
   tryAscii(text: string): boolean {
     this.reserve(text.length);
     for (let index = 0; index < text.length; index += 1) {
@@ -49,16 +52,16 @@ export class OutputBuffer {
     return true;
   }
 
-  /** Moves what was written after `middle` to `position`, and what stood between behind it. */
+  /** Moves the bytes after `middle` to `position`, shifting the bytes in between to follow them. */
   moveTailTo(position: number, middle: number): void {
     const tailLength = this.length - middle;
     this.reserve(tailLength);
-    // Everything moves up by the length of the tail, which then stands behind its place and is copied into the gap.
+    // Shift everything right by the tail's length, then copy the tail into the resulting gap.
     this.bytes.copyWithin(position + tailLength, position, this.length);
     this.bytes.copyWithin(position, this.length, this.length + tailLength);
   }
 
-  /** A copy of its own, which may be transferred to another thread. The buffer is empty afterwards. */
+  /** Empties the buffer and returns a copy of its contents, which may be transferred to another thread. */
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.bytes.slice(0, this.length);
     this.length = 0;

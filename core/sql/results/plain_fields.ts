@@ -4,13 +4,13 @@ import { JsonEncoder } from "./json_encoder.ts";
 import { MsgpackEncoder } from "./msgpack_encoder.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 
-/** Of a format of the API, such as `json` or `procedure_json`. */
+/** Returns an encoder for an API format, such as `json` or `procedure_json`, or undefined for any other format. */
 export function encoderOf(format: ResultFormat): ValueEncoder | undefined {
   if (/(^|_)json$/.test(format)) return new JsonEncoder();
   return /(^|_)msgpack$/.test(format) ? new MsgpackEncoder() : undefined;
 }
 
-/** @param fields of objects, arrays and `SqlValue` */
+/** @param fields an object whose values are objects, arrays or `SqlValue`s */
 export function encodeFields(fields: object, format: ResultFormat): EncodedFields {
   const encoder = encoderOf(format);
   if (encoder === undefined) throw new NodeError("bad_request", `Cannot answer in the format ${format}`);
@@ -18,7 +18,7 @@ export function encodeFields(fields: object, format: ResultFormat): EncodedField
   return { format, count: Object.keys(fields).length, bytes: encoder.take() };
 }
 
-/** Keys and values, without a map around them. */
+/** Writes keys and values without an enclosing map. */
 export function writeFields(encoder: ValueEncoder, fields: object): void {
   Object.entries(fields).forEach(([name, value], i) => {
     if (i > 0) encoder.separator();

@@ -5,13 +5,13 @@ import type { ResultFormat } from "../values.ts";
 
 export interface ResultLimits {
   readonly rowsMax: number;
-  /** Of the whole answer. */
+  /** The maximum size of the whole response. */
   readonly bytesMax: number;
-  /** Which limit the number of bytes is, for the error. */
+  /** The name of the `bytesMax` limit, for error messages. */
   readonly bytesName: string;
 }
 
-/** Where and how an answer is written. */
+/** The writer, format and limits for a response. */
 export interface ResponseTarget {
   readonly writer: ResultWriter;
   readonly format: ResultFormat;
@@ -19,9 +19,9 @@ export interface ResponseTarget {
 }
 
 /**
- * Runs the statement to its end and writes its rows.
+ * Runs the statement to completion and writes its rows.
  *
- * @param firstRow what the first `step` answered: columns are only certain after it
+ * @param firstRow the result of the first `step`, which the caller must run because it can change the columns
  * @returns the number of rows
  * @throws NodeError result_too_large
  */

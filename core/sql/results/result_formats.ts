@@ -5,16 +5,16 @@ import { JsonEncoder } from "./json_encoder.ts";
 import { MsgpackEncoder } from "./msgpack_encoder.ts";
 import type { ResultFormat, RowShape } from "../values.ts";
 
-/** Makes a writer of each format; protocols add theirs (`net/server/sql_additions.ts`). */
+/** A writer factory for each format. Protocols add their own formats in `net/server/sql_additions.ts`. */
 export type ResultFormats = { readonly [format: ResultFormat]: (rowShape: RowShape) => ResultWriter };
 
-/** Those of the HTTP API, which members also speak among themselves. */
+/** The HTTP API's formats, which nodes also use with each other. */
 export const API_FORMATS: ResultFormats = {
   json: (rowShape) => new ApiResultWriter(new JsonEncoder(), rowShape),
   msgpack: (rowShape) => new ApiResultWriter(new MsgpackEncoder(), rowShape),
 };
 
-/** The writers of a session, used again and again: an answer costs one allocation, its own bytes. */
+/** A session's result writers. They are reused, so each response allocates only its own bytes. */
 export class ResultWriters {
   readonly #formats: ResultFormats;
   readonly #writers = new Map<string, ResultWriter>();
@@ -24,8 +24,8 @@ export class ResultWriters {
   }
 
   /**
-   * @returns an empty writer, until the next call for the same format
-   * @throws NodeError for a format that only later versions have
+   * @returns an empty writer, which is valid until the next call for the same format
+   * @throws NodeError if the format exists only in newer versions
    */
   get(format: ResultFormat, rowShape: RowShape): ResultWriter {
     const name = rowShape === "objects" ? `${format} objects` : format;

@@ -1,45 +1,49 @@
 import type { ColumnOrigin } from "../engine.ts";
 import type { EncodedFields } from "../values.ts";
 
-/** A column of a result as SQLite describes it. */
+/** SQLite's description of a result column. */
 export interface ResultColumn {
   readonly name: string;
   /** See `EngineStatement.declaredType`. */
   readonly declaredType: string | undefined;
-  /** See `EngineStatement.columnOrigin`. Looked up when it is asked for, which must be before the end of the rows. */
+  /** See `EngineStatement.columnOrigin`. It is looked up lazily, so it must be read before the rows end. */
   readonly origin?: ColumnOrigin | undefined;
 }
 
-/** Takes the values of SQLite's storage classes. */
+/** Receives values, with one method per SQLite storage class. */
 export interface ValueSink {
   null(): void;
-  /** A bigint where a number would lose digits. */
+  /** The value is a bigint if a number would lose precision. */
   integer(value: number | bigint): void;
   real(value: number): void;
-  /** UTF-8 as SQLite stores it: it need not be valid. Only looked at during the call. */
+  /**
+   * Receives text as SQLite stores it, which may be invalid UTF-8. The bytes must not be retained after the
+   * call.
+   */
   text(utf8: Uint8Array): void;
-  /** Only looked at during the call. */
+  /** The bytes must not be retained after the call. */
   blob(bytes: Uint8Array): void;
 }
 
 /**
- * Writes answers in the bytes of a protocol, where the SQL runs: no row is written twice. A statement is its rows, when it has
- * columns, then its outcome, when it may have changed something. After an error the writer must be cleared.
+ * Encodes responses in a protocol's wire format at the place where the SQL runs, so that no row is encoded
+ * twice. Each statement writes its rows if it has columns, then its outcome if it may have changed data. The
+ * writer must be cleared after an error.
  */
 export interface ResultWriter extends ValueSink {
-  /** Bytes written so far. */
+  /** The number of bytes written so far. */
   readonly length: number;
-  /** The statements of one request follow, as many as that. */
+  /** Starts a batch with the given number of statements. */
   beginBatch(statements: number): void;
   endBatch(): void;
-  /** The list stays the same as long as the statement does, so what is made of it can be kept. */
+  /** A compiled statement passes the same `columns` array each time, so data derived from it can be cached. */
   beginRows(columns: readonly ResultColumn[]): void;
-  /** A value for each column follows. */
+  /** Starts a row, which is followed by one value per column. */
   startRow(): void;
   endRows(): void;
   outcome(changes: number | bigint, lastInsertRowid: number | bigint): void;
-  /** What was written, in memory of its own. The writer is empty afterwards. */
+  /** Returns a copy of the output and empties the writer. */
   take(): Pick<EncodedFields, "count" | "bytes">;
-  /** Forgets what was written. */
+  /** Discards the output. */
   clear(): void;
 }

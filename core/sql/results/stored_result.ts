@@ -3,8 +3,8 @@ import { MsgpackReader } from "./msgpack_reader.ts";
 import type { StatementOutcome } from "../values.ts";
 
 /**
- * Writes a stored answer again, in whatever format the request of today wants. Stored answers are those of the API in msgpack with
- * rows as arrays, as one map.
+ * Replays a stored response in the format that the current request wants. A stored response is one msgpack
+ * map in the API's format, with rows as arrays.
  */
 export function writeStoredResult(stored: Uint8Array, writer: ResultWriter): StatementOutcome {
   const reader = new MsgpackReader(stored);
@@ -21,7 +21,7 @@ export function writeStoredResult(stored: Uint8Array, writer: ResultWriter): Sta
   return outcome;
 }
 
-/** The keys come in the order in which `api_result_writer.ts` writes them. */
+/** Relies on the order in which `api_result_writer.ts` writes the keys. */
 function writeStatement(reader: MsgpackReader, keys: number, writer: ResultWriter): StatementOutcome {
   const changes = field(reader).integer();
   const lastInsertRowid = field(reader).integer();
@@ -47,7 +47,7 @@ function writeStoredRows(reader: MsgpackReader, writer: ResultWriter): number {
   return rows;
 }
 
-/** Passes over the key. */
+/** Skips a key, leaving the reader at its value. */
 function field(reader: MsgpackReader): MsgpackReader {
   reader.skip();
   return reader;

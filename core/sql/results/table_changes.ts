@@ -1,7 +1,10 @@
 import type { EncodedFields, TableChanges } from "../values.ts";
 import { encoderOf, writeFields } from "./plain_fields.ts";
 
-/** Adds `would_change` to an answer in a format of the API, such as `json` or `procedure_json`; others have no place for it. */
+/**
+ * Adds `would_change` to a response in an API format, such as `json` or `procedure_json`. Other formats
+ * cannot carry it.
+ */
 export function withTableChanges(
   fields: EncodedFields,
   changes: readonly TableChanges[] | undefined,

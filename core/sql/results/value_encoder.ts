@@ -1,29 +1,29 @@
 import type { ValueSink } from "./result_writer.ts";
 
 /**
- * Values, lists and maps in JSON or msgpack; bytes of a text that are no UTF-8 become U+FFFD. Commas are the caller's:
- * `separator` goes between elements and between keys, and is nothing in msgpack.
+ * Encodes values, arrays and maps as JSON or msgpack. Invalid UTF-8 becomes U+FFFD. The caller must call
+ * `separator` between array elements and between map entries; in msgpack it writes nothing.
  */
 export interface ValueEncoder extends ValueSink {
-  /** Bytes written so far. */
+  /** The number of bytes written so far. */
   readonly length: number;
   separator(): void;
   beginMap(count: number): void;
   endMap(): void;
   key(name: string): void;
-  /** A key as bytes for `raw`, where the same key is written for every row. */
+  /** Encodes a key for use with `raw`, so that a key repeated in every row is encoded only once. */
   encodeKey(name: string): Uint8Array;
   raw(bytes: Uint8Array): void;
   beginArray(count: number): void;
   endArray(): void;
-  /** An array whose length is known at its end; the result goes to `endOpenArray`. */
+  /** Starts an array whose length is not known yet. Pass the returned mark to `endOpenArray`. */
   beginOpenArray(): number;
   endOpenArray(mark: number, count: number): void;
   string(value: string): void;
-  /** Moves what was written after `middle` to `position`, before what stood between. */
+  /** Moves the bytes after `middle` to `position`, ahead of the bytes in between. */
   moveTailTo(position: number, middle: number): void;
-  /** What was written, in memory of its own. The encoder is empty afterwards. */
+  /** Returns a copy of the output and empties the encoder. */
   take(): Uint8Array;
-  /** Forgets what was written. */
+  /** Discards the output. */
   clear(): void;
 }

@@ -7,7 +7,10 @@ const TEXT = new TextEncoder();
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const WORD_BYTES = 4;
 
-/** A function of values as one of pointers. What it throws becomes the error of its statement. */
+/**
+ * Adapts a function on JavaScript values to SQLite's pointer-based interface. An exception becomes the
+ * statement's error.
+ */
 export function addedFunction(
   module: SqliteModule,
   name: string,
@@ -34,7 +37,10 @@ export function addedFunction(
   };
 }
 
-/** SQLite keeps a pointer for each call in a statement while it runs; here it is no pointer, but the count. */
+/**
+ * SQLite keeps one auxiliary pointer per call site while a statement runs. This stores a counter in it
+ * instead.
+ */
 function rowsBefore(module: SqliteModule, context: number): number {
   const count = module._sqlite3_get_auxdata(context, 0);
   module._sqlite3_set_auxdata(context, 0, count + 1, 0);
@@ -63,7 +69,7 @@ function bytesAt(module: SqliteModule, pointer: number, value: number): Uint8Arr
 }
 
 function giveResult(module: SqliteModule, context: number, value: SqlValue): void {
-  // Without a result, it is NULL.
+  // The result defaults to NULL.
   if (value === null) return;
   if (typeof value === "bigint" || Number.isSafeInteger(value)) {
     return module._sqlite3_result_int64(context, ...toHalves(value as number | bigint));
@@ -75,7 +81,7 @@ function giveResult(module: SqliteModule, context: number, value: SqlValue): voi
   if (pointer === 0) return module._sqlite3_result_error_nomem(context);
   module.HEAPU8.set(bytes, pointer);
   const give = isText ? module._sqlite3_result_text : module._sqlite3_result_blob;
-  // SQLite frees the memory, and says so itself where the value is larger than it may be.
+  // SQLite frees the memory, and raises its own error if the value is too large.
   give(context, pointer, bytes.length, module._getSqliteFree());
 }
 

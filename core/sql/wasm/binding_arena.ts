@@ -1,11 +1,14 @@
 import type { SqliteModule } from "./sqlite_module.ts";
 
-/** Parameters of nearly every statement fit; larger ones are allocated one by one. */
+/**
+ * Large enough for the parameters of nearly every statement. Values that do not fit are allocated
+ * individually.
+ */
 const ARENA_BYTES = 64 * 1024;
 
 /**
- * Memory for the text and blobs bound to the statement that runs now, so that binding costs neither an allocation nor
- * a second copy. It is used again as soon as no statement has bindings in it.
+ * Holds the strings and blobs bound to running statements, so that binding needs no allocation or second
+ * copy. The memory is reused as soon as no statement has bindings in it.
  */
 export class BindingArena {
   readonly #module: SqliteModule;
@@ -17,7 +20,7 @@ export class BindingArena {
     this.#module = module;
   }
 
-  /** Address of `bytes` bytes; 0 when they do not fit. */
+  /** Reserves `bytes` bytes and returns their address, or 0 if they do not fit. */
   take(bytes: number): number {
     if (bytes > ARENA_BYTES - this.#used) return 0;
     if (this.#start === 0) {
@@ -29,7 +32,7 @@ export class BindingArena {
     return pointer;
   }
 
-  /** Gives back the end of what `take` gave last. */
+  /** Releases the unused end of the most recent reservation. */
   giveBack(bytes: number): void {
     this.#used -= bytes;
   }

@@ -1,17 +1,20 @@
 import type { WaSqliteModule } from "./wa_sqlite_instance.ts";
 
-/** Names of the imports through which wa-sqlite calls JavaScript: result and parameters by letter, synchronous only. */
+/**
+ * Matches the synchronous imports through which wa-sqlite calls JavaScript. The letters encode the result and
+ * parameter types.
+ */
 const RELAY_NAME = /^_[iv]p[pij]+$/;
 
 type Callback = (...values: number[]) => number;
 
 /**
- * wa-sqlite calls a VFS method through a relay that decodes the name of the method from C memory on every call
- * and spreads its arguments twice. The names are constants, so these relays remember them by address: an
- * autocommit insert makes about eight such calls, and half of its time went there.
+ * Replaces wa-sqlite's relays with faster ones. On every VFS call, the originals decode the method name from
+ * C memory and spread their arguments twice. An autocommit insert makes about eight such calls, which would
+ * take half its time. The names are constants, so the replacements cache them by address.
  *
- * The relays are found by the names Emscripten gives its functions. Should a build lose these names, none is replaced
- * and everything works as before, more slowly.
+ * The relays are identified by their Emscripten function names. If a build strips those names, nothing is
+ * replaced and the engine still works, but more slowly.
  */
 export function replaceCallbackRelays(imports: WebAssembly.Imports): {
   attach(module: WaSqliteModule): void;

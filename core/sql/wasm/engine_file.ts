@@ -1,22 +1,25 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-// Not used: `import.meta.resolve` knows only packages that a module of this process imports.
+// These imports are unused, but `import.meta.resolve` can resolve only packages that some module imports.
 import "@sqlite.org/sqlite-wasm/package.json" with { type: "json" };
 import "wa-sqlite/package.json" with { type: "json" };
 import { DEFAULT_ENGINE, type EngineName } from "../engine.ts";
 
-/** As the bundled build calls it, and in the npm package. */
+/** Each engine's file name in the bundled build, and its specifier in the npm package. */
 const FILES: Readonly<Record<EngineName, { readonly assetName: string; readonly specifier: string }>> = {
   "wa-sqlite": { assetName: "wa-sqlite.wasm", specifier: "wa-sqlite/dist/wa-sqlite.wasm" },
   "sqlite-wasm": { assetName: "sqlite-wasm.wasm", specifier: "@sqlite.org/sqlite-wasm/sqlite3.wasm" },
 };
 
-/** Paths of all of them: which one a database needs shows when it is opened. */
+/** Returns the paths of all engines, because the one that a database needs is known only when it is opened. */
 export function engineFiles(): Readonly<Record<EngineName, string>> {
   return { "wa-sqlite": engineFile("wa-sqlite"), "sqlite-wasm": engineFile("sqlite-wasm") };
 }
 
-/** Path of an engine's WebAssembly file: beside the program, where the bundled build puts it, else in the npm package. */
+/**
+ * Returns the path of an engine's WebAssembly file: next to the program in a bundled build, otherwise in the
+ * npm package.
+ */
 export function engineFile(name: EngineName = DEFAULT_ENGINE): string {
   const { assetName, specifier } = FILES[name];
   const beside = new URL(`./${assetName}`, import.meta.url);

@@ -1,18 +1,18 @@
 /**
- * The first position of a pattern, -1 when it is not there, in time that grows with the sum of both lengths and never with their
- * product. Needs no memory.
+ * Returns the first position of `pattern`, or -1 if it is not found. Runs in linear time and constant space.
  *
- * This is the Two-Way algorithm of Crochemore and Perrin, see Charras and Lecroq, "Handbook of Exact String Matching
- * Algorithms": the pattern is cut in two so that a difference in the right part tells how far to move on.
+ * This is the Two-Way algorithm of Crochemore and Perrin (see Charras and Lecroq, "Handbook of Exact String
+ * Matching Algorithms"). It splits the pattern in two so that a mismatch in the right part determines how far
+ * to shift.
  *
- * @param pattern not empty
+ * @param pattern must not be empty
  */
 export function findBytes(text: Uint8Array, pattern: Uint8Array): number {
   const [ascending, descending] = [largestSuffix(pattern, 1), largestSuffix(pattern, -1)];
   const { cut, period } = ascending.cut > descending.cut ? ascending : descending;
   let same = 0;
   while (same < cut && pattern[same] === pattern[same + period]) same++;
-  // A pattern that repeats itself: what has matched need not be compared again.
+  // In a periodic pattern, the part that already matched need not be compared again.
   const isPeriodic = same === cut;
   const step = isPeriodic ? period : Math.max(cut, pattern.length - cut) + 1;
   let known = 0;
@@ -33,7 +33,7 @@ export function findBytes(text: Uint8Array, pattern: Uint8Array): number {
   return -1;
 }
 
-/** Where the largest suffix begins, in the order of bytes or its reverse, and its period. */
+/** Returns the start and period of the maximal suffix, in ascending or descending byte order. */
 function largestSuffix(bytes: Uint8Array, order: 1 | -1): { cut: number; period: number } {
   let [cut, next, offset, period] = [0, 1, 0, 1];
   while (next + offset < bytes.length) {

@@ -1,19 +1,22 @@
 /**
- * Assembles a small WebAssembly module that stands between JavaScript and an instance of SQLite which passes 64-bit
- * integers as such. JavaScript would see them as BigInt, an allocation for each offset of each page read; the adapter
- * splits them into two 32-bit halves, low half first. It also gives JavaScript functions a type of WebAssembly,
- * without which they cannot be put into the table of C's function pointers.
+ * Assembles a small WebAssembly adapter between JavaScript and a SQLite instance that uses native 64-bit
+ * integers. JavaScript would receive those as BigInts, which would cost an allocation per page read, so the
+ * adapter splits them into two 32-bit halves, low half first. It also gives JavaScript functions a
+ * WebAssembly type, which they need in order to be stored in C's function pointer table.
  *
  * Binary format: https://webassembly.github.io/spec/core/binary/.
  */
 
-/** Parameters, a colon, the result: `i` has 32 bits, `I` has 64, no result is nothing. `iiI:i`, `i:I`, `i:`. */
+/**
+ * Parameter types, a colon and an optional result type, where `i` is 32 bits and `I` is 64 bits. Examples:
+ * `iiI:i`, `i:I`, `i:`.
+ */
 export type Signature = string;
 
 export interface AdaptedFunctions {
-  /** Functions of C that JavaScript calls. */
+  /** C functions that JavaScript calls. */
   readonly calls: Readonly<Record<string, Signature>>;
-  /** Functions of JavaScript that C calls. Results have 32 bits. */
+  /** JavaScript functions that C calls. Their results must be 32 bits wide. */
   readonly callbacks: Readonly<Record<string, Signature>>;
 }
 
@@ -50,8 +53,8 @@ const Op = {
 const HALF_BITS = 32;
 
 /**
- * The compiled adapter. Instantiate it with `{ calls, callbacks }`; it exports every function under its own name, with
- * the other side's types, and `high`, which gives the high half of the last 64-bit result of a call.
+ * Compiles the adapter. Instantiate it with `{ calls, callbacks }`. It exports each function under the same
+ * name with the calling side's types, plus `high`, which returns the high half of the last 64-bit result.
  */
 export function compileInt64Adapter(functions: AdaptedFunctions): WebAssembly.Module {
   return new WebAssembly.Module(Uint8Array.from(assemble([
@@ -70,7 +73,10 @@ function pairs(
   });
 }
 
-/** Types, imports and functions of pair k: types 2k (C) and 2k + 1 (JavaScript), import k, function count + k. */
+/**
+ * Pair k uses type 2k for its C side, type 2k + 1 for its JavaScript side, import k, and function `all.length
+ * + k`.
+ */
 function assemble(all: readonly FunctionPair[]): Bytes {
   const highType = 2 * all.length;
   const cSide = (position: number): Bytes => unsigned(2 * position);
@@ -117,7 +123,7 @@ function jsType({ parameters, result }: FunctionPair): Bytes {
   return type(halves, result === "" ? [] : [I32]);
 }
 
-/** Joins halves, calls C, splits the result. */
+/** Generates code that joins the argument halves, calls C and splits the result. */
 function callBody({ parameters, result }: FunctionPair, target: number): Bytes {
   const code: number[] = [];
   let local = 0;
@@ -136,7 +142,7 @@ function callBody({ parameters, result }: FunctionPair, target: number): Bytes {
   return body([1, I64], code);
 }
 
-/** Splits parameters, calls JavaScript. */
+/** Generates code that splits the arguments and calls JavaScript. */
 function callbackBody({ parameters }: FunctionPair, target: number): Bytes {
   const code: number[] = [];
   for (const [local, letter] of Array.from(parameters).entries()) {
@@ -148,7 +154,7 @@ function callbackBody({ parameters }: FunctionPair, target: number): Bytes {
   return body([], [...code, Op.call, ...unsigned(target)]);
 }
 
-/** @param locals one group: how many, and their type */
+/** @param locals at most one group of locals, given as a count and a type */
 function body(locals: Bytes, code: Bytes): Bytes {
   const content = [locals.length === 0 ? 0 : 1, ...locals, ...code, Op.end];
   return [...unsigned(content.length), ...content];
@@ -167,7 +173,7 @@ function text(value: string): Bytes {
   return [...unsigned(value.length), ...new TextEncoder().encode(value)];
 }
 
-/** Unsigned LEB128. */
+/** Encodes a value as unsigned LEB128. */
 function unsigned(value: number): Bytes {
   return value < 0x80 ? [value] : [value & 0x7f | 0x80, ...unsigned(value >>> 7)];
 }

@@ -2,13 +2,13 @@ import { StorageClass } from "../engine.ts";
 import { findBytes } from "./find_bytes.ts";
 import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
 
-/** Up to so many comparisons the simple way is the faster one: 0.1 ms at most. */
+/** Up to this many comparisons, the naive search is faster and takes at most 0.1 ms. */
 const COMPARISONS_MAX = 65_536;
 
 /**
- * SQL's `instr` in place of the built-in one, which compares the whole pattern at each position. To look for 15 MB of zeros
- * in 30 MB of them would take it a day, in one operation of SQLite, which nothing can stop. The results are the same: indexes
- * may hold them.
+ * A linear-time replacement for the built-in `instr`, which compares the whole pattern at each position. With
+ * the built-in version, a search for 15 MB of zeros in a 30 MB value could take a day, in one operation that
+ * cannot be interrupted. The results must be identical, because indexes may store them.
  */
 export function linearInstr(module: SqliteModule): SqlFunction {
   const run = (context: number, _count: number, values: number): void => {
@@ -18,7 +18,8 @@ export function linearInstr(module: SqliteModule): SqlFunction {
     if (types.includes(StorageClass.null)) return;
     const blobs = types.filter((type) => type === StorageClass.blob).length;
     if (blobs !== 1) return module._sqlite3_result_int(context, position(module, text, pattern, blobs === 0));
-    // A blob beside a text is read as a text. That changes the value, so it has to be a copy.
+    // When one argument is a blob and the other is text, both are read as text. The conversion modifies the
+    // value, so use copies.
     const copies = [module._sqlite3_value_dup(text), module._sqlite3_value_dup(pattern)] as const;
     if (copies.includes(0)) module._sqlite3_result_error_nomem(context);
     else module._sqlite3_result_int(context, position(module, ...copies, true));
@@ -27,7 +28,7 @@ export function linearInstr(module: SqliteModule): SqlFunction {
   return { name: "instr", argumentCount: 2, isDeterministic: true, run };
 }
 
-/** Counted from 1, in characters of a text or bytes of a blob; 0: it is not there. */
+/** Returns the 1-based position in characters for text or in bytes for a blob, or 0 if there is no match. */
 function position(module: SqliteModule, text: number, pattern: number, isText: boolean): number {
   const read = isText ? module._sqlite3_value_text : module._sqlite3_value_blob;
   const [textAt, patternAt] = [read(text), read(pattern)];
@@ -44,7 +45,7 @@ function position(module: SqliteModule, text: number, pattern: number, isText: b
       memory.subarray(patternAt, patternAt + patternLength),
     );
   if (!isText || found <= 0) return found + 1;
-  // Only where a character begins.
+  // A match must start at a character boundary.
   if (continuesCharacter(memory[patternAt]!)) return 0;
   let characters = 1;
   for (let at = textAt + 1; at <= textAt + found; at++) if (!continuesCharacter(memory[at]!)) characters++;
@@ -66,7 +67,7 @@ function scan(
   return -1;
 }
 
-/** In UTF-8. */
+/** Whether this is a UTF-8 continuation byte. */
 function continuesCharacter(byte: number): boolean {
   return (byte & 0xc0) === 0x80;
 }

@@ -1,4 +1,4 @@
-/** Compiles a build of SQLite, once per thread and build; see the figures in the README of core/sql. */
+/** Compiles each SQLite build once per thread. core/sql/README.md has the timings. */
 import { readFileSync } from "node:fs";
 import {
   DEFAULT_ENGINE,
@@ -20,16 +20,16 @@ const ENGINES: Readonly<Record<EngineName, (wasm: WebAssembly.Module) => EngineM
 const loaded = new Map<EngineName, EngineModule>();
 
 /**
- * The engine of this thread.
+ * Returns this thread's compiled copy of an engine.
  *
- * @param path of its WebAssembly file
- * @throws Error when the file cannot be read
+ * @param path the engine's WebAssembly file
+ * @throws Error if the file cannot be read
  */
 export function loadEngineModule(name: EngineName = DEFAULT_ENGINE, path = engineFile(name)): EngineModule {
   return loaded.get(name) ?? keep(name, new WebAssembly.Module(exposeStackPointer(readFileSync(path))));
 }
 
-/** @param name the build for all databases that are not in UTF-16 */
+/** @param name the build for all databases that are not UTF-16 */
 export function enginesOf(name: EngineName = DEFAULT_ENGINE, files = engineFiles()): EngineFor {
   return (isUtf16) => {
     const needed = isUtf16 ? UTF16_ENGINE : name;
@@ -37,7 +37,7 @@ export function enginesOf(name: EngineName = DEFAULT_ENGINE, files = engineFiles
   };
 }
 
-/** The same, compiled beside other work: it takes 50 ms. */
+/** Like `loadEngineModule`, but compiles in the background, because compilation takes 50 ms. */
 export async function loadEngineAside(name: EngineName): Promise<EngineModule> {
   return loaded.get(name) ??
     keep(name, await WebAssembly.compile(exposeStackPointer(readFileSync(engineFile(name)))));

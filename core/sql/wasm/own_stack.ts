@@ -1,16 +1,16 @@
 /**
- * Gives an instance a stack that cannot run into its data.
+ * Gives an instance a stack that cannot overflow into its data.
  *
- * In both builds C's stack (512 KiB) lies above the constants and variables of SQLite, and nothing checks its end: a
- * chain of 600 triggers overwrote them. V8 does check the end of its own stack, of which each call takes a part as
- * well. So C gets a stack larger than V8's lets it fill, and V8's end is always found first: a RangeError, which ends
- * the instance (promise 7).
+ * In both builds, the 512 KiB C stack sits directly above SQLite's static data and has no overflow check, so
+ * a chain of 600 triggers can overwrite that data. V8 does check its own stack, and every C call uses part of
+ * that as well. The C stack is therefore made large enough that V8's stack always overflows first. The
+ * resulting RangeError kills the instance (promise 7).
  */
 import { assert } from "../../base/assert.ts";
 
 /**
- * The most that was seen in use when V8 ended it is 1 MiB; eight times that leaves room for code with smaller frames in
- * V8. Pages that are never touched cost no memory.
+ * The highest C stack usage observed when V8's stack overflowed is 1 MiB. A factor of eight allows for code
+ * with smaller V8 frames. Untouched pages use no memory.
  */
 export const STACK_BYTES = 8 * 1024 * 1024;
 const STACK_ALIGNMENT = 16;
@@ -24,9 +24,10 @@ const I32 = 0x7f;
 const MUTABLE = 1;
 
 /**
- * The same module with one more export: its first global, which LLVM always makes the stack pointer.
+ * Returns a copy of the module that also exports its first global, which LLVM always uses as the stack
+ * pointer.
  *
- * @throws Error when the module is built otherwise
+ * @throws Error if the module has a different layout
  */
 export function exposeStackPointer(wasm: Uint8Array): Uint8Array<ArrayBuffer> {
   let position = HEADER_BYTES;
@@ -58,7 +59,7 @@ export function exposeStackPointer(wasm: Uint8Array): Uint8Array<ArrayBuffer> {
   throw new Error("This build of SQLite exports nothing");
 }
 
-/** Call it before anything else runs in the instance. */
+/** Must be called before any other code runs in the instance. */
 export function moveStack(exports: WebAssembly.Exports, allocate: (bytes: number) => number): void {
   const bottom = allocate(STACK_BYTES);
   assert(bottom !== 0, "There is no memory for the stack of SQLite");
@@ -75,7 +76,7 @@ function readUnsigned(bytes: Uint8Array, position: number): { value: number; nex
   }
 }
 
-/** Unsigned LEB128. */
+/** Encodes a value as unsigned LEB128. */
 function unsigned(value: number): readonly number[] {
   return value < 0x80 ? [value] : [value & 0x7f | 0x80, ...unsigned(value >>> 7)];
 }

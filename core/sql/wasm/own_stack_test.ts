@@ -3,7 +3,10 @@ import { exposeStackPointer } from "./own_stack.ts";
 
 const HEADER = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
 const I32 = 0x7f;
-/** (global (mut i32) (i32.const 9)), or without `mut`; (export "g" (global 0)). */
+/**
+ * Builds a module with `(global (mut i32) (i32.const 9))`, optionally without `mut`, and `(export "g" (global
+ * 0))`.
+ */
 const withGlobal = (isMutable: 0 | 1): Uint8Array =>
   Uint8Array.from([...HEADER, 6, 6, 1, I32, isMutable, 0x41, 9, 0x0b, 7, 5, 1, 1, 0x67, 3, 0]);
 

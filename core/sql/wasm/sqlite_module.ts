@@ -1,17 +1,17 @@
 /**
- * What the two builds of SQLite have in common, below the engine seam. Pointers are numbers; 64-bit integers pass as
- * two 32-bit halves, because a BigInt per call is an allocation per call.
+ * The low-level interface shared by both SQLite builds. Pointers are numbers. 64-bit integers are passed as
+ * two 32-bit halves, because a BigInt would cost an allocation per call.
  */
 
-/** An instance of SQLite as WebAssembly: its memory, and the C API by name (https://sqlite.org/c3ref/funclist.html). */
+/** The memory and C API of a SQLite WebAssembly instance (https://sqlite.org/c3ref/funclist.html). */
 export interface SqliteModule {
-  /** Replaced whenever the memory of the instance grows: never keep it over a call. */
+  /** The heap views are replaced whenever the memory grows, so never hold one across a call. */
   readonly HEAPU8: Uint8Array;
   readonly HEAP32: Int32Array;
   UTF8ToString(pointer: number): string;
-  /** High half of the 64-bit result of the call before. */
+  /** Returns the high half of the previous call's 64-bit result. */
   getTempRet0(): number;
-  /** Address of `sqlite3_free` as a C function, to hand over memory with a binding. */
+  /** Returns the C function pointer for `sqlite3_free`, used to pass ownership of a bound value to SQLite. */
   _getSqliteFree(): number;
 
   _sqlite3_malloc(bytes: number): number;
@@ -68,9 +68,9 @@ export interface SqliteModule {
   _sqlite3_finalize(statement: number): number;
   _sqlite3_column_count(statement: number): number;
   _sqlite3_column_name(statement: number, column: number): number;
-  /** Missing where SQLite was built without it. */
+  /** Absent in builds without declared type support. */
   _sqlite3_column_decltype?(statement: number, column: number): number;
-  /** All missing where SQLite was built without them. */
+  /** These three functions are absent in builds without column metadata support. */
   _sqlite3_column_table_name?(statement: number, column: number): number;
   _sqlite3_column_origin_name?(statement: number, column: number): number;
   _sqlite3_table_column_metadata?(
@@ -138,7 +138,7 @@ export interface SqliteVfs {
   xDeviceCharacteristics(file: number): number;
 }
 
-/** Text arguments are pointers, 0 when absent. */
+/** String arguments are pointers, or 0 if absent. */
 export type AuthorizerCallback = (
   application: number,
   action: number,
@@ -148,40 +148,46 @@ export type AuthorizerCallback = (
   inner: number,
 ) => number;
 
-/** `operation` as SQLite numbers it; `table` is the address of its name. */
+/** `operation` is SQLite's operation code, and `table` is a pointer to the table name. */
 export type RowHook = (operation: number, table: number) => void;
 
-/** A function of SQL: in place of a built-in one with the same results, or another one. */
+/** A SQL function, which is either new or an equivalent replacement for a built-in one. */
 export interface SqlFunction {
   readonly name: string;
-  /** -1: any. */
+  /** -1 means any number of arguments. */
   readonly argumentCount: number;
-  /** The same arguments have the same result: it may stand in an index. */
+  /** Whether the same arguments always produce the same result, which allows use in an index. */
   readonly isDeterministic: boolean;
-  /** Views, triggers, indexes and checks cannot call it: a file must not need what only walraft has. */
+  /**
+   * Bars the function from views, triggers, indexes and CHECK constraints, so that database files never
+   * depend on walraft.
+   */
   readonly isDirectOnly?: boolean;
-  /** `values` is the address of an array of pointers to its arguments. It must not throw. */
+  /** `values` points to an array of argument pointers. The function must not throw. */
   run(context: number, count: number, values: number): void;
 }
 
-/** SQLITE_UTF8, SQLITE_DIRECTONLY or SQLITE_INNOCUOUS, and SQLITE_DETERMINISTIC. */
+/** Combines SQLITE_UTF8, either SQLITE_DIRECTONLY or SQLITE_INNOCUOUS, and optionally SQLITE_DETERMINISTIC. */
 export function functionFlags({ isDeterministic, isDirectOnly }: SqlFunction): number {
   return 1 | (isDirectOnly ? 0x8_0000 : 0x20_0000) | (isDeterministic ? 0x800 : 0);
 }
 
-/** One instance, and what each build does in its own way. Results are SQLite's result codes. */
+/**
+ * One instance, with the operations that each build implements differently. Numeric results are SQLite result
+ * codes.
+ */
 export interface SqliteInstance {
   readonly module: SqliteModule;
-  /** Call it first, once: sets the memory limit and initializes SQLite. */
+  /** Sets the memory limit and initializes SQLite. Must be called first, exactly once. */
   initialize(): void;
-  /** As the default VFS it also serves SQLite's randomness and time. */
+  /** Registers the default VFS, which also supplies SQLite's randomness and time. */
   registerVfs(vfs: SqliteVfs): number;
-  /** Makes a fresh connection behave the same whatever the build's defaults are. */
+  /** Configures a new connection so that it behaves the same on every build. */
   configure(db: number): void;
   setAuthorizer(db: number, authorizer: AuthorizerCallback): number;
   setProgressHandler(db: number, operations: number, handler: () => number): void;
   setOption(db: number, option: number, on: boolean): number;
-  /** Missing where SQLite was built without `sqlite3_preupdate_hook`. Undefined: no more. */
+  /** Absent in builds without `sqlite3_preupdate_hook`. Pass undefined to remove the hook. */
   setRowHook?(db: number, hook: RowHook | undefined): void;
   replaceFunction(db: number, replacement: SqlFunction): number;
   checkpointTruncate(db: number): number;

@@ -2,7 +2,7 @@ import type { Signature } from "./int64_adapter.ts";
 import type { AuthorizerCallback, RowHook, SqlFunction, SqliteVfs } from "./sqlite_module.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
-/** Types of the functions that C calls; their order is that of their addresses. */
+/** The signatures of the functions that C calls, in function table order. */
 export const CALLBACKS = {
   xOpen: "iiiii:i",
   xDelete: "iii:i",
@@ -34,11 +34,11 @@ export const CALLBACKS = {
 type CallbackName = keyof typeof CALLBACKS;
 
 const WORD_BYTES = 4;
-/** Room for `sqlite3_file`: nothing but the pointer to its methods. */
+/** The size of `sqlite3_file`, which holds only the pointer to its methods. */
 const FILE_BYTES = 4;
-/** With `xCurrentTimeInt64`, without a table of system calls. */
+/** Version 2 has `xCurrentTimeInt64` but no system call table. */
 const VFS_VERSION = 2;
-/** Without shared memory and mapped pages. */
+/** Version 1 has no shared memory or memory-mapped pages. */
 const METHODS_VERSION = 1;
 const FILE_METHODS: readonly CallbackName[] = [
   "xClose",
@@ -55,25 +55,28 @@ const FILE_METHODS: readonly CallbackName[] = [
   "xDeviceCharacteristics",
 ];
 
-/** The JavaScript that an instance calls: one VFS, one authorizer, one progress handler, some functions of SQL, set after the instance is made. */
+/**
+ * The JavaScript callbacks of one instance: its VFS, authorizer, progress handler and SQL functions. They are
+ * set after the instance is created.
+ */
 export class SqliteWasmCallbacks {
   readonly #memory: SqliteWasmMemory;
   #vfs!: SqliteVfs;
-  /** Address of the `sqlite3_io_methods`. */
+  /** The address of the `sqlite3_io_methods` struct. */
   #fileMethods = 0;
   authorize: AuthorizerCallback = () => 0;
   progress: () => number = () => 0;
   rowHook: RowHook = () => {};
-  /** By what SQLite was told to keep with each, which is its place here. */
+  /** SQL functions, indexed by the user data value that each was registered with. */
   readonly sqlFunctions: SqlFunction[] = [];
-  /** SQL of the engine itself is nothing the authorizer knows. */
+  /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;
 
   constructor(memory: SqliteWasmMemory) {
     this.#memory = memory;
   }
 
-  /** @param placeOf `sqlite3_user_data` */
+  /** @param placeOf the `sqlite3_user_data` export, which returns a function's index in `sqlFunctions` */
   functions(
     placeOf: (context: number) => number,
   ): Record<CallbackName, (...values: number[]) => number | void> {
@@ -113,7 +116,10 @@ export class SqliteWasmCallbacks {
     >;
   }
 
-  /** SQLite closes a file that could not be opened unless it has no methods. */
+  /**
+   * On failure the methods pointer must be null, or SQLite would call `xClose` on a file that was never
+   * opened.
+   */
   #open(vfs: number, name: number, file: number, flags: number, flagsOut: number): number {
     const code = this.#vfs.xOpen(vfs, name, file, flags, flagsOut);
     this.#memory.words[file >> 2] = code === 0 ? this.#fileMethods : 0;
@@ -121,10 +127,11 @@ export class SqliteWasmCallbacks {
   }
 
   /**
-   * Writes `sqlite3_vfs` and `sqlite3_io_methods` into the memory of the instance, where they stay.
+   * Writes the `sqlite3_vfs` and `sqlite3_io_methods` structs into the instance's memory. They are never
+   * freed.
    *
-   * @param addressOf address of a callback as a C function
-   * @returns address of the `sqlite3_vfs`
+   * @param addressOf returns the C function pointer for a callback
+   * @returns the address of the `sqlite3_vfs`
    */
   layOut(
     vfs: SqliteVfs,

@@ -1,25 +1,25 @@
 import type { EngineHost } from "../engine.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
-/** ENOSYS: positive for WASI, negative for system calls. */
+/** ENOSYS, which WASI functions return as is and system calls return negated. */
 const NOT_IMPLEMENTED = 52;
 const MS_PER_DAY = 86_400_000;
-/** 400 years of the Gregorian calendar. */
+/** The number of days in one 400-year Gregorian cycle. */
 const DAYS_PER_ERA = 146_097;
-/** Days from 1 March of year 0 to 1 January 1970. */
+/** The number of days from March 1 of year 0 to January 1, 1970. */
 const DAYS_TO_1970 = 719_468;
-/** Offsets of `struct tm` in 32-bit words. */
+/** Field offsets in `struct tm`, in 32-bit words. */
 const Tm = { second: 0, minute: 1, hour: 2, day: 3, month: 4, year: 5, weekday: 6 } as const;
 const TM_WORDS = 10;
 
 type SystemCall = (...values: number[]) => number | void;
 
 /**
- * What the module of sqlite.org wants from its surroundings, in place of the package's own 500 KB of JavaScript. Our VFS
- * serves the files, so of some 35 functions only memory and time are ever called; the rest, SQLite's own VFS for Unix,
- * answers "not implemented".
+ * Provides the imports of the sqlite.org module, replacing the package's 500 KB of JavaScript. Our VFS
+ * handles all files, so of about 35 imports, only the memory and time functions are ever called. The rest
+ * serve SQLite's Unix VFS and return "not implemented".
  *
- * Local time is UTC: all nodes of a cluster answer alike.
+ * Local time is UTC, so that all nodes return the same results.
  */
 export function sqliteWasmImports(
   wasm: WebAssembly.Module,
@@ -56,7 +56,7 @@ export function sqliteWasmImports(
 
 const UTC_NAME = new TextEncoder().encode("UTC\0");
 
-/** Calendar arithmetic with years that begin in March, so that the leap day comes last. */
+/** Fills a `struct tm`. The arithmetic starts each year in March, so that the leap day comes last. */
 function writeUtc(ms: number, words: Int32Array, tm: number): void {
   const days = Math.floor(ms / MS_PER_DAY);
   const seconds = Math.floor((ms - days * MS_PER_DAY) / 1000);

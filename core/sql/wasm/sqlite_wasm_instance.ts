@@ -23,10 +23,13 @@ import {
 import { WasmEngine } from "./wasm_engine.ts";
 
 const CONFIG_MEMORY_STATUS = 9;
-/** Temporary files go to the VFS, which bounds them and gives their memory back; this build keeps them in its heap. */
+/**
+ * By default this build keeps temporary files in its heap. Routing them to the VFS limits their size and lets
+ * their memory be released.
+ */
 const TEMPORARY_FILES = "PRAGMA temp_store = FILE";
 /**
- * Tables that show what is beside the data of a user: raw pages, the statements of others, bytecode. wa-sqlite does not
+ * Virtual tables that expose internals: raw pages, other clients' statements and bytecode. wa-sqlite does not
  * have them.
  */
 const FORBIDDEN_MODULES = ["sqlite_dbpage", "sqlite_stmt", "bytecode", "tables_used"];
@@ -34,8 +37,8 @@ const CHECKPOINT = "PRAGMA wal_checkpoint(TRUNCATE)";
 const TEXT = new TextEncoder();
 
 /**
- * The build of the SQLite project, as npm package @sqlite.org/sqlite-wasm. Only its WASM file is used: the JavaScript of
- * the package builds a complete API for browsers on each start.
+ * The official SQLite build, from the npm package @sqlite.org/sqlite-wasm. Only its WebAssembly file is used,
+ * because its JavaScript sets up a complete browser API on every start.
  */
 export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
   const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
@@ -67,7 +70,7 @@ class SqliteWasmInstance implements SqliteInstance {
       calls: exports as Record<string, WebAssembly.ImportValue>,
       callbacks: this.#callbacks.functions(this.#c.sqlite3_user_data),
     }).exports;
-    // C knows functions by their place in a table.
+    // A C function pointer is an index into this table.
     const table = this.#c.__indirect_function_table;
     const names = [...Object.keys(CALLBACKS), "sqlite3_free"];
     const start = table.grow(names.length);
@@ -86,7 +89,7 @@ class SqliteWasmInstance implements SqliteInstance {
   initialize(): void {
     this.#c.__wasm_call_ctors();
     moveStack(this.#exports, this.#c.malloc);
-    // The maximum of the memory is the limit, so SQLite need not count.
+    // The WebAssembly memory's maximum enforces the limit, so SQLite's own accounting is unnecessary.
     let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
     assert(code === ResultCode.ok, () => `Cannot switch off memory accounting: SQLite answers ${code}`);
     code = this.#c.sqlite3_initialize();
@@ -106,7 +109,7 @@ class SqliteWasmInstance implements SqliteInstance {
     const code = this.#withText(TEMPORARY_FILES, (sql) => this.#c.sqlite3_exec(db, sql, 0, 0, 0));
     assert(code === ResultCode.ok, () => `Cannot configure the connection: SQLite answers ${code}`);
     for (const name of FORBIDDEN_MODULES) {
-      // A module without methods removes the one of that name.
+      // Registering a module without methods removes the existing module with that name.
       this.#withText(name, (pointer) => this.#c.sqlite3_create_module(db, pointer, 0, 0));
     }
   }
@@ -141,7 +144,10 @@ class SqliteWasmInstance implements SqliteInstance {
     );
   }
 
-  /** By SQL, because this build does not export `sqlite3_wal_checkpoint_v2`. Its one row begins with "busy". */
+  /**
+   * Uses a PRAGMA because this build does not export `sqlite3_wal_checkpoint_v2`. The first result column is
+   * the busy flag.
+   */
   checkpointTruncate(db: number): number {
     const { module } = this;
     this.#callbacks.isInternal = true;

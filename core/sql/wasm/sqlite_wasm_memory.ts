@@ -1,18 +1,18 @@
 const PAGE_BYTES = 65_536;
-/** The least that the module accepts; the package's own loader starts with the same. Untouched pages cost nothing. */
+/** The module's minimum size, which the package's own loader also starts with. Untouched pages cost nothing. */
 const INITIAL_PAGES = 128;
-/** Growing replaces every view, so a little more than asked for is taken. */
+/** Growing replaces every typed array view, so the memory grows by more than was requested. */
 const GROWTH_FACTOR = 1.2;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** The memory of one instance, which JavaScript makes and hands in, so its maximum is ours to choose. */
+/** One instance's memory. It is created in JavaScript and imported, which lets walraft set its maximum. */
 export class SqliteWasmMemory {
   readonly memory: WebAssembly.Memory;
   readonly bytesMax: number;
   bytes: Uint8Array;
   words: Int32Array;
 
-  /** @param bytesMax stack and constants of the module included; rounded up to whole pages */
+  /** @param bytesMax the limit including the module's stack and constants, rounded up to whole pages */
   constructor(bytesMax: number) {
     const maximum = Math.max(INITIAL_PAGES, Math.ceil(bytesMax / PAGE_BYTES));
     this.memory = new WebAssembly.Memory({ initial: INITIAL_PAGES, maximum });
@@ -21,7 +21,7 @@ export class SqliteWasmMemory {
     this.words = new Int32Array(this.memory.buffer);
   }
 
-  /** False: there is no more; `malloc` then gives 0 and SQLite answers SQLITE_NOMEM. */
+  /** Returns false if the memory cannot grow. `malloc` then returns 0, and SQLite reports SQLITE_NOMEM. */
   growTo(bytes: number): boolean {
     if (bytes > this.bytesMax) return false;
     const wanted = Math.min(Math.max(bytes, this.bytes.length * GROWTH_FACTOR), this.bytesMax);
@@ -35,7 +35,10 @@ export class SqliteWasmMemory {
     return true;
   }
 
-  /** UTF-8 up to the NUL. Nearly all are short names in ASCII. @throws Error when the memory is not what it should be */
+  /**
+   * Reads a NUL-terminated UTF-8 string, optimized for short ASCII names. @throws Error if the string runs
+   * past the end of memory
+   */
   textAt(pointer: number): string {
     const { bytes } = this;
     let result = "";

@@ -2,7 +2,7 @@ import type { Signature } from "./int64_adapter.ts";
 import type { SqliteModule } from "./sqlite_module.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
-/** Functions of the API with 64-bit integers, which go through the adapter. */
+/** The API functions that use 64-bit integers and therefore go through the adapter. */
 export const INT64_CALLS = {
   sqlite3_changes64: "i:I",
   sqlite3_total_changes64: "i:I",
@@ -16,16 +16,16 @@ export const INT64_CALLS = {
 
 type CName<Name> = Name extends `_sqlite3_${infer Rest}` ? `sqlite3_${Rest}` : never;
 
-/** The functions of `SqliteModule` as C calls them. */
+/** The functions of `SqliteModule`, under their C names. */
 type SharedFunctions = {
   readonly [Name in keyof SqliteModule as CName<Name>]-?: NonNullable<SqliteModule[Name]>;
 };
 
-/** What an instance exports, as far as it is used. */
+/** The instance exports that walraft uses. */
 export interface SqliteWasmExports extends SharedFunctions {
   readonly __indirect_function_table: WebAssembly.Table;
   __wasm_call_ctors(): void;
-  /** Of the C library: works before SQLite is initialized. */
+  /** The C library's allocator, which works before SQLite is initialized. */
   malloc(bytes: number): number;
   sqlite3_initialize(): number;
   sqlite3_vfs_register(vfs: number, makeDefault: number): number;
@@ -40,23 +40,26 @@ export interface SqliteWasmExports extends SharedFunctions {
     step: number,
     final: number,
   ): number;
-  /** What was given as `application`. */
+  /** Returns the `application` value passed to `sqlite3_create_function`. */
   sqlite3_user_data(context: number): number;
   sqlite3_create_module(db: number, name: number, methods: number, argument: number): number;
   sqlite3_set_authorizer(db: number, authorizer: number, application: number): number;
   sqlite3_progress_handler(db: number, operations: number, handler: number, application: number): void;
   sqlite3_preupdate_hook(db: number, hook: number, application: number): number;
-  /** `sqlite3_config` and `sqlite3_db_config` without variable arguments. */
+  /** Non-variadic versions of `sqlite3_config` and `sqlite3_db_config`. */
   sqlite3__wasm_config_i(option: number, value: number): number;
   sqlite3__wasm_db_config_ip(db: number, option: number, value: number, valueOut: number): number;
 }
 
-/** The exports of the adapter that are calls. */
+/** The adapter exports that JavaScript calls. */
 export type AdaptedCalls =
   & Pick<SharedFunctions, keyof typeof INT64_CALLS>
   & { high(): number };
 
-/** An object of one fixed shape, because V8 calls through it faster than through the exports of an instance. */
+/**
+ * Copies the exports into an object with a fixed shape, which V8 can call through faster than an instance's
+ * exports object.
+ */
 export function sqliteWasmModule(
   memory: SqliteWasmMemory,
   c: SqliteWasmExports,
@@ -121,7 +124,7 @@ export function sqliteWasmModule(
   };
 }
 
-/** What functions of SQL need. */
+/** Returns the exports needed to implement SQL functions. */
 function functionParts(
   c: SqliteWasmExports,
   adapted: AdaptedCalls,

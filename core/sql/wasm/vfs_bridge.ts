@@ -16,22 +16,25 @@ const IO_ERROR_WRITE = 10 | (3 << 8);
 const IO_ERROR_TRUNCATE = 10 | (6 << 8);
 const IO_ERROR_SIZE = 10 | (7 << 8);
 const FILE_CONTROL_COMMIT_PHASE_TWO = 22;
-/** SAFE_APPEND, SEQUENTIAL and POWERSAFE_OVERWRITE: no padding frames, no header syncs. Nothing here is a real disk. */
+/**
+ * SAFE_APPEND, SEQUENTIAL and POWERSAFE_OVERWRITE. No real disk is involved, so SQLite can skip padding
+ * frames and header syncs.
+ */
 const DEVICE_CHARACTERISTICS = 0x200 | 0x400 | 0x1000;
 const SECTOR_BYTES = 4096;
-/** `sqlite3_int64` milliseconds at 1970-01-01, counted from noon of 24 November 4714 BC. */
+/** The Unix epoch in Julian milliseconds, counted from noon on November 24, 4714 BC. */
 const JULIAN_MS_OF_1970 = 210_866_760_000_000;
 const TWO_POWER_32 = 0x1_0000_0000;
 const HYPHEN = 0x2d;
 
 /**
- * The raw `x…` methods of a VFS over an `EngineFileSystem`. Nothing may be thrown through WebAssembly
- * frames, so whatever a file throws is kept in `failure` and SQLite sees an I/O error.
+ * Implements the raw VFS methods on top of an `EngineFileSystem`. Exceptions must not propagate through
+ * WebAssembly frames, so they are stored in `failure` and SQLite gets an I/O error.
  */
 export class VfsBridge implements SqliteVfs {
   readonly name = "walraft";
   readonly mxPathname = 64;
-  /** The first thing thrown; undefined while all is well. */
+  /** The first exception that was caught, if any. */
   failure: unknown = undefined;
   readonly #host: EngineHost;
   readonly #module: SqliteModule;
@@ -42,7 +45,7 @@ export class VfsBridge implements SqliteVfs {
     this.#host = host;
   }
 
-  /** wa-sqlite asks about each method when the VFS is registered. */
+  /** wa-sqlite calls this for each method when the VFS is registered. */
   hasAsyncMethod(_method: string): boolean {
     return false;
   }
@@ -93,7 +96,7 @@ export class VfsBridge implements SqliteVfs {
     return 0;
   }
 
-  /** Days since noon of 24 November 4714 BC, as a double. */
+  /** Writes the Julian day (days since noon on November 24, 4714 BC) as a double. */
   xCurrentTime(_vfs: number, out: number): number {
     try {
       const days = (this.#host.clock.wallMs() + JULIAN_MS_OF_1970) / 86_400_000;
@@ -228,7 +231,7 @@ function fileKind(flags: number): EngineFileKind {
   return "temporary";
 }
 
-/** SQLite asks about the database, `…-wal` and `…-journal`. */
+/** Classifies a file by its suffix. SQLite checks only for the database, `…-wal` and `…-journal`. */
 function kindOfName(module: SqliteModule, name: number): EngineFileKind {
   const heap = module.HEAPU8;
   const end = heap.indexOf(0, name);

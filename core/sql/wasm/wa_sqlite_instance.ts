@@ -16,7 +16,7 @@ import { WasmEngine } from "./wasm_engine.ts";
 const CONFIG_MEMORY_STATUS = 9;
 const CHECKPOINT_TRUNCATE = 3;
 
-/** What wa-sqlite's Emscripten module has beside the API that both builds share. */
+/** The members that wa-sqlite's Emscripten module has in addition to the shared API. */
 export interface WaSqliteModule extends SqliteModule {
   vfs_register(vfs: SqliteVfs, makeDefault: boolean): number;
   set_authorizer(db: number, authorizer: AuthorizerCallback, application: number): number;
@@ -29,10 +29,10 @@ export interface WaSqliteModule extends SqliteModule {
     application: number,
     run: SqlFunction["run"],
   ): number;
-  /** The object or function registered under a key, for the relays of callback_relays.ts. */
+  /** Returns the object or function registered under a key. Used by callback_relays.ts. */
   getCallback(key: number): unknown;
   _main(argumentCount: number, argumentValues: number): number;
-  /** Of the C library: works before SQLite is initialized. */
+  /** The C library's allocator, which works before SQLite is initialized. */
   _malloc(bytes: number): number;
   _free(pointer: number): void;
   _sqlite3_config(option: number, values: number): number;
@@ -59,8 +59,8 @@ interface FactoryOptions {
 const createModule = factory as unknown as (options: FactoryOptions) => Promise<WaSqliteModule>;
 
 /**
- * The factory of the package is an `async` function although nothing in it waits: with `instantiateWasm` the instance
- * is made synchronously, and the promise resolves in the same turn of the event loop.
+ * The package's factory is `async` but never waits. With `instantiateWasm`, the instance is created
+ * synchronously, and the promise resolves in the same turn of the event loop.
  */
 export function waSqliteEngine(wasm: WebAssembly.Module): EngineModule {
   return {
@@ -71,7 +71,7 @@ export function waSqliteEngine(wasm: WebAssembly.Module): EngineModule {
       let relays: ReturnType<typeof replaceCallbackRelays> | undefined;
       let exports: WebAssembly.Exports = {};
       const module = await createModule({
-        // `initialize` sets memory accounting before SQLite initializes, which `main` does.
+        // `main` initializes SQLite, so it must not run until `initialize` has enabled memory accounting.
         noInitialRun: true,
         noFSInit: true,
         instantiateWasm(imports, receive) {
@@ -100,8 +100,8 @@ class WaSqliteInstance implements SqliteInstance {
 
   initialize(): void {
     const { module } = this;
-    // Memory accounting is compiled out by default, and without it the heap limit is not enforced. It can only be
-    // switched on before SQLite initializes, which `main` does.
+    // The heap limit requires memory accounting, which is off by default in this build. It must be enabled
+    // before `main` initializes SQLite.
     const values = module._malloc(4);
     module.HEAP32[values >> 2] = 1;
     const configured = module._sqlite3_config(CONFIG_MEMORY_STATUS, values);
@@ -115,7 +115,7 @@ class WaSqliteInstance implements SqliteInstance {
     return this.module.vfs_register(vfs, true);
   }
 
-  /** The defaults of this build are the ones that walraft is made for. */
+  /** This build's defaults already match what walraft expects. */
   configure(_db: number): void {}
 
   setAuthorizer(db: number, authorizer: AuthorizerCallback): number {
@@ -128,7 +128,7 @@ class WaSqliteInstance implements SqliteInstance {
 
   setOption(db: number, option: number, on: boolean): number {
     const { module } = this;
-    // The variable arguments (int, int*) of the C function, in memory.
+    // Lay out the C function's variadic arguments (int, int*) in memory.
     const values = module._sqlite3_malloc(8);
     module.HEAP32[values >> 2] = on ? 1 : 0;
     module.HEAP32[(values + 4) >> 2] = 0;

@@ -31,10 +31,10 @@ export class WasmConnection implements EngineConnection {
   readonly #bridge: VfsBridge;
   readonly #db: number;
   readonly #arena: BindingArena;
-  /** Three words for results by pointer. */
+  /** Three words of memory for output parameters. */
   readonly #scratch: number;
   #authorizerFailure: unknown = undefined;
-  /** What `changes()` says as long as the total is still that of then. */
+  /** The value that `changes()` returns while the total change count still equals `total`. */
   #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
 
   constructor(instance: SqliteInstance, bridge: VfsBridge, db: number) {
@@ -77,7 +77,7 @@ export class WasmConnection implements EngineConnection {
     };
   }
 
-  /** @param table and `column` as SQLite has them: pointers to their names */
+  /** `table` and `column` are pointers to the names in SQLite's memory. */
   columnFacts(table: number, column: number): Pick<ColumnOrigin, "isFilled" | "isKey" | "counts"> {
     const module = this.#module;
     const out = this.#scratch;
@@ -98,7 +98,7 @@ export class WasmConnection implements EngineConnection {
     return { isFilled, isKey, counts };
   }
 
-  /** What SQLite says about the call that just failed. */
+  /** Builds the error for the call that just failed. */
   error(code: number): SqliteError {
     const module = this.#module;
     const extended = module._sqlite3_extended_errcode(this.#db);
@@ -128,7 +128,10 @@ export class WasmConnection implements EngineConnection {
     this.#changes = { value, total: this.totalChanges() };
   }
 
-  /** SQLite can be told another row id, but no other number of changes. */
+  /**
+   * Replaces the built-in `changes()`, because SQLite has a setter for the last rowid but none for the change
+   * count.
+   */
   changesFunction(): SqlFunction {
     const run = (context: number): void => {
       const { value, total } = this.#changes;
@@ -210,7 +213,10 @@ export class WasmConnection implements EngineConnection {
   }
 }
 
-/** Texts by their addresses. To make the name of a table for each row would take as long as the row. */
+/**
+ * Caches decoded strings by address. Decoding the table name for every row would take as long as changing the
+ * row.
+ */
 class KnownTexts {
   readonly #module: SqliteModule;
   readonly #known = new Map<number, { readonly text: string; readonly bytes: Uint8Array }>();
@@ -221,7 +227,7 @@ class KnownTexts {
 
   at(pointer: number): string {
     const known = this.#known.get(pointer);
-    // Another one may lie there since the schema changed.
+    // After a schema change, the address may hold a different string.
     if (known !== undefined && this.#isThere(pointer, known.bytes)) return known.text;
     const text = this.#module.UTF8ToString(pointer);
     this.#known.set(pointer, { text, bytes: TEXT.encode(`${text}\0`) });
@@ -235,13 +241,13 @@ class KnownTexts {
   }
 }
 
-/** The two halves of a signed 64-bit integer, the lower first. */
+/** Splits a signed 64-bit integer into its low and high halves. */
 export function toHalves(value: number | bigint): [low: number, high: number] {
   if (typeof value === "bigint") return [Number(value & 0xffff_ffffn), Number(value >> 32n)];
   return [value % TWO_POWER_32 | 0, Math.floor(value / TWO_POWER_32)];
 }
 
-/** A number where it is exact, from the two halves of a signed 64-bit integer. */
+/** Joins the halves of a signed 64-bit integer. Returns a number if that is exact, and a bigint otherwise. */
 export function toInteger(low: number, high: number): number | bigint {
   const value = high * TWO_POWER_32 + (low >>> 0);
   return Number.isSafeInteger(value) ? value : (BigInt(high) << 32n) | BigInt(low >>> 0);

@@ -8,11 +8,14 @@ import { WasmConnection } from "./wasm_connection.ts";
 const OPEN_READ_ONLY = 1;
 const OPEN_READ_WRITE_CREATE = 2 | 4;
 const OPEN_URI = 0x40;
-/** `nolock`: nobody else can reach the file, and each lock would be a call into JavaScript. WAL mode refuses it. */
+/**
+ * Readers use `nolock`, because the file is private and each lock would call into JavaScript. WAL mode, which
+ * the writer uses, does not allow it.
+ */
 const FILE_NAME = { read_only: "file:main.db?nolock=1", read_write: "file:main.db" } as const;
 const TEXT = new TextEncoder();
 
-/** One instance of a build of SQLite: its own memory, its own VFS, one connection. */
+/** One SQLite instance, with its own memory, its own VFS and a single connection. */
 export class WasmEngine implements SqlEngine {
   readonly sqliteVersion: string;
   readonly #instance: SqliteInstance;

@@ -6,7 +6,7 @@ import type { SqliteModule } from "./sqlite_module.ts";
 const STATUS_RECOMPILATIONS = 5;
 /** SQLITE_STATIC: the memory outlives the binding. */
 const STATIC = 0;
-/** Up to this length a loop over the characters beats `encodeInto`. */
+/** Up to this length, a character loop is faster than `encodeInto`. */
 const SHORT_TEXT_LENGTH = 48;
 const UTF8_BYTES_PER_UNIT_MAX = 3;
 const EMPTY = new Uint8Array(0);
@@ -66,7 +66,7 @@ export class WasmStatement implements EngineStatement {
   bindBlob(index: number, value: Uint8Array): void {
     const module = this.#module;
     if (value.length === 0) {
-      // An empty blob with an address of 0 would be NULL.
+      // SQLite would bind an empty blob with a null address as NULL.
       this.#check(module._sqlite3_bind_zeroblob(this.#pointer, index + 1, 0));
       return;
     }
@@ -80,7 +80,7 @@ export class WasmStatement implements EngineStatement {
     this.#check(module._sqlite3_bind_blob(this.#pointer, index + 1, pointer, value.length, STATIC));
   }
 
-  /** In memory that SQLite frees when the binding goes. */
+  /** Binds a copy that SQLite frees when the binding is cleared. */
   #bindOwned(index: number, bytes: Uint8Array, isText: boolean): void {
     const module = this.#module;
     const pointer = module._sqlite3_malloc(bytes.length + 1);
@@ -149,7 +149,8 @@ export class WasmStatement implements EngineStatement {
   }
 
   columnInteger(column: number): number | bigint {
-    // One call instead of two: a 64-bit integer beyond 2^53 never becomes a double within the safe range.
+    // Reading a double takes one call instead of two. This is safe because an integer beyond 2^53 never
+    // rounds into the safe range.
     const approximate = this.#module._sqlite3_column_double(this.#pointer, column);
     if (Number.isSafeInteger(approximate)) return approximate;
     const low = this.#module._sqlite3_column_int64(this.#pointer, column);
@@ -185,7 +186,7 @@ export class WasmStatement implements EngineStatement {
   }
 }
 
-/** Writes UTF-8 and returns its length; `room` bytes are there. */
+/** Writes `value` as UTF-8 into the `space` bytes at `pointer`, and returns the number of bytes written. */
 function writeText(heap: Uint8Array, pointer: number, value: string, space: number): number {
   const length = value.length;
   if (length <= SHORT_TEXT_LENGTH) {

@@ -9,7 +9,10 @@ import { quoted } from "./stored_table.ts";
 const UTF8 = new TextDecoder();
 const SCHEMA = "SELECT type || ' ' || name, name, coalesce(sql, '') FROM sqlite_schema";
 const SCHEMA_TABLE = "sqlite_schema";
-/** Changes of the schema are compared: SQLite tells of some only, and calls the table by its old name. */
+/**
+ * Tables whose reported changes are ignored. SQLite reports only some schema changes, under the name
+ * sqlite_master, so the schema is compared separately.
+ */
 const PASSED_OVER: ReadonlySet<string> = new Set([
   "sqlite_master",
   ...Object.values(KEY_TABLES).map(({ name }) => name),
@@ -17,15 +20,18 @@ const PASSED_OVER: ReadonlySet<string> = new Set([
 
 type Counts = { [Change in RowChange]: number };
 
-/** Counts the rows that a request changes, by table, while it runs. Whoever runs it takes all of them back. */
+/**
+ * Counts the rows that a request changes in each table. The caller is responsible for rolling the changes
+ * back.
+ */
 export class DryRun {
   readonly #session: SqlSession;
-  /** SQLite can tell. */
+  /** Whether this SQLite build can report row changes. */
   readonly #isWatching: boolean;
   readonly #tables = new Map<string, Counts>();
-  /** Rows told of so far. */
+  /** The number of row changes reported so far. */
   #reportedCount = 0;
-  /** Texts by type and name, as they were before the first change of the schema. */
+  /** The SQL of each schema object, by type and name, from before the first schema change. */
   #schema: ReadonlyMap<string, string> | undefined;
 
   constructor(session: SqlSession) {
@@ -33,17 +39,20 @@ export class DryRun {
     this.#isWatching = this.#watch(true);
   }
 
-  /** To be called while the changes are still there. */
+  /** Must be called before the changes are rolled back. */
   beforeEnd(): void {
     if (this.#schema !== undefined) this.#compareSchema(this.#schema);
   }
 
-  /** To be called when all is over. */
+  /** Must be called when the dry run is over. */
   stop(): void {
     this.#watch(false);
   }
 
-  /** What has been counted, in the order in which the tables were met, the schema last. Undefined where SQLite cannot tell. */
+  /**
+   * The counts, in the order in which tables were first changed, with the schema last. Undefined if SQLite
+   * cannot report changes.
+   */
   get changes(): readonly TableChanges[] | undefined {
     if (!this.#isWatching) return undefined;
     const changes = Array.from(this.#tables, ([table, counts]) => ({ table, ...counts }));
@@ -67,10 +76,11 @@ export class DryRun {
     counts[change] += count;
   }
 
-  /** The same as `SqlSession.use`. */
+  /** Like `SqlSession.use`, but counts the changes. */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const counted = (compiled: CompiledStatement) => this.#counted(compiled, () => work(compiled));
-    // One that was compiled unwatched empties a table at once, as the real one does. A trigger may do so without a word.
+    // Compile without the hook so that a full-table DELETE stays as fast as in a real run. Statements with
+    // triggers are recompiled with the hook, because a trigger could otherwise empty a table unreported.
     this.#watch(false);
     const run = () =>
       this.#session.use(sql, (compiled) => {
@@ -83,7 +93,7 @@ export class DryRun {
     return this.#session.use(sql, counted);
   }
 
-  /** A procedure may go on after a statement that has failed, and changed nothing. */
+  /** Restores the counts if the statement fails, because a procedure may catch the error and continue. */
   #counted<T>({ facts }: CompiledStatement, work: () => T): T {
     const before = Array.from(this.#tables, ([table, counts]) => [table, { ...counts }] as const);
     const tables = facts.changedTables.filter((table) => !table.startsWith("sqlite_"));
@@ -96,7 +106,10 @@ export class DryRun {
     }
   }
 
-  /** SQLite counts the rows of a table that it empties at once, and tells of none. */
+  /**
+   * When SQLite empties a table in one step, it updates the change count but does not report the individual
+   * rows.
+   */
   #countEmptied<T>([table, ...others]: readonly string[], work: () => T): T {
     const { connection } = this.#session;
     const reportedBefore = this.#reportedCount;
@@ -108,7 +121,7 @@ export class DryRun {
     return result;
   }
 
-  /** To count the rows of a table takes as long as to drop it. */
+  /** Counts the rows of dropped tables. Counting them takes about as long as dropping them. */
   #countDropped<T>(tables: readonly string[], work: () => T): T {
     const schema = this.#readSchema();
     this.#schema ??= schema;
@@ -122,7 +135,8 @@ export class DryRun {
     const result = work();
     const after = counted.length === 0 ? schema : this.#readSchema();
     for (const { name, rows, removedBefore } of counted) {
-      // Where others refer to the table, its rows were removed one by one.
+      // If foreign keys reference the table, SQLite deleted its rows individually and has already reported
+      // them.
       const left = rows - (removed(name) - removedBefore);
       if (!isThere(name, after) && left > 0) this.#add("removed", name, left);
     }

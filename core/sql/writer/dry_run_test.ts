@@ -23,7 +23,7 @@ async function open(options: ConstructorParameters<typeof SqlDatabase>[0] = {}):
   return database;
 }
 
-/** The answer of a dry run. Fails when anything left the session. */
+/** Returns the response of a dry run, and asserts that it produced no log entry. */
 function dry(database: SqlDatabase, write: WriteJob): Record<string, unknown> {
   const { tip } = database.pages;
   const fields = database.run({ ...write, isDry: true });
@@ -57,7 +57,7 @@ Deno.test("a dry run counts rows by table, with those of triggers and foreign ke
     ["ALTER TABLE house ADD COLUMN color", "sqlite_schema +0 ~1 -0"],
     ["PRAGMA user_version = 7", ""],
   ] as const;
-  // Twice: some statements are kept compiled.
+  // Run each case twice to cover cached statements.
   for (const [sql, expected] of [...cases, ...cases]) {
     assert.equal(wouldChange(database, job(sql)), expected, sql);
     database.execute("UPDATE city SET people = people WHERE id = 1");
@@ -73,7 +73,7 @@ Deno.test("a dry run answers as the real one would, and the real one is not dist
   const { would_change: _, ...response } = first;
   assert.deepEqual(response, other.execute(returning));
   assert.deepEqual(dry(database, job(returning)), first);
-  // The number that AUTOINCREMENT gave out is free again.
+  // The AUTOINCREMENT value that the dry run used is available again.
   assert.deepEqual(database.execute(returning), response);
   const state = "SELECT last_insert_rowid() AS id, changes() AS n";
   assert.deepEqual(database.execute(state).rows, other.execute(state).rows);
@@ -174,7 +174,7 @@ Deno.test("a procedure runs dry, and what failed inside of it does not count", a
   assert.deepEqual(await database.rows("SELECT count(*) FROM city"), [[3]]);
 });
 
-/** The real write, after the dry one, is the judge. */
+/** Each dry run is checked against the real write that follows it. */
 Deno.test("what a dry run says is what the write then does, for drawn batches", async () => {
   const random = new SeededRandom(11);
   const database = await open();

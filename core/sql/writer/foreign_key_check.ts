@@ -7,44 +7,47 @@ import type { SqlSession } from "../sql_session.ts";
 const FOREIGN_KEY_FAILED = 787;
 const MISMATCH = "foreign key mismatch";
 
-/** Ordinary tables of the list, and those that refer to a table of the list. Both parameters are lists in JSON. */
+/**
+ * Selects the ordinary tables with foreign keys that are in a JSON list of names or reference a table in that
+ * list.
+ */
 const CONCERNED = `SELECT name FROM sqlite_schema AS s
   WHERE type = 'table' AND sql LIKE 'CREATE TABLE%REFERENCES%' AND (
     name COLLATE NOCASE IN (SELECT value FROM json_each(?1)) OR EXISTS (
       SELECT 1 FROM pragma_foreign_key_list(s.name)
       WHERE "table" COLLATE NOCASE IN (SELECT value FROM json_each(?1))))`;
 
-/** Virtual tables, which share the root page 0, have no foreign keys. */
+/** Excludes virtual tables, which all have root page 0 and cannot have foreign keys. */
 const WITH_ROOT = "SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' AND rootpage > 0";
 
 const UTF8 = new TextDecoder();
 const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
-/** Rows that refer to missing ones, by their table and the values they refer with. */
+/** Counts of rows with dangling references, by table and referencing values. */
 type Violations = Map<string, { readonly table: string; readonly values: string; count: number }>;
 
 const keyOf = (table: string, values: string): string => `${table.toLowerCase()}\0${values}`;
 
 /**
- * Stands in for foreign keys while a batch runs without them: finds the rows that it leaves without those they refer to. It looks
- * at the tables that were there before and are changed, and at those that refer to them. Each is looked at before its first
- * change as well, because what was wrong already refuses nothing.
+ * Finds the foreign key violations introduced by a batch that runs with foreign keys off. It checks the
+ * existing tables that the batch changes, and the tables that reference them. Each table is also checked
+ * before its first change, so that existing violations do not fail the batch.
  */
 export class ForeignKeyCheck {
   readonly #session: SqlSession;
-  /** Tables before the batch, also by the names that it gives them. */
+  /** The tables that existed before the batch, including any new names that the batch gives them. */
   readonly #existing: Set<string>;
-  /** Those of them that have been changed. */
+  /** The existing tables that the batch has changed. */
   readonly #changed = new Set<string>();
   readonly #seen = new Set<string>();
   readonly #before: Violations = new Map();
-  /** Tables of the last ALTER TABLE by root page, which a new name leaves as it is. */
+  /** The tables affected by the last ALTER TABLE, keyed by root page because a rename does not change it. */
   #altered: ReadonlyMap<number, string> = new Map();
-  /** By the new name of a table: the names that its rows may have had when they were looked at. */
+  /** Maps a table's current name to the earlier names under which its violations may have been recorded. */
   readonly #formerNames = new Map<string, ReadonlySet<string>>();
 
-  /** In the transaction of the batch, before its first statement. */
+  /** Must be called inside the batch's transaction, before the first statement. */
   constructor(session: SqlSession) {
     this.#session = session;
     const names = "SELECT name FROM sqlite_schema WHERE type = 'table'";
@@ -52,10 +55,10 @@ export class ForeignKeyCheck {
   }
 
   /**
-   * To be called before each statement.
+   * Must be called before each statement.
    *
-   * @param tables that it changes, by their names in the schema
-   * @param altersTable it may give one of them another name
+   * @param tables the tables that the statement changes, as named in the schema
+   * @param altersTable whether the statement may rename one of them
    */
   beforeChange(tables: readonly string[], altersTable: boolean): void {
     this.#followNames();
@@ -71,10 +74,10 @@ export class ForeignKeyCheck {
   }
 
   /**
-   * Behind the last statement.
+   * Must be called after the last statement.
    *
-   * @param changed the table, where it is not a batch
-   * @throws NodeError when rows refer to missing ones that did not before
+   * @param changed the table being redefined, if the check is not for a batch
+   * @throws NodeError if there are new violations
    */
   finish(changed?: string): void {
     this.#followNames();
@@ -85,7 +88,7 @@ export class ForeignKeyCheck {
       const names = [table, ...this.#formerNames.get(table) ?? []];
       const more = count -
         names.reduce((most, name) => Math.max(most, this.#before.get(keyOf(name, values))?.count ?? 0), 0);
-      // No row is to blame: the columns referred to have no key.
+      // This is a schema problem rather than a row problem: the referenced columns have no key.
       if (more > 0 && changed !== undefined && values.startsWith(MISMATCH)) {
         throw new SqliteError(ResultCode.error, values, undefined);
       }
@@ -104,7 +107,7 @@ export class ForeignKeyCheck {
     return this.#session.examine(WITH_ROOT, [], (row) => [Number(row.columnInteger(1)), text(row, 0)]);
   }
 
-  /** Behind an ALTER TABLE: what is known of a table is true of it under its new name. */
+  /** After an ALTER TABLE, carries the recorded state of each renamed table over to its new name. */
   #followNames(): void {
     const altered = this.#altered;
     if (altered.size === 0) return;
@@ -117,7 +120,7 @@ export class ForeignKeyCheck {
 
   #rename(former: string, name: string): void {
     const isExisting = this.#existing.has(former);
-    // A new table that takes the place of one from before the batch is held to what was wrong there.
+    // A new table that replaces an existing one is compared with the violations recorded for the old table.
     if (!isExisting && this.#existing.has(name)) return;
     const names = [former, ...this.#formerNames.get(former) ?? [], ...this.#formerNames.get(name) ?? []];
     this.#formerNames.set(name, new Set(names));
@@ -146,13 +149,16 @@ export class ForeignKeyCheck {
         (row) => add(text(row, 0), Number(row.columnInteger(1))),
       );
     } catch (error) {
-      // "foreign key mismatch": the columns referred to have no index.
+      // SQLite reports "foreign key mismatch" when the referenced columns have no index.
       if (!(error instanceof SqliteError) || error.primaryCode !== ResultCode.error) throw error;
       add(error.message, 1);
     }
   }
 
-  /** The values that a violation refers with: row ids and numbers of foreign keys are others after a table was rebuilt. */
+  /**
+   * Builds a SQL expression for a violation's referencing values. Rowids and foreign key numbers cannot
+   * identify it, because they change when a table is rebuilt.
+   */
   #values(table: string): string {
     const columns = new Map<number, string[]>();
     this.#session.examine(

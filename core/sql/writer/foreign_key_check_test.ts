@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DEFAULT_ENGINE, ENGINE_NAMES, type EngineName } from "../engine.ts";
 import { batchJob, errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-/** Three children with ON DELETE CASCADE, and one that refers to nobody, from a time without foreign keys. */
+/** Creates three child rows with ON DELETE CASCADE, plus orphan rows inserted with foreign keys off. */
 async function openFamily(engine: EngineName = DEFAULT_ENGINE): Promise<SqlDatabase> {
   const database = await SqlDatabase.open({ engine });
   database.batch([
@@ -37,7 +37,7 @@ for (const engine of ENGINE_NAMES) {
       99,
     ]]);
     assert.deepEqual(await database.rows('SELECT * FROM "odd ""child"'), [["x", 2], ["y", 98]]);
-    // Foreign keys are on again for everybody else.
+    // Foreign keys are enforced again for later requests.
     database.execute("DELETE FROM parent WHERE id = 1");
     assert.deepEqual(await database.rows("SELECT id FROM child"), [[3], [9]]);
   });
@@ -94,29 +94,29 @@ Deno.test("only violations that were not there before refuse a batch without for
   const ok = (...statements: string[]) => database.batch(statements, checked);
   const rejected = (...statements: string[]) =>
     assert.equal(errorOf(() => ok(...statements)).code, "constraint_failed", statements.join("; "));
-  // The child itself is rebuilt, with other row ids and another type.
+  // Rebuild the child table itself, with different rowids and a different column type.
   ok(
     "CREATE TABLE new_child(note TEXT, parent_id TEXT REFERENCES parent(id))",
     "INSERT INTO new_child SELECT 'n' || id, parent_id FROM child ORDER BY id DESC",
     "DROP TABLE child",
     "ALTER TABLE new_child RENAME TO child",
   );
-  // One violation goes and another one comes.
+  // Fixing one violation does not offset a new one.
   rejected("DELETE FROM child WHERE parent_id = 99", "DELETE FROM parent WHERE id = 2");
   rejected("INSERT INTO child VALUES ('n', 77)");
   rejected("UPDATE parent SET id = 3 WHERE id = 2");
   rejected("ALTER TABLE parent RENAME TO mother", "DELETE FROM mother");
   rejected("DROP TABLE parent");
   ok("DELETE FROM child WHERE parent_id = 2", 'DELETE FROM "odd ""child"', "DELETE FROM parent WHERE id = 2");
-  // The names of SQLite are alike in ASCII only.
+  // SQLite ignores case in names only for ASCII letters.
   ok("CREATE TABLE Été(id INTEGER PRIMARY KEY)", "CREATE TABLE jour(e REFERENCES ÉTÉ, f REFERENCES Été)");
   ok("INSERT INTO Été VALUES (1)", "INSERT INTO jour(f) VALUES (1)");
   rejected("DELETE FROM Été");
   rejected("UPDATE Jour SET f = 2");
-  // Somebody who wants no check gets none.
+  // A client can opt out of the check.
   const unchecked = { client: { foreignKeys: false } };
   database.batch(["PRAGMA foreign_keys = OFF", "DELETE FROM Été"], unchecked);
-  // A dump may bring tables whose rows refer to nobody: that is how they were.
+  // New tables are not checked, because a dump may contain dangling references from its source.
   ok("CREATE TABLE pet(owner REFERENCES person)", "INSERT INTO pet VALUES (1)");
   ok("CREATE TABLE person(id INTEGER PRIMARY KEY)", "INSERT INTO person VALUES (5)");
 });

@@ -5,14 +5,20 @@ import type { SqlSession } from "../sql_session.ts";
 import type { ClientState } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 
-/** Stands for a PRAGMA that was obeyed already. */
+/** A no-op that runs in place of a PRAGMA that has already been applied. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
 
-/** Whether the writer's connection enforces foreign keys, and what is done where it does not. */
+/**
+ * Controls whether the writer's connection enforces foreign keys, and runs a substitute check when it does
+ * not.
+ */
 export class ForeignKeys {
   readonly #session: SqlSession;
   #areOn = true;
-  /** Of the batch that runs, from where it went on without them; undefined also where its client wants no check. */
+  /**
+   * The current batch's check, from the point at which foreign keys were turned off. Undefined if the client
+   * opted out.
+   */
   #check: ForeignKeyCheck | undefined;
 
   constructor(session: SqlSession) {
@@ -24,15 +30,16 @@ export class ForeignKeys {
     this.#areOn = on;
   }
 
-  /** In the transaction of a batch, before its first statement. */
+  /** Must be called inside the batch's transaction, before the first statement. */
   beginBatch(client: ClientState | undefined): void {
     this.#check = client?.checksForeignKeys === true ? new ForeignKeyCheck(this.#session) : undefined;
   }
 
   /**
-   * SQLite's PRAGMA does nothing inside a transaction, and programs that rebuild a table lose rows by it. So a batch obeys it.
+   * Applies `PRAGMA foreign_keys` within a batch. SQLite ignores it inside a transaction, which would make
+   * tools that rebuild a table lose rows.
    *
-   * @returns what to run instead of the text
+   * @returns the SQL to run in place of `sql`
    */
   obey(sql: string): string {
     const to = foreignKeysSwitch(sql);
@@ -42,7 +49,7 @@ export class ForeignKeys {
     return SETTLED_SWITCH;
   }
 
-  /** Runs a batch inside of a request: it begins with foreign keys, and is checked by itself. */
+  /** Runs a batch nested in a request. It starts with foreign keys on and has its own check. */
   inside<T>(batch: () => T): T {
     const [areOn, check] = [this.#areOn, this.#check];
     this.enforce(true);
@@ -54,7 +61,7 @@ export class ForeignKeys {
     }
   }
 
-  /** Does a part of a transaction without them. @param work hears whether they are on otherwise */
+  /** Runs part of a transaction with foreign keys off. @param work receives whether they were on before */
   without(work: (areOn: boolean) => void): void {
     const areOn = this.#areOn;
     this.enforce(false);
@@ -65,12 +72,12 @@ export class ForeignKeys {
     }
   }
 
-  /** See `ForeignKeyCheck`. */
+  /** See `ForeignKeyCheck.beforeChange`. */
   beforeChange({ changedTables, altersTable }: StatementFacts): void {
     this.#check?.beforeChange(changedTables, altersTable);
   }
 
-  /** Behind the last statement of a batch. @throws NodeError */
+  /** Must be called after the batch's last statement. @throws NodeError */
   endBatch(): void {
     this.#check?.finish();
   }

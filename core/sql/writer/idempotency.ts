@@ -12,18 +12,19 @@ const HOUR_MS = 3_600_000;
 const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?`;
 
 /**
- * Answers of keyed writes, stored in the database they belong to, in the same transaction as the write: they reach
- * every node with it, and a retry after a change of leaders finds them (promise 5).
+ * Stores the responses of writes that have an idempotency key. A response is saved in the same database and
+ * transaction as its write, so it is replicated with the write, and a retry finds it even after a leader
+ * change (promise 5).
  *
- * `answer` is the fields of the answer as one msgpack map, rows as arrays.
+ * The `answer` column holds the response fields as one msgpack map, with rows as arrays.
  */
 export class IdempotencyStore {
   readonly #session: SqlSession;
   readonly #clock: Clock;
-  /** The tables that are there: one, or two where members of both versions have led in turn. */
+  /** The existing key tables. There are two if nodes of old and new versions have alternated as leader. */
   #tables: readonly KeyTable[] = [];
   #writes = 0;
-  /** Time of the newest key, and what the clock that never steps said then. */
+  /** The newest key's timestamp, and the monotonic clock reading at that time. */
   #newest: { readonly createdMs: number; readonly atMs: Milliseconds } | undefined;
 
   constructor(session: SqlSession, clock: Clock) {
@@ -32,7 +33,7 @@ export class IdempotencyStore {
   }
 
   /**
-   * The stored answer of the key, or undefined when it is new.
+   * Returns the response stored for the key, or undefined if the key is new.
    *
    * @throws NodeError idempotency_mismatch
    */
@@ -62,9 +63,10 @@ export class IdempotencyStore {
   }
 
   /**
-   * Inside the transaction of the write.
+   * Must be called inside the write's transaction.
    *
-   * @param tableName the name that all members know; missing: as it is, since not all of them could be asked
+   * @param tableName the table name that all nodes support, or undefined to keep the current name because
+   * some nodes could not be asked
    */
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
@@ -75,7 +77,10 @@ export class IdempotencyStore {
     this.#session.internal(add, [key, requestHash, response, createdMs]);
   }
 
-  /** The wall clock may step back, or be that of another leader. The time of keys goes on from the newest one then. */
+  /**
+   * Returns a timestamp that never decreases. If the wall clock steps back or is behind the previous
+   * leader's, time continues from the newest key.
+   */
   #nextTime(table: string): number {
     const atMs = this.#clock.nowMs();
     const newest = this.#newest ??
@@ -88,8 +93,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Nobody can tell a clock that has stepped forward from hours without a key. So the time between two keys counts as one hour
-   * at most: a key goes when so many hours have passed in which others came.
+   * Deletes expired keys. A forward clock jump is indistinguishable from an idle period, so any gap between
+   * keys counts as at most one hour. A key therefore expires only after the configured number of hours in
+   * which other keys were written.
    */
   #removeOld(table: string, nowMs: number): void {
     const newestMs =
@@ -108,14 +114,17 @@ export class IdempotencyStore {
     }
   }
 
-  /** Undefined where there is no key. */
+  /** Runs a query for a timestamp, and returns undefined if no key matches. */
   #time(sql: string, parameters: SqlParameters = []): number | undefined {
     const read = (row: EngineStatement) =>
       row.columnType(0) === StorageClass.integer ? Number(row.columnInteger(0)) : undefined;
     return this.#session.internal(sql, parameters, read);
   }
 
-  /** Once there it stays: no statement of a user can drop it. A rollback may still take back its creation. */
+  /**
+   * The result is cached, because user statements cannot drop a key table. Only a rollback can undo its
+   * creation; see `forget`.
+   */
   #findTables(): readonly KeyTable[] {
     if (this.#tables.length > 0) return this.#tables;
     const { hidden, plain } = KEY_TABLES;
@@ -123,7 +132,7 @@ export class IdempotencyStore {
     return this.#tables = [hidden, plain].filter(exists);
   }
 
-  /** The table to write to, made or renamed where it has to be. */
+  /** Returns the table to write to, creating or renaming it if necessary. */
   #openTable(tableName: KeyTableName | undefined): KeyTable {
     const { plain } = KEY_TABLES;
     const [present] = this.#findTables();
@@ -138,7 +147,7 @@ export class IdempotencyStore {
     return table;
   }
 
-  /** The transaction in which the tables were last seen was rolled back. */
+  /** Clears the cached table list after a rollback. */
   forget(): void {
     this.#tables = [];
   }

@@ -135,12 +135,12 @@ Deno.test("keyed requests that only read, or write no row: the first are not sto
   assert.deepEqual(await database.rows("SELECT v FROM t"), [["old"]]);
 });
 
-/** As drizzle-kit and others list tables. */
+/** Lists tables the way drizzle-kit and similar tools do. */
 const VISIBLE = String.raw`SELECT name FROM sqlite_schema WHERE tbl_name NOT LIKE 'sqlite\_%' ESCAPE '\'`;
 const HIDDEN_FROM_TOOLS = [["t"]];
 const SEEN_BY_TOOLS = [["t"], ["walraft_idempotency"], ["walraft_idempotency_created"]];
 
-/** Writes once for each key; true: the key was known. */
+/** Inserts a row under the key, and returns whether the response was replayed. */
 function insertOnce(database: SqlDatabase, idempotencyKey: string, keyTable?: KeyTableName): boolean {
   const name = keyTable === undefined ? {} : { keyTable };
   const [result] = database.runBatch([{ ...job(INSERT, ["v"]), idempotencyKey, ...name }]).results;
@@ -168,7 +168,7 @@ for (const engine of ENGINE_NAMES) {
       assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
     }
     database.execute("VACUUM");
-    // Part of stored databases: must never change.
+    // This definition is stored in databases and must never change.
     assert.deepEqual(
       await database.rows("SELECT sql FROM sqlite_schema WHERE name = 'sqlite_walraft_idempotency'"),
       [[
@@ -205,7 +205,7 @@ Deno.test("keys are found under both names, if a member of version 0.1 has made 
   try {
     Deno.writeFileSync(file, before.pages.toFile(before.pages.tip));
     const older = new DatabaseSync(file);
-    // As version 0.1 creates it.
+    // Create the table as version 0.1 does.
     older.exec(
       `CREATE TABLE walraft_idempotency(key TEXT PRIMARY KEY, request_hash BLOB NOT NULL, answer BLOB NOT NULL, created_at_ms INTEGER NOT NULL) WITHOUT ROWID;
       CREATE INDEX walraft_idempotency_created ON walraft_idempotency(created_at_ms);
@@ -244,7 +244,7 @@ Deno.test("tables of a later version are left alone, and everything works beside
 
 const HOUR_MS = 3_600_000;
 
-/** Keyed writes in the course of days. */
+/** Simulates keyed writes over several days. */
 class KeyedDays {
   readonly database: SqlDatabase;
   readonly #perHour: number;
@@ -271,7 +271,7 @@ class KeyedDays {
     return codeOf(() => this.database.run(write)) === "idempotency_mismatch";
   }
 
-  /** How many of the hours that have passed have keys that are known: the latest ones. */
+  /** The number of past hours whose keys are still stored. Asserts that they are the most recent hours. */
   get hoursKnown(): number {
     const known = Array.from({ length: this.hours }, (_, hour) => this.isKnown(hour, this.#perHour - 1));
     assert.deepEqual(
@@ -301,7 +301,7 @@ for (const step of [-25, 25, -24 * 365 * 30, 24 * 365 * 30]) {
     for (const by of [step, -step]) {
       days.database.clock.stepWall(by * HOUR_MS);
       days.pass(2);
-      // Another node leads, with the same clock.
+      // Simulate a new leader with the same clock.
       await days.database.reopenWriter();
       days.pass(4);
     }
@@ -351,6 +351,6 @@ Deno.test("the hash of a request: what is stored alike is alike, everything else
     hash("execute", "SELECT ?", { 1: 1 }),
   ];
   assert.equal(new Set([base, ...different]).size, different.length + 1);
-  // Part of stored databases: must never change.
+  // This hash is stored in databases and must never change.
   assert.equal(base, "214 112 99 81 18 5 74 114");
 });

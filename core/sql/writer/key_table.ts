@@ -2,24 +2,24 @@ import type { EngineStatement } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { changeSchemaText } from "./schema_text.ts";
 
-/** The table of idempotency keys, under one of its names. */
+/** The idempotency key table, under one of its two names. */
 export interface KeyTable {
   readonly name: string;
   readonly sql: string;
-  /** Keys come in any order; removing old ones must not read them all. */
+  /** The index on creation time, which lets expired keys be deleted without a full scan. */
   readonly index: { readonly name: string; readonly sql: string | null };
 }
 
 /**
- * - `plain`: all that members of version 0.1 know. Tools that compare a database with the schema of a program would drop it.
- * - `hidden`: begins with `sqlite_`, like sqlite_stat1, and such tools pass it by.
+ * `plain` is the only name that version 0.1 nodes support, but schema migration tools would drop a table with
+ * that name. `hidden` starts with `sqlite_`, like sqlite_stat1, so those tools ignore it.
  */
 export type KeyTableName = "plain" | "hidden";
 
 const COLUMNS =
   "key TEXT PRIMARY KEY, request_hash BLOB NOT NULL, answer BLOB NOT NULL, created_at_ms INTEGER NOT NULL";
 
-/** Columns and index have the same bytes under both names, so that only the schema tells them apart. */
+/** The table and its index are stored identically under both names, so a rename changes only the schema. */
 export const KEY_TABLES: Readonly<Record<KeyTableName, KeyTable>> = {
   plain: {
     name: "walraft_idempotency",
@@ -32,7 +32,8 @@ export const KEY_TABLES: Readonly<Record<KeyTableName, KeyTable>> = {
   hidden: {
     name: "sqlite_walraft_idempotency",
     sql: `CREATE TABLE sqlite_walraft_idempotency(${COLUMNS}, UNIQUE(created_at_ms, key)) WITHOUT ROWID`,
-    // A part of the table, because SQLite creates no other index on a table with such a name, not even for VACUUM.
+    // The index is declared as a constraint, because SQLite rejects CREATE INDEX on a `sqlite_` table, even
+    // during VACUUM.
     index: { name: "sqlite_autoindex_sqlite_walraft_idempotency_2", sql: null },
   },
 };
@@ -40,26 +41,26 @@ export const KEY_TABLES: Readonly<Record<KeyTableName, KeyTable>> = {
 const RENAME = `UPDATE sqlite_schema
   SET name = iif(type = 'table', ?1, ?2), tbl_name = ?1, sql = iif(type = 'table', ?3, ?4) WHERE tbl_name = ?5`;
 
-/** Gives the table its other name, whatever its size. Inside a transaction. */
+/** Renames the table in constant time. Must be called inside a transaction. */
 export function renameKeyTable(session: SqlSession, from: KeyTable, to: KeyTable): void {
   changeSchemaText(session, RENAME, [to.name, to.index.name, to.sql, to.index.sql, from.name]);
 }
 
-/** The names that `isReservedName` of the policy knows. */
+/** The SQL equivalent of `isReservedName` in the statement policy. */
 const RESERVED =
   "(name = 'walraft' COLLATE NOCASE OR name LIKE 'walraft!_%' ESCAPE '!' OR name LIKE 'sqlite!_walraft%' ESCAPE '!')";
 const firstText = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
 /**
- * Objects with a name that belongs to walraft, as a JSON list. Some may be of a later version, which the cluster has come back
- * from: they stay as they are.
+ * Returns the names of all objects with reserved names, as a JSON array. Some may have been created by a
+ * newer version before a downgrade, and must be left intact.
  */
 export function reservedNames(session: SqlSession): string {
   const names = `SELECT json_group_array(name) FROM sqlite_schema WHERE ${RESERVED}`;
   return session.internal(names, [], firstText) ?? "[]";
 }
 
-/** Such a name that was not there before. */
+/** Returns a reserved name that is in the schema but not in `before`, if there is one. */
 export function newReservedName(session: SqlSession, before: string): string | undefined {
   const added =
     `SELECT name FROM sqlite_schema WHERE ${RESERVED} AND name NOT IN (SELECT value FROM json_each(?))`;
@@ -71,8 +72,8 @@ const isOfKeys = (column: string): string =>
   `${column} COLLATE NOCASE IN ('${plain.name}', '${plain.index.name}', '${hidden.name}')`;
 
 /**
- * What has the name of a table of keys, or belongs to one, and is not walraft's own. Uploaded files may bring it: a trigger
- * could make one key write twice.
+ * Finds objects that are named after or attached to a key table but were not created by walraft. An upload
+ * could contain one, such as a trigger that lets one key write twice.
  */
 export const FOREIGN_KEY_TABLES = {
   sql: `SELECT name FROM sqlite_schema WHERE (${isOfKeys("name")} OR ${

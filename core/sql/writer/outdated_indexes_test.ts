@@ -12,7 +12,10 @@ const SCHEMA = [
 ];
 const REMOVE = "DELETE FROM j WHERE id = 1";
 
-/** Written by one build, open in the other, and as large as one whose indexes are left to the writes that meet them. */
+/**
+ * Writes a database with one build and opens it with the other. It is treated as too large to reindex up
+ * front.
+ */
 async function open(): Promise<SqlDatabase> {
   const database = await SqlDatabase.open({ engine: "wa-sqlite", limits: { reindexedAtOnceBytesMax: 0 } });
   for (const sql of SCHEMA) database.execute(sql);
@@ -103,7 +106,7 @@ Deno.test("a small database is taken over within the first transaction over seve
   });
   const changed = writer.commitTransaction(1);
   pages.append(pages.tip + 1, changed.pages, changed.pageCount);
-  // Page 1 names the new version now: no later session would look.
+  // Page 1 now records the new version, so later sessions would not reindex.
   await database.reopenWriter("sqlite-wasm");
   assert.deepEqual(problems(database), [["ok"]]);
 });

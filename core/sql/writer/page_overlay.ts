@@ -1,22 +1,23 @@
 import type { PageNumber } from "../../base/ids.ts";
 
-/** Numbers the batches of one writer session, from 1. */
+/** A batch's sequence number within one writer session, starting at 1. */
 export type BatchNumber = number;
 
 interface OverlayPage {
   readonly bytes: Uint8Array;
-  /** The page is in the page source once this batch is. */
+  /** The batch that must reach the page source before this page can be read from there. */
   readonly batch: BatchNumber;
 }
 
 /**
- * Pages that left the writer's WAL through a checkpoint and cannot be read from the page source yet: their batch has
- * still to be written to the log and found there.
+ * Holds pages that a checkpoint moved out of the writer's WAL but that the page source cannot serve yet,
+ * because their batch has not been written to the Raft log and indexed.
  *
- * SQLite looks into the WAL first, then here, then in the page source. That order is right: a version in the WAL was
- * committed after the last checkpoint, so it is newer than any here; a version here is the newest of its page as of that
- * checkpoint, so it is newer than, or equal to, what the source has. A page is dropped only when the source is known to have
- * the batch of that version, and later versions are in the WAL, or here under a later batch.
+ * SQLite reads from the WAL first, then from the overlay, then from the page source. This order always finds
+ * the newest version. A page in the WAL was committed after the last checkpoint, so it is newer than the
+ * overlay. A page in the overlay was the newest as of that checkpoint, so it is at least as new as the
+ * source. A page is dropped only when the source has its batch; any later version is in the WAL, or in the
+ * overlay under a later batch.
  */
 export class PageOverlay {
   readonly #pages = new Map<PageNumber, OverlayPage>();
@@ -30,7 +31,7 @@ export class PageOverlay {
     return this.#pages.get(pageNumber)?.bytes;
   }
 
-  /** Copies the bytes, unless the source has them already. */
+  /** Stores a copy of the page, unless the source already has it. */
   put(pageNumber: PageNumber, bytes: Uint8Array, batch: BatchNumber): void {
     if (batch <= this.#locatedBatch) {
       this.#pages.delete(pageNumber);
@@ -39,12 +40,12 @@ export class PageOverlay {
     this.#pages.set(pageNumber, { bytes: bytes.slice(), batch });
   }
 
-  /** The database ends before this page now. */
+  /** Drops all pages beyond the database's new size. */
   cut(pageCount: number): void {
     for (const pageNumber of this.#pages.keys()) if (pageNumber > pageCount) this.#pages.delete(pageNumber);
   }
 
-  /** All pages of batches up to this one can be read from the page source. */
+  /** Records that the page source can now serve all batches up to and including this one. */
   located(batch: BatchNumber): void {
     if (batch <= this.#locatedBatch) return;
     this.#locatedBatch = batch;

@@ -1,9 +1,10 @@
 /**
- * Gives a table another definition: SQLite's own ALTER TABLE adds, drops and renames columns, and nothing else.
+ * Replaces a table's definition. SQLite's ALTER TABLE can only add, drop and rename columns.
  *
- * A new table with the definition is made first, by the rules for what a user may send. If rows would be stored there as they are
- * stored already, only the text in `sqlite_schema` changes; else the new table gets the rows, and takes the place of the old one. So
- * nobody can write a text there that SQLite has not made itself.
+ * First, a draft table is created with the new definition, under the normal statement policy. If it would
+ * store rows exactly as the old table does, only the SQL in `sqlite_schema` is changed. Otherwise the rows
+ * are copied to the draft, which replaces the old table. In both cases, `sqlite_schema` receives only SQL
+ * that SQLite itself has accepted.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { ColumnSource } from "../../base/schema_statements.ts";
@@ -17,26 +18,26 @@ import { quoted, type StoredColumn, type StoredTable, storedTable } from "./stor
 
 export interface TableChange {
   readonly table: string;
-  /** What follows the name in CREATE TABLE. */
+  /** The part of CREATE TABLE after the table name. */
   readonly definition: string;
   readonly sources: readonly ColumnSource[];
 }
 
 const NOT_NULL_FAILED = 1299;
 const CHECK_FAILED = 275;
-/** SQLite gives such a default to rows that are shorter than their table. */
+/** Matches a constant default, which SQLite can supply for stored rows that lack the column. */
 const CONSTANT =
   /^(?:[-+]?(?:\d[\d.]*(?:e[-+]?\d+)?|\.\d+|0x[\da-f]+)|'(?:[^']|'')*'|x'[\da-f]*'|null|true|false)$/i;
-/** SQLite takes a name for a text there. */
+/** Matches an identifier, which SQLite treats as a string when it is used as a default. */
 const WORD = /^(?!(?:null|true|false|current_\w+)$)[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$|^["`[]/i;
 const SHORTENED = "walraft_redefinition";
 const COUNTS = /\bAUTOINCREMENT\b/i;
 const text = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
 /**
- * Inside a transaction, without foreign keys. The caller undoes what was done when it fails.
+ * Must be called inside a transaction with foreign keys off. The caller rolls back on failure.
  *
- * @param isChecked rows must have those that they refer to
+ * @param isChecked whether to reject new foreign key violations
  * @throws NodeError, SqliteError
  */
 export function redefineTable(session: SqlSession, change: TableChange, isChecked: boolean): void {
@@ -77,7 +78,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
 
 const isSame = (one: string, other: string): boolean => one.toLowerCase() === other.toLowerCase();
 
-/** An empty table with the new definition. */
+/** Creates an empty table with the new definition. */
 function makeDraft(session: SqlSession, table: string, definition: string): StoredTable {
   let name = `${table}~`;
   const isThere = "SELECT 1 FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE";
@@ -88,7 +89,10 @@ function makeDraft(session: SqlSession, table: string, definition: string): Stor
   return draft;
 }
 
-/** The rows that are there are those that the new table would have; what it has more, SQLite adds when it reads them. */
+/**
+ * Whether the stored rows are valid under the new definition. Appended columns are allowed, because SQLite
+ * fills them in on read.
+ */
 function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly ColumnSource[]): boolean {
   const isAlike = (column: StoredColumn, index: number): boolean => {
     const before = old.columns[index];
@@ -107,7 +111,12 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
     draft.columns.every(isAlike);
 }
 
-/** @returns false where rows would change by it: those from before an ADD COLUMN get the default when they are read */
+/**
+ * Changes only the table's SQL in `sqlite_schema`.
+ *
+ * @returns false if that would change existing values, because rows that predate an ADD COLUMN get the
+ * current default on read
+ */
 function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): boolean {
   const changed = old.columns.filter(({ defaultText }, index) =>
     defaultText !== draft.columns[index]!.defaultText
@@ -136,7 +145,7 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   return true;
 }
 
-/** Rows from before a condition have to meet it, too. */
+/** Verifies that existing rows satisfy the new constraints. */
 function checkRows(session: SqlSession, table: string): void {
   const [found = "ok"] = session.examine(`PRAGMA quick_check(${quoted(table)})`, [], text);
   if (found === "ok") return;
@@ -146,7 +155,10 @@ function checkRows(session: SqlSession, table: string): void {
   });
 }
 
-/** The new table gets the rows with their numbers, and all that belongs to the old one. */
+/**
+ * Copies the rows, with their rowids, to the draft table, and moves the old table's indexes and triggers to
+ * it.
+ */
 function takeRows(
   session: SqlSession,
   old: StoredTable,
@@ -167,7 +179,7 @@ function takeRows(
     values.push(number);
   }
   if (names.length === 0) {
-    // Each row gets what the new table gives by itself.
+    // No columns are copied, so insert one row of default values for each old row.
     const column = draft.columns.find(({ isKey, isGenerated }) =>
       draft.hasOwnNumbers ? isKey : !isGenerated
     )!;
@@ -183,7 +195,7 @@ function takeRows(
   );
   run(`INSERT INTO ${into} (${names.join()}) SELECT ${values.join()} FROM ${from}`);
   run(`DROP TABLE ${from}`);
-  // Views and triggers of other tables name the table that is gone: SQLite would refuse the new name.
+  // Views and other tables' triggers still reference the dropped table, so a normal rename would fail.
   run("PRAGMA legacy_alter_table = ON");
   try {
     run(`ALTER TABLE ${into} RENAME TO ${from}`);
@@ -197,7 +209,7 @@ function takeRows(
   }
 }
 
-/** As an expression: the text of a default may be a word, and may end with a comment. */
+/** Converts a default to an expression. The default may be a bare word, and may end with a comment. */
 function defaultValue(text: string | null): string {
   if (text === null) return "NULL";
   if (!WORD.test(text)) return `(${text}\n)`;
@@ -208,7 +220,7 @@ function defaultValue(text: string | null): string {
 const literal = (value: string | number): string =>
   typeof value === "number" ? String(value) : `'${value.replaceAll("'", "''")}'`;
 
-/** What AUTOINCREMENT has given last. */
+/** Returns the table's last AUTOINCREMENT value. */
 function lastNumber(session: SqlSession, table: string): number | bigint | undefined {
   const counts = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
   if (session.examine(counts, [], () => true).length === 0) return undefined;
@@ -216,7 +228,7 @@ function lastNumber(session: SqlSession, table: string): number | bigint | undef
   return session.examine(sql, [table], (row) => row.columnInteger(0))[0];
 }
 
-/** @param last none for a table that does not count */
+/** @param last omit this for a table without AUTOINCREMENT */
 function setLastNumber(session: SqlSession, table: string, last?: number | bigint): void {
   const run = (sql: string, values: SqlParameters): void =>
     void session.examine(sql, values, () => undefined);
@@ -224,7 +236,10 @@ function setLastNumber(session: SqlSession, table: string, last?: number | bigin
   if (last !== undefined) run("INSERT INTO sqlite_sequence VALUES (?1, ?2)", [table, last]);
 }
 
-/** SQLite looks at all views and triggers when a column gets a name, also when it is the one that it has. */
+/**
+ * Validates the schema by renaming a column to its current name, which makes SQLite check all views and
+ * triggers.
+ */
 function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
   const run = (sql: string): void => void session.examine(sql, [], () => undefined);
   const column = quoted(columns[0]!.name);

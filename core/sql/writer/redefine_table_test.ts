@@ -4,7 +4,7 @@ import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import type { SqlParameters } from "../values.ts";
 
-/** Runs one statement as a transaction over several requests. @returns how many pages it has written */
+/** Runs one statement in an interactive transaction. @returns the number of pages written */
 function change(
   database: SqlDatabase,
   sql: string,
@@ -37,7 +37,7 @@ const redefine = (
   client = { foreignKeys: true },
 ): number => change(database, REDEFINE_TABLE, [table, definition, JSON.stringify(sources)], client);
 
-/** A table with 5,000 rows and all that can belong to one. */
+/** Creates a table of about 5,000 rows, with an index, triggers, a view and a foreign key that references it. */
 async function openShop(engine?: EngineName): Promise<SqlDatabase> {
   const database = await SqlDatabase.open(engine === undefined ? {} : { engine });
   database.batch([
@@ -140,10 +140,10 @@ Deno.test("rows from before an ADD COLUMN keep the default of that time", async 
     redefine(database, "order", `(${COLUMNS} VARCHAR(20), n INT, ${text})`, [...ALL, ["state", "state"]]);
   assert.ok(define("state TEXT DEFAULT 'A'") > 50);
   assert.deepEqual(await database.rows(`SELECT DISTINCT state FROM "order"`), [["a"]]);
-  // Now that each row has its own, the default is but a text.
+  // Every row now stores its own value, so changing the default touches only the schema.
   assert.ok(define("state TEXT DEFAULT 'b'") < 6);
   assert.deepEqual(await database.rows(`SELECT DISTINCT state FROM "order"`), [["a"]]);
-  // A further column costs nothing either.
+  // Appending a column does not copy the rows either.
   assert.ok(define("state TEXT DEFAULT 'b', more INT NOT NULL DEFAULT 7") < 6);
   assert.deepEqual(await database.rows(`SELECT DISTINCT more FROM "order"`), [[7]]);
   await assertIntact(database);
@@ -208,7 +208,7 @@ Deno.test("what the rows break is refused, and nothing has changed", async () =>
     assert.deepEqual(await database.rows("SELECT * FROM sqlite_schema"), before, name);
   }
   await assertIntact(database);
-  // A client that has switched foreign keys off brings the rows later.
+  // A client with foreign keys off may insert the referenced rows later.
   redefine(database, "order", `(${COLUMNS} VARCHAR(20), n INT REFERENCES customer(id))`, ALL, {
     foreignKeys: false,
   });

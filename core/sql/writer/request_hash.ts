@@ -1,12 +1,14 @@
 import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
 
 /**
- * A 64-bit hash of what a keyed request does, stored beside its answer: the same key with another request is a
- * mistake of the caller. It guards against mistakes, not against malice. The format of the answer is no part of it.
+ * Computes a 64-bit hash of a keyed request. It is stored with the response to detect a key that is reused
+ * for a different request. It guards against mistakes, not attacks. The response format is not hashed.
  *
- * Hashed are 32-bit words: kind (1 execute, 2 batch), number of statements, then for each its SQL and the number of its parameters, each
- * with its name (a list has the names "0", "1", …), a tag and the value; names in order. A text is its length and its
- * UTF-16 units, two to a word. These words are part of the database: changing them makes stored keys look misused.
+ * The input is a sequence of 32-bit words: the kind (1 for execute, 2 for batch), the number of statements,
+ * then each statement's SQL and parameter count, then each parameter's name, tag and value. Named parameters
+ * are sorted by name, and positional ones are named "0", "1" and so on. A string is its length followed by
+ * its UTF-16 code units, two per word. Hashes are stored in databases, so changing this encoding would make
+ * valid retries look like key reuse.
  */
 export function hashRequest(kind: "execute" | "batch", statements: readonly Statement[]): Uint8Array {
   const hash = new Hash64();
@@ -31,7 +33,7 @@ function hashParameters(hash: Hash64, parameters: SqlParameters): void {
   }
 }
 
-/** Values that are stored alike hash alike: true and 1, 5 and 5n. */
+/** Values that SQLite stores identically have the same hash, such as true and 1, or 5 and 5n. */
 function hashValue(hash: Hash64, value: SqlParameter): void {
   if (value === null) hash.word(Tag.null);
   else if (typeof value === "string") {
@@ -60,7 +62,7 @@ function hashReal(hash: Hash64, value: number): void {
   hash.word(REAL.getUint32(4));
 }
 
-/** Two lanes of multiply and rotate over 32-bit words, mixed into each other at the end. */
+/** Two multiply-and-rotate lanes over 32-bit words, mixed together at the end. */
 class Hash64 {
   #low = 0x9e37_79b9;
   #high = 0x85eb_ca6b;
@@ -75,7 +77,7 @@ class Hash64 {
   text(text: string): void {
     this.word(text.length);
     for (let index = 0; index < text.length; index += 2) {
-      // Beyond an odd end: NaN, which counts as 0.
+      // Past the end of an odd-length string, `charCodeAt` returns NaN, which counts as 0.
       this.word(text.charCodeAt(index) | (text.charCodeAt(index + 1) << 16));
     }
   }

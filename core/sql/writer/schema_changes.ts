@@ -1,4 +1,4 @@
-/** The statements that SQLite has not: see `core/base/schema_statements.ts`. */
+/** Implements the schema statements that SQLite lacks. See `core/base/schema_statements.ts`. */
 import { type ColumnSource, REDEFINE_TABLE, RENAME_INDEX } from "../../base/schema_statements.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { isReservedName } from "../policy/statement_policy.ts";
@@ -12,20 +12,20 @@ import { changeSchemaText } from "./schema_text.ts";
 import { quoted } from "./stored_table.ts";
 
 type Change = (session: SqlSession, foreignKeys: ForeignKeys) => void;
-/** Runs inside a savepoint. */
+/** A schema change, which must run inside a savepoint. */
 export type SchemaChange = (
   session: SqlSession,
   foreignKeys: ForeignKeys,
   target: ResponseTarget,
 ) => EncodedFields;
 
-/** @returns undefined for every other text */
+/** @returns undefined if `sql` is not one of these statements */
 export function schemaChangeOf(sql: string, parameters: SqlParameters): SchemaChange | undefined {
   if (sql !== REDEFINE_TABLE && sql !== RENAME_INDEX) return undefined;
   return (session, foreignKeys, { writer, format }) => {
     const lastInsertRowid = session.connection.lastInsertRowid();
     changeOf(sql, parameters)(session, foreignKeys);
-    // A copy of a table inserts rows that the client has not.
+    // Copying a table inserts rows, which must not affect the client's last rowid.
     session.connection.setLastInsertRowid(lastInsertRowid);
     writer.outcome(0, lastInsertRowid);
     return { format, ...writer.take(), outcome: { rowCount: 0, changes: 0, lastInsertRowid } };
@@ -52,7 +52,7 @@ function sourcesOf(json: string): readonly ColumnSource[] {
     const sources: unknown = JSON.parse(json);
     if (Array.isArray(sources) && sources.every(isSource)) return sources;
   } catch {
-    // It is none.
+    // Invalid JSON is rejected below.
   }
   throw rejected(`${REDEFINE_TABLE} needs a list of columns as JSON`);
 }
@@ -64,7 +64,7 @@ function isSource(source: unknown): source is ColumnSource {
   return typeof from === "string" || (from === null && /^(?:string|number)$/.test(typeof value));
 }
 
-/** The text of an index is `CREATE INDEX`, its name, and the rest. */
+/** Matches the start of an index definition, through the index name. */
 const INDEX =
   /^(CREATE (?:UNIQUE )?INDEX )(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]|'(?:[^']|'')*'|[\w$\u0080-\uffff]+)/i;
 

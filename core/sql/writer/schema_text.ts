@@ -5,9 +5,9 @@ import type { SqlParameters } from "../values.ts";
 const version = (row: EngineStatement): number => Number(row.columnInteger(0));
 
 /**
- * Runs a statement of walraft's own that changes `sqlite_schema`. Inside a transaction.
+ * Runs an internal statement that modifies `sqlite_schema`. Must be called inside a transaction.
  *
- * @throws SqliteError when SQLite could not open the database with it: the caller must undo it then
+ * @throws SqliteError if SQLite cannot load the resulting schema, in which case the caller must roll back
  */
 export function changeSchemaText(session: SqlSession, sql: string, parameters: SqlParameters): void {
   const { connection } = session;
@@ -15,13 +15,13 @@ export function changeSchemaText(session: SqlSession, sql: string, parameters: S
   connection.setOption(EngineOption.writableSchema, true);
   try {
     session.examine(sql, parameters, () => undefined);
-    // SQLite, here and elsewhere, reads the schema again when this number has changed.
+    // Incrementing the schema version makes every connection reload the schema.
     const [before = 0] = session.examine("PRAGMA schema_version", [], version);
     session.examine(`PRAGMA schema_version = ${before + 1}`, [], () => undefined);
   } finally {
     connection.setOption(EngineOption.writableSchema, false);
     connection.setOption(EngineOption.defensive, true);
   }
-  // With a writable schema SQLite reads on behind what it does not understand.
+  // SQLite ignores schema errors while the schema is writable, so validate it now.
   session.examine("SELECT 1 FROM sqlite_schema LIMIT 1", [], () => undefined);
 }

@@ -1,29 +1,29 @@
-/** What of a table's definition decides how its rows are stored. */
+/** The parts of a table definition that determine how rows are stored. */
 import type { EngineStatement } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 
 export interface StoredColumn {
   readonly name: string;
-  /** By which rules SQLite stores a value, and compares it. */
+  /** The column's affinity and collation. */
   readonly rules: string;
   readonly isFilled: boolean;
   readonly isKey: boolean;
   readonly isGenerated: boolean;
-  /** As it is in the definition. */
+  /** The default exactly as written in the definition. */
   readonly defaultText: string | null;
 }
 
 export interface StoredTable {
-  /** As the schema has it. */
+  /** The name as spelled in the schema. */
   readonly name: string;
   readonly sql: string;
   readonly hasRowid: boolean;
-  /** One of its columns is the row's number. */
+  /** Whether one of the columns is an alias for the rowid. */
   readonly hasOwnNumbers: boolean;
   readonly columns: readonly StoredColumn[];
-  /** Whether values must have the type of their column; and the indexes that belong to the definition. */
+  /** Encodes whether the table is STRICT, and the indexes created by its constraints. */
   readonly rules: string;
-  /** What its rows refer to. */
+  /** The table's foreign keys, as JSON. */
   readonly references: string;
 }
 
@@ -35,7 +35,7 @@ const TABLE = `SELECT s.name, s.sql, l.wr, l.strict FROM sqlite_schema s JOIN pr
   WHERE s.type = 'table' AND s.name = ?1 COLLATE NOCASE AND l.schema = 'main' AND l.type = 'table'`;
 const COLUMNS =
   'SELECT name, type, "notnull", pk, hidden, dflt_value IS NULL, dflt_value FROM pragma_table_xinfo(?1) ORDER BY cid';
-/** Those that a key of the definition has; their names end with their numbers. */
+/** Selects the indexes created by constraints, ordered by the number at the end of their names. */
 const KEYS = `SELECT json_group_array(json_array(origin, columns)) FROM (
   SELECT i.origin, (SELECT json_group_array(json_array(cid, "desc", coll, key)) FROM pragma_index_xinfo(i.name)) AS columns
   FROM pragma_index_list(?1) i WHERE i.origin <> 'c'
@@ -43,7 +43,7 @@ const KEYS = `SELECT json_group_array(json_array(origin, columns)) FROM (
 const REFERENCES =
   `SELECT json_group_array(json_array("table", "from", "to", id, seq)) FROM pragma_foreign_key_list(?1)`;
 
-/** @returns undefined where there is no ordinary table of that name */
+/** @returns undefined if there is no ordinary table with that name */
 export function storedTable(session: SqlSession, table: string): StoredTable | undefined {
   const [found] = session.examine(TABLE, [table], (row) => ({
     name: text(row, 0),
@@ -67,7 +67,10 @@ export function storedTable(session: SqlSession, table: string): StoredTable | u
   return { ...found, columns, hasOwnNumbers, rules: `${isStrict} ${keys}`, references };
 }
 
-/** https://sqlite.org/datatype3.html#determination_of_column_affinity; whole numbers and others are stored alike. */
+/**
+ * Follows https://sqlite.org/datatype3.html#determination_of_column_affinity, but merges INTEGER and NUMERIC,
+ * which store values identically.
+ */
 function affinityOf(type: string): string {
   if (/INT/i.test(type)) return "number";
   if (/CHAR|CLOB|TEXT/i.test(type)) return "text";
@@ -75,7 +78,10 @@ function affinityOf(type: string): string {
   return /REAL|FLOA|DOUB/i.test(type) ? "real" : "number";
 }
 
-/** SQLite does not say it of a column; it shows in which of these texts are the same. */
+/**
+ * SQLite does not expose a column's collation, so this infers it from how many of the sample strings are
+ * distinct.
+ */
 function collationOf(session: SqlSession, table: string, column: string): number {
   const [different = 0] = session.examine(
     `SELECT count(*) FROM (SELECT ${quoted(column)} FROM ${quoted(table)} WHERE 0

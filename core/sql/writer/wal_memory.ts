@@ -4,7 +4,7 @@ import type { EngineFile } from "../engine.ts";
 
 const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
-/** 256 KiB with pages of 4 KiB: large enough to be rare, small enough not to be wasted. */
+/** With 4 KiB pages a chunk is 256 KiB, which keeps allocations rare without wasting memory. */
 const FRAMES_PER_CHUNK = 64;
 
 export interface PageImage {
@@ -13,13 +13,13 @@ export interface PageImage {
 }
 
 /**
- * The WAL file of the writer, in memory (https://sqlite.org/fileformat2.html#walformat). A frame never crosses the border
- * of a chunk, so growing copies nothing and every access of SQLite lies in one chunk.
+ * The writer's in-memory WAL file (https://sqlite.org/fileformat2.html#walformat). Frames never span chunks,
+ * so growing copies nothing and each SQLite access stays within one chunk.
  *
- * Frames are not taken as they are written: after a cache spill SQLite writes frames of the same transaction again in
- * place, headers included. What counts is the state at the commit point, which is the COMMIT_PHASETWO file control of the
- * database file. Frames after the last commit belong to a transaction that was rolled back; the next one
- * overwrites them.
+ * Frames cannot be collected as they are written, because after a cache spill SQLite rewrites a transaction's
+ * frames in place, including their headers. Only the state at commit counts, as signaled by the database
+ * file's COMMIT_PHASETWO file control. Frames after the last commit belong to a rolled-back transaction, and
+ * the next transaction overwrites them.
  */
 export class WalMemory implements EngineFile {
   readonly pageSize: number;
@@ -29,30 +29,36 @@ export class WalMemory implements EngineFile {
   readonly #header = new Uint8Array(WAL_HEADER_BYTES);
   #chunks: Uint8Array[] = [];
   #size = 0;
-  /** End of the newest transaction whose commit frame was written, and its database size. */
+  /** The end of the latest transaction whose commit frame was written, and the database size in that frame. */
   #writtenFrames = 0;
   #writtenPageCount = 0;
   #committedFrames = 0;
   #deliveredFrames = 0;
   #pageCount: number;
-  /** Smallest database size since the last delivery. */
+  /** The smallest database size since pages were last delivered. */
   #pageCountMin: number;
   #commits = 0;
 
-  /** The limit for which the last write was refused; the session resets it. */
+  /** The limit that caused the last rejected write. The session resets it. */
   exceeded: "transaction_bytes" | "size_bytes" | undefined;
-  /** Quota of the database: a commit may not make it larger than this, and larger than it is. */
+  /** The database quota. A commit is rejected if it would grow the database beyond this size. */
   pageCountMax = Infinity;
-  /** Nothing can be committed: the last frame of each transaction is refused, after everything else that could fail. */
+  /**
+   * If true, every commit frame is rejected. That is a transaction's last step, so any other failure occurs
+   * first.
+   */
   isDry = false;
-  /** It has refused such a frame; whoever sets `isDry` resets it. */
+  /** Whether a commit frame was rejected because of `isDry`. The code that sets `isDry` resets this. */
   hasRejectedCommit = false;
-  /** The transaction has only deleted so far. That always fits: its idempotency key takes room before it has freed any. */
+  /**
+   * Whether the transaction has only deleted so far. If so it is exempt from the quota, because its
+   * idempotency key may need space before any is freed.
+   */
   onlyDeletes = false;
 
   /**
-   * @param pageCount of the database before anything is written
-   * @param keptBytes memory that is kept when the WAL is emptied
+   * @param pageCount the initial size of the database, in pages
+   * @param keptBytes the amount of memory to retain when the WAL is emptied
    */
   constructor(pageSize: number, pageCount: number, transactionBytesMax: number, keptBytes: number) {
     this.pageSize = pageSize;
@@ -68,7 +74,7 @@ export class WalMemory implements EngineFile {
     return this.#commits;
   }
 
-  /** Pages of the database after the last commit. */
+  /** The size of the database after the last commit, in pages. */
   get pageCount(): number {
     return this.#pageCount;
   }
@@ -111,7 +117,7 @@ export class WalMemory implements EngineFile {
     return true;
   }
 
-  /** SQLite writes the header of a frame before its page; the header with a database size ends a transaction. */
+  /** SQLite writes each frame's header before its page. A header with a nonzero database size marks a commit. */
   #noteHeader(header: Uint8Array, frame: number): boolean {
     if (frame - this.#committedFrames >= this.#transactionFramesMax) {
       this.exceeded = "transaction_bytes";
@@ -145,14 +151,14 @@ export class WalMemory implements EngineFile {
     return [chunk, start];
   }
 
-  /** Gives back the memory of a transaction that was rolled back. */
+  /** Releases the memory used by a rolled-back transaction. */
   dropUncommitted(): void {
     const chunkCount = Math.ceil(this.#committedFrames / FRAMES_PER_CHUNK);
     this.#chunks.length = Math.min(this.#chunks.length, Math.max(chunkCount, this.#keptChunkCount));
     this.#size = Math.min(this.#size, WAL_HEADER_BYTES + this.#committedFrames * this.#frameBytes);
   }
 
-  /** Called through the database file, whose file control it is. */
+  /** Called by the database file, which receives the commit file control. */
   commit(): void {
     if (this.#writtenFrames === this.#committedFrames) return;
     assert(this.#writtenFrames > this.#committedFrames, "A commit removed frames from the WAL");
@@ -163,15 +169,15 @@ export class WalMemory implements EngineFile {
   }
 
   /**
-   * The newest version of each page committed since the last call, by page number. The bytes are views, valid until
-   * the connection is used again.
+   * Returns the newest version of each page committed since the last call, sorted by page number. The bytes
+   * are not copied, and are valid only until the connection is used again.
    */
   takePages(): PageImage[] {
     const newest = new Map<PageNumber, Uint8Array>();
     for (let frame = this.#committedFrames - 1; frame >= this.#deliveredFrames; frame -= 1) {
       const [chunk, start] = this.#locate(WAL_HEADER_BYTES + frame * this.#frameBytes, this.#frameBytes);
       const pageNumber = readUint32(chunk, start);
-      // Beyond the end: the database was larger for a while within the batch.
+      // A page can be past the end if the database grew and then shrank within the batch.
       if (pageNumber > this.#pageCount || newest.has(pageNumber)) continue;
       newest.set(pageNumber, chunk.subarray(start + FRAME_HEADER_BYTES, start + this.#frameBytes));
     }
@@ -183,8 +189,9 @@ export class WalMemory implements EngineFile {
   }
 
   /**
-   * A page that the database grew by without writing it (the lock-byte page at 1 GiB) may have an older version from
-   * before the database shrank. Every node must see the same (promise 4), so zeros are made explicit.
+   * The database can grow past a page without writing it, as with the lock-byte page at 1 GiB. An older
+   * version of that page may exist from before the database shrank. All nodes must see the same bytes
+   * (promise 4), so such pages are delivered as zeros.
    */
   #addPagesWithoutFrame(newest: Map<PageNumber, Uint8Array>): void {
     if (this.#committedFrames === this.#deliveredFrames) return;
@@ -193,7 +200,7 @@ export class WalMemory implements EngineFile {
     }
   }
 
-  /** Only to nothing, at the end of a checkpoint. */
+  /** SQLite truncates the WAL only to zero, at the end of a checkpoint. */
   truncate(size: number): void {
     assert(size === 0, () => `SQLite cuts the WAL to ${size} bytes, expected 0`);
     assert(

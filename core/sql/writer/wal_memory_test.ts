@@ -4,7 +4,7 @@ import { WalMemory } from "./wal_memory.ts";
 const PAGE = 512;
 const FRAME = 24 + PAGE;
 
-/** Writes frames as SQLite does: header, then page. `pageCount` 0: not the last frame of its transaction. */
+/** Writes a frame as SQLite does, header first. A nonzero `pageCount` marks a commit frame. */
 function writeFrame(wal: WalMemory, frame: number, pageNumber: number, fill: number, pageCount = 0): boolean {
   const header = new Uint8Array(24);
   new DataView(header.buffer).setUint32(0, pageNumber);

@@ -34,12 +34,15 @@ interface Response {
 
 const MSGPACK_FIXED_MAP = 0x80;
 
-/** Up to this size a delete with its answer fits into a database that is full: a batch of a hundred, but not all that one may return. */
+/**
+ * The largest stored response with which a delete is still exempt from the quota. It covers a batch of about
+ * 100 statements, but not a large RETURNING result.
+ */
 const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
-/** Around a statement of a transaction that could fail after it has changed something. */
+/** Wraps a statement in a transaction if the statement could fail after making changes. */
 const STATEMENT_SAVEPOINT = "walraft_statement";
 
-/** Runs one request as one transaction of its own: all of it, or nothing. Or a transaction, request by request. */
+/** Runs each request as an atomic transaction, or runs an interactive transaction one statement at a time. */
 export class WriteRunner {
   readonly #session: SqlSession;
   readonly #wal: WalMemory;
@@ -50,7 +53,7 @@ export class WriteRunner {
   readonly foreignKeys: ForeignKeys;
   readonly procedures: Procedures;
   readonly systemTables: SystemTableChanges;
-  /** Of the request that runs, or ran last. */
+  /** These flags describe the current or most recent request. */
   #changedSchema = false;
   #isReadOnly = true;
   #dryRun: DryRun | undefined;
@@ -75,7 +78,7 @@ export class WriteRunner {
     this.#clock = clock;
   }
 
-  /** @throws NodeError, SqliteError; nothing was changed then */
+  /** @throws NodeError or SqliteError, in which case nothing was changed */
   run(job: WriteJob): Response {
     const deadlineMs = this.#clock.nowMs() + job.runMsMax;
     const run = (): Response => {
@@ -95,8 +98,8 @@ export class WriteRunner {
   }
 
   /**
-   * The WAL refuses the last step of the commit. So whatever could fail has had its chance, and nothing is left behind, however the
-   * request came to its end.
+   * Runs the request normally, except that the WAL rejects the commit frame. Every possible failure therefore
+   * surfaces, and no changes remain, regardless of how the request ends.
    */
   #runDry(job: WriteJob): Response {
     const { commits } = this.#wal;
@@ -111,19 +114,19 @@ export class WriteRunner {
       this.#wal.isDry = false;
       this.#wal.dropUncommitted();
       this.#dryRun = undefined;
-      // What was compiled may know a schema that never was.
+      // Cached statements may have been compiled against a schema that was rolled back.
       this.#changedSchema = true;
       this.#keys.forget();
       if (this.#session.connection.failure === undefined) dryRun.stop();
     }
   }
 
-  /** Compiles a statement of the request, and runs it. */
+  /** Compiles and runs one of the request's statements. */
   #use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     return (this.#dryRun ?? this.#session).use(sql, work);
   }
 
-  /** Runs it again if it meets an index that another build of SQLite has written. */
+  /** If `run` hits an index written by another SQLite build, rebuilds the indexes and retries once. */
   #withIntactIndexes<T>(run: () => T, reindex: (sql: string) => unknown): T {
     try {
       return run();
@@ -134,7 +137,7 @@ export class WriteRunner {
     }
   }
 
-  /** The connection is that of the client until the next request. */
+  /** Loads the client's state into the connection, where it stays until the next request. */
   #takeOn(client: ClientState | undefined): void {
     const { connection } = this.#session;
     this.procedures.beginTransaction();
@@ -143,7 +146,7 @@ export class WriteRunner {
     connection.setChanges(client?.changes ?? 0);
   }
 
-  /** Opens a transaction over several requests; `run` must not be called before it has ended. */
+  /** Opens an interactive transaction. `run` must not be called until it ends. */
   begin(client: ClientState | undefined): void {
     this.#forgetOutdated();
     this.#wal.onlyDeletes = true;
@@ -152,7 +155,8 @@ export class WriteRunner {
   }
 
   /**
-   * One statement inside it. When it fails the transaction stays open or not, as SQLite decides.
+   * Runs one statement in the interactive transaction. On failure, SQLite determines whether the transaction
+   * stays open.
    *
    * @throws NodeError, SqliteError
    */
@@ -172,9 +176,9 @@ export class WriteRunner {
       return this.#session.withDeadline(this.#clock.nowMs() + job.runMsMax, () => policy.inTransaction(run));
     } catch (error) {
       const { connection } = this.#session;
-      // SQLite leaves what the statement did before it met the index.
+      // SQLite keeps the changes that the statement made before it hit the index.
       if (metOutdatedIndex(error) && connection.failure === undefined) this.rollBack();
-      // SQLite may have rolled back by itself, and with it changes of the schema.
+      // SQLite may have rolled back automatically, undoing schema changes too.
       if (isOrdinary(error) && connection.failure === undefined) {
         this.#changedSchema ||= connection.isAutocommit();
       }
@@ -184,7 +188,7 @@ export class WriteRunner {
 
   #inside(compiled: CompiledStatement, parameters: SqlParameters, target: ResponseTarget): EncodedFields {
     this.#note(compiled);
-    // It may take changes of the schema back.
+    // Rolling back to a savepoint may undo schema changes.
     this.#changedSchema ||= compiled.facts.savepoint === "ROLLBACK";
     if (compiled.isVacuum) throw rejected("VACUUM is a transaction of its own; send it outside of one");
     const run = () => this.#statement(compiled, parameters, target);
@@ -192,7 +196,7 @@ export class WriteRunner {
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
   }
 
-  /** Runs a procedure, whose statements are those of a transaction over several requests. */
+  /** Runs a procedure. Its statements behave as they would in an interactive transaction. */
   #call(statement: Statement, target: ResponseTarget, context?: ProcedureContext): EncodedFields {
     const outcome = this.#writeCall(statement, target, context);
     return { format: target.format, ...target.writer.take(), outcome };
@@ -239,7 +243,10 @@ export class WriteRunner {
     return this.#inSavepoint(undefined, () => change(this.#session, this.foreignKeys, target));
   }
 
-  /** The answer may be too large, or the new name a reserved one, after the statement has done its work. */
+  /**
+   * Allows a statement to be undone after it has made its changes, for example if its result is too large or
+   * it used a reserved name.
+   */
   #inSavepoint<T>(compiled: CompiledStatement | undefined, work: () => T): T {
     const { connection } = this.#session;
     this.#session.internal(`SAVEPOINT ${STATEMENT_SAVEPOINT}`);
@@ -249,9 +256,10 @@ export class WriteRunner {
       return result;
     } catch (error) {
       if (!isOrdinary(error) || connection.failure !== undefined || connection.isAutocommit()) throw error;
-      // A savepoint cannot be released while a statement that writes still runs.
+      // A savepoint cannot be released while a write statement is still active.
       compiled?.engine.reset();
-      // What SQLite refused it has undone itself, but for what `OR FAIL` keeps.
+      // After its own errors, SQLite has already undone the statement, except for changes that `OR FAIL`
+      // keeps.
       if (compiled === undefined || !(error instanceof SqliteError)) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
       }
@@ -260,18 +268,21 @@ export class WriteRunner {
     }
   }
 
-  /** Foreign keys that were deferred are checked here; when one fails the transaction stays open. */
+  /** Deferred foreign keys are checked here. If the check fails, the transaction stays open. */
   commit(): void {
     this.#session.internal("COMMIT");
   }
 
   rollBack(): void {
-    // Kept statements may know a schema that is taken back.
+    // Cached statements may depend on schema changes that are being rolled back.
     this.#changedSchema = true;
     if (!this.#session.connection.isAutocommit()) this.#session.internal("ROLLBACK");
   }
 
-  /** What a kept statement touches, triggers above all, may be different now. */
+  /**
+   * Clears the statement cache after a schema change, which may alter what a statement accesses, especially
+   * through triggers.
+   */
   #forgetOutdated(): void {
     if (this.#changedSchema) this.#session.forgetStatements();
     this.#changedSchema = false;
@@ -300,7 +311,7 @@ export class WriteRunner {
     if (compiled.facts.adds) this.#wal.onlyDeletes = false;
   }
 
-  /** A plain statement is a transaction by itself, which costs less than BEGIN and COMMIT around it. */
+  /** Runs a simple statement in autocommit mode, which is cheaper than BEGIN and COMMIT. */
   #execute(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#inTransaction(() => this.#call(statement, target));
@@ -317,7 +328,7 @@ export class WriteRunner {
     });
   }
 
-  /** `defer_foreign_keys` lasts until the end of a transaction: it must not reach that of the next request. */
+  /** Runs an empty transaction to reset `defer_foreign_keys`, which would otherwise leak into the next request. */
   #endPragma(): void {
     this.#session.internal("BEGIN IMMEDIATE");
     this.#session.internal("COMMIT");
@@ -389,15 +400,16 @@ export class WriteRunner {
     if (compiled.returnsRows) {
       rowCount = writeRows(writer, engine, hasRow, compiled.columns(), target.limits);
     } else {
-      // PRAGMA incremental_vacuum gives a row without columns for each page that it frees.
+      // PRAGMA incremental_vacuum returns a row with no columns for each page that it frees.
       while (hasRow) hasRow = engine.step();
     }
-    // SQLite does not tell its authorizer the new name of a table.
+    // SQLite does not pass a renamed table's new name to the authorizer.
     const taken = reserved === undefined ? undefined : newReservedName(this.#session, reserved);
     if (taken !== undefined) throw rejected(`the name ${taken} belongs to walraft`);
-    // Virtual tables and VACUUM insert rows for themselves.
+    // Virtual tables and VACUUM insert rows internally.
     if (compiled.facts.changesSchema || compiled.isVacuum) connection.setLastInsertRowid(rowidBefore);
-    // SQLite counts only INSERT, UPDATE and DELETE, and keeps the number of the last one.
+    // SQLite updates the count only for INSERT, UPDATE and DELETE. After other statements it still holds the
+    // previous value.
     const isCounted = !compiled.facts.changesSchema && connection.totalChanges() !== totalBefore;
     const changes = isCounted ? connection.changes() : 0;
     if (!compiled.isReadOnly && !compiled.facts.changesSchema) connection.setChanges(changes);
@@ -437,12 +449,12 @@ export class WriteRunner {
     response[0] = MSGPACK_FIXED_MAP | count;
     response.set(bytes, 1);
     if (response.length > DELETE_RESPONSE_BYTES_MAX) this.#wal.onlyDeletes = false;
-    // Reading again is harmless, and a better answer.
+    // Read-only requests are not stored, because rerunning them is harmless and returns fresher data.
     if (!this.#isReadOnly) this.#keys.add(key, hash, response, job.keyTable);
     return response;
   }
 
-  /** The only statement of a request, in a transaction that has more to do than run it. */
+  /** Runs a request's only statement inside an explicit transaction, as keyed requests and dry runs require. */
   #insideOwn(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);
@@ -474,7 +486,7 @@ export class WriteRunner {
     });
   }
 
-  /** Foreign keys that were deferred are checked here. */
+  /** Commits, which also checks deferred foreign keys. */
   #end(): void {
     this.#dryRun?.beforeEnd();
     try {
@@ -484,7 +496,7 @@ export class WriteRunner {
     }
   }
 
-  /** Promise 5: what fails has changed nothing. */
+  /** Ensures that a failed request changes nothing (promise 5). */
   #checked<T>(work: () => T): T {
     const { connection } = this.#session;
     const commits = this.#wal.commits;
@@ -492,7 +504,7 @@ export class WriteRunner {
       return work();
     } catch (error) {
       if (!isOrdinary(error) || connection.failure !== undefined) throw error;
-      // SQLite rolls back by itself after some errors.
+      // SQLite rolls back automatically after some errors.
       if (!connection.isAutocommit()) this.#session.internal("ROLLBACK");
       this.#keys.forget();
       assert(this.#wal.commits === commits, "A request failed after it was committed");

@@ -8,7 +8,7 @@ import { type PageImage, WalMemory } from "./wal_memory.ts";
 
 export interface WriterFilesOptions {
   readonly source: PageSource;
-  /** Of a database that has no pages yet; else the source decides. */
+  /** The page size for a new database. An existing database uses the source's page size. */
   readonly pageSize: number;
   readonly transactionBytesMax: number;
   readonly walBytesMax: number;
@@ -16,8 +16,8 @@ export interface WriterFilesOptions {
 }
 
 /**
- * The files of the writer: the WAL in memory, and the database read from the page source at the tip. Nothing is ever
- * written to a disk from here; committed pages leave through `takePages`.
+ * The writer's file system: an in-memory WAL, and a database file that reads from the page source at the tip.
+ * It never writes to disk. Committed pages are collected with `takePages`.
  */
 export class WriterFiles implements EngineFileSystem {
   readonly temporarySpace: TemporarySpace;
@@ -49,17 +49,20 @@ export class WriterFiles implements EngineFileSystem {
     return kind === "database";
   }
 
-  /** The pages to replicate: all that was committed since the last call. */
+  /** Returns the pages committed since the last call, for replication. */
   takePages(batch: BatchNumber): PageImage[] {
     return this.#database.withFirstPage(this.wal.takePages(), batch);
   }
 
-  /** Asked before each page. When it says yes, SQLite sees an I/O error and rolls back, for which it may have to read. */
+  /**
+   * Polled before each page read. If it returns true, SQLite gets an I/O error and rolls back, which may
+   * require more reads.
+   */
   set shouldStop(shouldStop: () => boolean) {
     this.#database.shouldStop = shouldStop;
   }
 
-  /** Hears of each commit. */
+  /** Called after each commit. */
   set onCommit(onCommit: () => void) {
     this.#database.onCommit = onCommit;
   }
@@ -69,7 +72,10 @@ export class WriterFiles implements EngineFileSystem {
   }
 }
 
-/** Everything the checkpoint writes belongs to batches up to `lastBatch`. */
+/**
+ * The writer's database file. Every page that a checkpoint writes to it belongs to a batch no later than
+ * `#lastBatch`.
+ */
 class WriterDatabaseFile implements EngineFile {
   readonly overlay = new PageOverlay();
   readonly #source: PageSource;
@@ -130,7 +136,7 @@ class WriterDatabaseFile implements EngineFile {
     if (pageNumber === 1) presentAsWal(into);
   }
 
-  /** Only a checkpoint writes to the database file, whole pages. */
+  /** Only checkpoints write to the database file, and they always write whole pages. */
   write(bytes: Uint8Array, offset: number): boolean {
     assert(
       offset % this.#pageSize === 0 && bytes.length === this.#pageSize,

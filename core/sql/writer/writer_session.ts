@@ -21,7 +21,7 @@ import { WriterFiles } from "./writer_files.ts";
 
 export interface WriterSessionOptions extends ProcedureOptions {
   readonly module: EngineModule;
-  /** Of a database without pages; else that of the source counts. */
+  /** The page size for a new database. An existing database uses the source's page size. */
   readonly pageSize: number;
   /** The database at the tip. */
   readonly source: PageSource;
@@ -31,29 +31,30 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
-   * A request may be stopped before each page that it reads, too. It is rolled back then. Such a session takes no time for indexes of
-   * another build of SQLite: its first batch ends before the first request, which is another session's.
+   * Whether a request can also be stopped, and rolled back, before each page read. Such a session never
+   * rebuilds indexes written by another SQLite build. If any need rebuilding, it returns an empty batch so
+   * that another session runs the requests.
    */
   readonly stopsAtPages?: boolean;
 }
 
 export interface WriteJob {
-  /** `execute` has one statement, `batch` any number in one transaction. */
+  /** `execute` has one statement. `batch` has any number, which run in one transaction. */
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
-  /** Name of the table for the key that all members know; missing: the one it has. */
+  /** The key table name that all nodes support. If absent, the table keeps its current name. */
   readonly keyTable?: KeyTableName | undefined;
   readonly client?: ClientState | undefined;
-  /** Run it and take everything back; the answer says what would change. */
+  /** If true, the request is rolled back, and the response reports what it would have changed. */
   readonly isDry?: boolean | undefined;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
-  /** Time the request may run, from its start. */
+  /** The time limit, measured from when the request starts running. */
   readonly runMsMax: Milliseconds;
 }
 
-/** One statement of a transaction over several requests. */
+/** One statement of an interactive transaction, which spans several requests. */
 export interface TransactionJob {
   readonly statement: Statement;
   readonly isDescribed?: boolean | undefined;
@@ -66,35 +67,42 @@ export type WriteResult =
   | {
     readonly ok: true;
     readonly fields: EncodedFields;
-    /** The idempotency key was known: this is the first answer, nothing was written. */
+    /**
+     * Whether the idempotency key had been used before, so that this is the original response and nothing was
+     * written.
+     */
     readonly replayed: boolean;
-    /** The request committed pages. */
+    /** Whether the request committed any pages. */
     readonly wrote: boolean;
   }
   | { readonly ok: false; readonly error: ErrorRecord };
 
 export interface WriteBatch {
-  /** One per request, in order; fewer when the batch ended early. */
+  /** One result per request, in order. There are fewer if the batch ended early. */
   readonly results: readonly WriteResult[];
   /**
-   * The newest version of each page the batch changed, by page number; empty when it changed nothing. The bytes are views
-   * into the session: copy them before its next call.
+   * The newest version of each changed page, sorted by page number. The bytes point into session memory, so
+   * copy them before the next call on the session.
    */
   readonly pages: readonly PageImage[];
-  /** Size of the database after the batch. */
+  /** The size of the database after the batch, in pages. */
   readonly pageCount: number;
   /**
-   * The session died while it ran this request. Nothing of the batch counts, every result is `engine_failed`; the
-   * other requests may be run again in a new session.
+   * The index of the request during which the session died. The whole batch is discarded and every result is
+   * `engine_failed`. The other requests may be retried in a new session.
    */
   readonly diedAt?: number;
-  /** Walraft's own tables that the database has now, if that may have changed: `modules`, `jobs`. */
+  /**
+   * The database's current system tables, such as `modules` and `jobs`. Present only if the list may have
+   * changed.
+   */
   readonly systemTables?: SystemTableUpdate | undefined;
 }
 
 /**
- * The one connection that writes a database, at the tip. Calls are synchronous; one at a time. Committed pages leave with the
- * batch that wrote them; give the session up when a batch does not reach the log.
+ * The only connection that writes to a database. It reads at the tip. Calls are synchronous and must not
+ * overlap. Each batch returns the pages that it committed; if they do not reach the Raft log, the session
+ * must be discarded.
  */
 export class WriterSession {
   readonly #session: SqlSession;
@@ -103,10 +111,13 @@ export class WriterSession {
   readonly #limits: SessionLimits;
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
-  /** Undefined once its indexes are known to be those of this build of SQLite, or are left to `REINDEX`. */
+  /**
+   * The SQLite version that last wrote the database. Undefined once the indexes are known to match this
+   * build, or will not be rebuilt up front.
+   */
   #foreignVersion: number | undefined;
 
-  /** Makes an instance of SQLite (2 to 3 ms) and reads page 1. */
+  /** Creates a SQLite instance, which takes 2 to 3 ms, and reads page 1. */
   static async open(options: WriterSessionOptions): Promise<WriterSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
     const files = new WriterFiles({ ...limits, source: options.source, pageSize: options.pageSize });
@@ -138,7 +149,10 @@ export class WriterSession {
     session.guard(() => this.#setUp());
   }
 
-  /** The order matters: in exclusive mode the wal-index lies in SQLite's heap, and no shared memory is asked for. */
+  /**
+   * Exclusive locking must be set first, so that SQLite keeps the wal-index in its heap instead of requesting
+   * shared memory.
+   */
   #setUp(): void {
     const session = this.#session;
     session.internal("PRAGMA locking_mode = EXCLUSIVE");
@@ -157,24 +171,27 @@ export class WriterSession {
     return this.#session.isDead;
   }
 
-  /** To be called before requests that need scripts. */
+  /** Must be called before requests that run scripts. */
   async prepareCalls(): Promise<void> {
     await this.#runner.procedures.prepare();
   }
 
-  /** Quota of the database, from now on. What makes it larger than that fails; what is in it stays. */
+  /**
+   * Sets the database quota. Writes that would grow the database beyond it fail, but existing data is
+   * unaffected.
+   */
   limitSize(bytes = Infinity): void {
     this.#sizeBytesMax = bytes;
     this.#files.wal.pageCountMax = Math.floor(bytes / this.#files.wal.pageSize);
   }
 
-  /** Puts the code of modules that databases share into this one. For `missing` see `Procedures`. @throws NodeError */
+  /** Copies shared module code into this database. See `Procedures.embedCode`. @throws NodeError */
   embedCode(missing: readonly string[]): Pick<WriteBatch, "pages" | "pageCount"> {
     this.#session.guard(() => this.#runner.procedures.embedCode(missing));
     return this.#takeChanges(1);
   }
 
-  /** Why walraft's own tables cannot be made, from now on; undefined: they can. */
+  /** Blocks the creation of system tables with the given reason, or allows it again if `reason` is undefined. */
   rejectSystemTables(reason: string | undefined): void {
     this.#runner.systemTables.refusal = reason;
   }
@@ -186,12 +203,16 @@ export class WriterSession {
   }
 
   /**
-   * Runs each request in its own transaction, in order; one that fails changes nothing and stops no other.
+   * Runs the requests in order, each in its own transaction. A failed request changes nothing and does not
+   * affect the others.
    *
-   * @param batchNumber larger than that of the batch before
-   * @param isResponse an error that is none ends the batch: its request and all behind it are left out of the results. So are those
-   *   behind a procedure that has used up its memory: `prepareCalls` opens another one. And those behind a call that
-   *   lacks the code of its module: it runs again, and has to run before them.
+   * The batch ends early, omitting the remaining results, in three cases: `isResponse` rejects an error; a
+   * call needs script memory that an earlier procedure exhausted (`prepareCalls` replaces it); or a call
+   * lacks its module's code and must be retried before the requests after it.
+   *
+   * @param batchNumber must be greater than the previous batch's number
+   * @param isResponse returns false for an error that must not be returned to the client; that request's
+   * result is omitted too
    */
   runBatch(
     jobs: readonly WriteJob[],
@@ -208,7 +229,7 @@ export class WriterSession {
     this.#takeOverIndexes();
     this.#foreignVersion = undefined;
     for (const job of jobs) {
-      // One before it has used up the memory of the procedures.
+      // An earlier request has exhausted the script memory.
       if (results.length > 0 && !this.#runner.procedures.isReady && runsScripts(job)) break;
       const result = this.#session.isDead ? undefined : this.#runJob(job, responseBytes);
       if (result === undefined || this.#session.isDead) return this.#died(jobs, results.length, result);
@@ -228,10 +249,11 @@ export class WriterSession {
   }
 
   /**
-   * Before the first batch, or in the first transaction. What fails here is left to the write that meets such an index; if that was
-   * the end of the session, the caller says so.
+   * Rebuilds outdated indexes before the first batch or inside the first transaction. On failure, the rebuild
+   * is left to the first write that hits such an index. If the failure killed the session, the caller reports
+   * that.
    *
-   * @returns whether all went well
+   * @returns false if the rebuild failed
    */
   #takeOverIndexes(): boolean {
     const version = this.#foreignVersion;
@@ -244,14 +266,17 @@ export class WriterSession {
     }
   }
 
-  /** Page 1 would name the present version after a write, and nobody would look at the indexes any more. */
+  /**
+   * Whether indexes still need rebuilding. If so, this session must not write: that would record the current
+   * version in page 1, and later sessions would skip the rebuild.
+   */
   #leavesIndexes(): boolean {
     const version = this.#foreignVersion;
     return version !== undefined && !this.#session.isDead &&
       this.#session.guard(() => hasForeignIndexes(this.#session, version));
   }
 
-  /** A transaction over several requests is open. No batch may run meanwhile. */
+  /** Whether an interactive transaction is open. No batch may run until it ends. */
   get hasTransaction(): boolean {
     return !this.isDead && !this.#session.connection.isAutocommit();
   }
@@ -261,14 +286,15 @@ export class WriterSession {
     this.#checkpointWhenLarge();
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
-    // Inside, so that a rollback leaves nothing that is not in the log.
+    // Rebuild inside the transaction, so that a rollback leaves no changes that are missing from the Raft
+    // log.
     if (this.#takeOverIndexes()) return;
     this.#foreignVersion = undefined;
     this.rollBackTransaction();
     begin();
   }
 
-  /** @throws NodeError; whether the transaction is open afterwards says `hasTransaction` */
+  /** @throws NodeError; check `hasTransaction` to see whether the transaction is still open */
   runInTransaction(job: TransactionJob): EncodedFields {
     const { wal } = this.#files;
     wal.exceeded = undefined;
@@ -282,9 +308,9 @@ export class WriterSession {
   }
 
   /**
-   * Returns what the transaction changed; the same holds for the pages as for those of a batch.
+   * Commits and returns the changed pages, which have the same lifetime as `WriteBatch.pages`.
    *
-   * @throws NodeError; whether the transaction is open afterwards says `hasTransaction`
+   * @throws NodeError; check `hasTransaction` to see whether the transaction is still open
    */
   commitTransaction(batchNumber: BatchNumber): Pick<WriteBatch, "pages" | "pageCount" | "systemTables"> {
     this.#files.wal.exceeded = undefined;
@@ -294,7 +320,7 @@ export class WriterSession {
     return this.#takeChanges(batchNumber);
   }
 
-  /** @throws NodeError; the session is dead then */
+  /** @throws NodeError, in which case the session is dead */
   rollBackTransaction(): void {
     this.#session.guard(() => this.#runner.rollBack());
   }
@@ -302,7 +328,7 @@ export class WriterSession {
   #runJob(job: WriteJob, responseBytes: number): WriteResult {
     const { wal } = this.#files;
     const { transactionBytesMax, resultBytesMax } = this.#limits;
-    // One batch is held in memory as a whole, pages and answers.
+    // All pages and responses of a batch are held in memory, so their total size is limited.
     if (wal.undeliveredBytes > transactionBytesMax || responseBytes > resultBytesMax) {
       const error = new NodeError(
         "queue_full",
@@ -341,32 +367,33 @@ export class WriterSession {
   }
 
   /**
-   * To be asked between two batches, after each run that has succeeded. Whether a text is short: says so once.
+   * Whether the statement can run inline. Call this between batches, after each successful run. It returns
+   * true only once per statement.
    *
    * @throws NodeError
    */
   isShort(sql: string): boolean {
     if (!this.#session.isUsedAgain(sql)) return false;
     return this.#session.guard(() => {
-      // Without them a program may lack what another client's has.
+      // Check with foreign keys on, because they can add operations that another client's run would include.
       this.#runner.foreignKeys.enforce(true);
       return isShortText(this.#session, sql);
     });
   }
 
-  /** Changes with the schema. Between two batches. */
+  /** Returns a number that changes whenever the schema does. Call it only between batches. */
   schemaCookie(): number {
     return this.#session.guard(() =>
       Number(this.#session.internal("PRAGMA schema_version", [], (row) => row.columnInteger(0)))
     );
   }
 
-  /** All pages of batches up to this one can be read from the page source now. */
+  /** Records that the page source can now serve all batches up to and including this one. */
   pagesLocated(batchNumber: BatchNumber): void {
     this.#files.located(batchNumber);
   }
 
-  /** Between two batches: what is in the WAL was delivered. */
+  /** Must be called between batches, when all pages in the WAL have been delivered. */
   #checkpointWhenLarge(): void {
     if (this.#session.isDead || this.#files.wal.committedBytes <= this.#limits.walBytesMax) return;
     try {
@@ -374,12 +401,12 @@ export class WriterSession {
         try {
           this.#session.connection.checkpointTruncate();
         } catch (error) {
-          // Nothing can stand in its way but a defect: there is no reader, and no disk.
+          // With no readers and no disk, only a bug can make the checkpoint fail.
           throw error instanceof SqliteError ? new Error(`Checkpoint failed: ${error.message}`) : error;
         }
       });
     } catch {
-      // The session is dead now; runBatch says so.
+      // The session is now dead, which `runBatch` reports.
     }
   }
 

@@ -86,7 +86,7 @@ Deno.test("answers: changes, row ids that are exact, rows of RETURNING", async (
     types: ["INTEGER", null],
     rows: [[{ int64: String(2n ** 62n + 1n) }, "z"]],
   });
-  // Nothing of the request before shows.
+  // No state leaks from the previous request.
   assert.deepEqual(database.execute("UPDATE t SET v = v || '!' WHERE id > 7"), {
     changes: 2,
     last_insert_rowid: 0,
@@ -139,7 +139,7 @@ Deno.test("what failed has changed nothing, also with OR FAIL and RAISE(FAIL) (p
   );
   const insert = "INSERT INTO t VALUES (?, ?), (?, ?)";
   database.execute(insert, [1, "a", 2, "b"]);
-  // The trigger is new to a statement that is kept compiled.
+  // The trigger is created after the INSERT statement has been cached.
   database.execute(
     "CREATE TRIGGER few AFTER INSERT ON t WHEN new.id > 100 BEGIN SELECT RAISE(FAIL, 'too large'); END",
   );
@@ -260,7 +260,8 @@ Deno.test("PRAGMA incremental_vacuum frees as many pages as it is told, or all",
 Deno.test("the WAL is emptied between batches; pages are served until the source has them", async () => {
   const database = await openTable({ limits: { walBytesMax: 64 * 1024, cacheKib: 40 } });
   database.locatesAtOnce = false;
-  // A source that shows nothing new until it is told: what the writer reads then must come from its own memory.
+  // This source receives pages only through `locate`, so until then the writer must read them from its own
+  // memory.
   const hidden = new MemoryPages();
   const { WriterSession } = await import("./writer_session.ts");
   const { loadEngineModule } = await import("../wasm/load_engine.ts");

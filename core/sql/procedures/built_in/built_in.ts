@@ -9,41 +9,47 @@ import { tidying } from "./cleanup.ts";
 import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
 
-/** Procedures that every database has. They are called like those of users, and nothing else changes walraft's own tables. */
+/**
+ * Procedures available in every database. They are called like user procedures, and only they may change
+ * system tables.
+ */
 export interface BuiltInModule {
   readonly [procedure: string]: BuiltInProcedure;
 }
 
 export interface BuiltInProcedure {
-  /** It changes nothing, so any member runs it. */
+  /** Marks a read-only procedure, which any node can run. */
   readonly reads?: true;
-  /** Workers retry it without an idempotency key, so `SystemTables.forbidOtherWrites` does not apply to it. */
+  /**
+   * Marks a procedure that workers retry without an idempotency key. `SystemTables.forbidOtherWrites` does
+   * not apply to it.
+   */
   readonly isRetryable?: true;
   /**
-   * @param input as its caller sent it: anything that JSON can say
-   * @returns what JSON can say
+   * @param input the caller's unvalidated JSON input
+   * @returns a JSON-serializable value
    * @throws NodeError
    */
   run(tables: SystemTables, input: unknown, host: ModuleHost): unknown;
 }
 
-/** Walraft's own tables in one database, inside of a transaction. */
+/** Provides access to one database's system tables within a transaction. */
 export interface SystemTables {
-  /** No rows where the table is missing: it is made with the first write. */
+  /** Returns no rows if the table does not exist. System tables are created on first write. */
   all(sql: string, ...values: readonly SqlParameter[]): readonly OwnRow[];
-  /** @returns how many rows it has changed; UPDATE and DELETE change none where the table is missing */
+  /** @returns the number of changed rows, which is 0 for an UPDATE or DELETE on a missing table */
   run(sql: string, ...values: readonly SqlParameter[]): number;
-  /** Makes the table where it is missing. */
+  /** Creates the table if it does not exist. */
   open(table: SystemTable): void;
-  /** Removes the table if it has no rows: a database without such tables can be opened by the release before. */
+  /** Drops the table if it is empty, so that the previous release can open the database again. */
   close(table: SystemTable): void;
-  /** The leader is to look at these tables again, once what is in them now is committed. */
+  /** Makes the leader reread the system tables after this transaction commits. */
   notifyLeader(): void;
   /** Makes the other writes of this transaction fail with `error`. @throws error if the transaction has already written */
   forbidOtherWrites(error: NodeError): void;
-  /** For the metrics, if the transaction is committed. */
+  /** Adds to a job metric if the transaction commits. */
   count(what: JobCount, amount?: number): void;
-  /** The wall clock. */
+  /** The current wall clock time. */
   readonly nowMs: number;
 }
 
@@ -52,43 +58,47 @@ export interface OwnRow {
 }
 
 export interface SystemTable {
-  /** `sqlite_walraft_…`: tools that compare a database with the schema of a program pass it by. */
+  /** Starts with `sqlite_walraft_`, so that schema migration tools ignore the table. */
   readonly name: string;
   /**
-   * What follows the name in CREATE TABLE. Uploaded files may have this definition and no other: a version that needs another one
-   * takes another name. SQLite creates no index on such a table, so what it needs are constraints.
+   * The part of CREATE TABLE after the name. Uploads must match it exactly, so a version that needs a
+   * different definition must use a new table name. SQLite does not allow CREATE INDEX on these tables, so
+   * indexes are declared as constraints.
    */
   readonly definition: string;
 }
 
-/** What it takes to store a module, beside tables. */
+/** The services, other than table access, that are needed to store a module. */
 export interface ModuleHost {
   /**
-   * Runs the code of a module on trial, and asks it.
+   * Loads a module's code in a trial run and asks it to describe itself.
    *
-   * @param map from the code to its source, for the lines of an error
-   * @returns its facts, as JSON
-   * @throws NodeError when it does not run here
+   * @param map the source map, used for line numbers in errors
+   * @returns the module's facts, as JSON
+   * @throws NodeError if the module fails to load on this node
    */
   inspect(name: string, code: string, map: string | null): string;
-  /** The code of a module as its table has it: that may be its hash, where databases share it. */
+  /**
+   * Converts code to the form stored in the modules table, which is just a hash if the code is shared between
+   * databases.
+   */
   pack(code: string, module: string): Uint8Array;
   /** @throws NodeError */
   unpack(stored: SqlValue | undefined, module: string): string;
-  /** The code with this hash, which another database has. @throws NodeError */
+  /** Returns the shared code with this hash, which was deployed to another database. @throws NodeError */
   find(hash: string, module: string): string;
   /**
-   * Runs a batch of the user's within the transaction that is open: what a user may not do, it may not either.
+   * Runs a user's batch inside the open transaction, under the same policy as any user statement.
    *
    * @returns the rows of each statement
-   * @throws NodeError with `statement_index`; the transaction must not be committed then
+   * @throws NodeError with `statement_index`, after which the transaction must not be committed
    */
   batch(statements: readonly UserStatement[]): readonly (readonly OwnRow[])[];
 }
 
 export interface UserStatement {
   readonly sql: string;
-  /** A list, or an object with names, of values as the API has them in JSON. */
+  /** An array of values or an object of named values, in the API's JSON encoding. */
   readonly params?: unknown;
 }
 

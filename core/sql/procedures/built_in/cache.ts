@@ -4,8 +4,8 @@ import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
 import { type Fields, fieldsOf, numberOf, wrong } from "./job_input.ts";
 
 /**
- * The cache of a database. The row with an empty key has the size of all others together, and how large that may become. An entry
- * that has expired stays until its room is needed.
+ * The per-database cache. The row with the empty key stores the total size of all entries and the size limit.
+ * Expired entries remain until their space is needed.
  */
 export const CACHE_TABLE: SystemTable = {
   name: "sqlite_walraft_cache",
@@ -14,13 +14,13 @@ export const CACHE_TABLE: SystemTable = {
 };
 const { name: TABLE } = CACHE_TABLE;
 
-/** What an entry takes beside its texts, in both of its places. */
+/** The overhead of an entry in the table and its index, in addition to the key and value. */
 const ENTRY_SIZE = 64;
-/** A use that is so recent need not be written down. */
+/** `touch` skips entries that were used within this interval, to avoid a write. */
 const USED_MS = 60_000;
 const REMOVAL_BATCH_SIZE = 100;
 const TTL_MS_MAX = 100 * 365 * 24 * 3_600_000;
-/** Sorts behind every text that begins with the same. */
+/** Appended to a prefix to form the upper bound of a key range. */
 const LAST_CHARACTER = "\u{10FFFF}";
 
 export const CACHE: BuiltInModule = {
@@ -78,7 +78,7 @@ export const CACHE: BuiltInModule = {
       if (count === 0) return { count };
       tables.run(`DELETE FROM ${TABLE} WHERE ${fits}`, ...range);
       grow(tables, -Number(sum!.size));
-      // It goes with its last entry, so that a node can go back to an older release.
+      // Drop the table with its last entry, so that the node can be downgraded.
       tables.run(`DELETE FROM ${TABLE} WHERE key = '' AND size = 0 AND value IS NULL`);
       tables.close(CACHE_TABLE);
       return { count };
@@ -113,7 +113,7 @@ function isOld(tables: SystemTables, key: string): boolean {
   return tables.all(old, key, tables.nowMs - USED_MS).length > 0;
 }
 
-/** Counts what has been added, and makes room: what was used least recently goes first. */
+/** Adds `by` to the total size, then evicts the least recently used entries until the cache fits its limit. */
 function grow(tables: SystemTables, by: number): void {
   const [sum] = tables.all(`SELECT size, value FROM ${TABLE} WHERE key = ''`);
   const sizeMax = Number(sum?.value ?? LIMITS.cacheSizeMax);

@@ -22,7 +22,7 @@ class Cache {
     return this.call("get", { key });
   }
 
-  /** Which of these are there. */
+  /** Returns the subset of `keys` that is cached. */
   having(...keys: string[]): string[] {
     return keys.filter((key) => this.get(key) !== null);
   }

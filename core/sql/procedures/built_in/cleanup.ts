@@ -1,7 +1,10 @@
 import type { BuiltInProcedure, SystemTable } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
-/** Removes tables of walraft's own that have no rows, and says which are left. The leader calls it: see `core/group/system_tables`. */
+/**
+ * Builds the procedure that drops empty system tables and returns the names of the remaining ones. The leader
+ * calls it; see `core/group/system_tables`.
+ */
 export function tidying(all: readonly SystemTable[]): BuiltInProcedure {
   return {
     run(tables, input) {

@@ -4,10 +4,10 @@ import type { SystemTables } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 import { COUNT_JOBS, COUNT_RUNNING, prioritiesOf, scopeOf } from "./job_table.ts";
 
-/** With many delayed jobs, to find all that run would take long. */
+/** Limits the scan for running jobs, which would otherwise be slow when there are many delayed jobs. */
 const RUNNING_SOUGHT_MAX = 10_000;
 
-/** By name. A job whose worker is lost waits for another one. */
+/** Counts jobs by name. A job whose lease has expired counts as waiting. */
 export function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
   fieldsOf(input, []);
   const running = new Map<string, number>();
@@ -23,7 +23,7 @@ export function countJobs(tables: SystemTables, input: unknown): readonly JobsOf
   });
 }
 
-/** Jobs of one name. */
+/** The counts for one job name. */
 interface JobsOfName {
   readonly name: string;
   readonly waiting: number;

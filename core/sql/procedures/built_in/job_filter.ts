@@ -9,7 +9,10 @@ const { name: TABLE } = JOB_TABLE;
 export const FILTER: readonly string[] = ["id", "names", "state", "after"];
 const LISTED_DEFAULT = 100;
 
-/** Changes one job, or as many as one call may that fit a pattern. `has_more` says that another call would find some. */
+/**
+ * Applies `change` to one job, or to the jobs that match a pattern up to the per-call limit. `has_more` means
+ * that more jobs may match.
+ */
 export function changeEach(tables: SystemTables, fields: Fields, change: (id: number) => number): unknown {
   if (fields.names === undefined || (fields.id ?? null) !== null) {
     return { count: matchesById(tables, fields) ? change(mustBeId(fields)) : 0, has_more: false };

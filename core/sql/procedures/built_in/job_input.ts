@@ -4,10 +4,10 @@ import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { SystemTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 
-/** A job as its caller describes it, with what that leaves out. */
+/** A job to be added, with defaults applied. */
 export interface NewJob {
   readonly name: string;
-  /** JSON. */
+  /** The payload, as JSON. */
   readonly data: string;
   readonly priority: number;
   readonly dueMs: number;
@@ -15,7 +15,7 @@ export interface NewJob {
   readonly uniqueKey: string | null;
 }
 
-/** Who holds a job: `lease` is another number each time that it is taken. */
+/** Identifies a worker's hold on a job. `lease` changes each time the job is taken. */
 export interface HeldJob {
   readonly id: number;
   readonly lease: number;
@@ -25,10 +25,10 @@ export interface Fields {
   readonly [field: string]: unknown;
 }
 
-/** Mails that wait for a server which is down for three hours still go out. */
+/** The default retry count, which is enough to outlast a three-hour outage of a service such as a mail server. */
 const RETRIES = 10;
 const RETRIES_MAX = 1_000;
-/** A moment within the years that a Date of JavaScript knows. */
+/** The latest timestamp that a JavaScript Date can represent. */
 const TIME_MAX = 8.64e15;
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
@@ -126,7 +126,7 @@ function toNewJob(tables: SystemTables, fields: Fields): NewJob {
   };
 }
 
-/** Milliseconds since 1970, or a text as JavaScript writes a `Date`. */
+/** Reads a time given as milliseconds since 1970 or as an ISO 8601 string. */
 function timeOf(tables: SystemTables, fields: Fields, field: string): number {
   const value = fields[field];
   if (typeof value !== "string") return numberOf(fields, field, tables.nowMs, 0, TIME_MAX);
@@ -160,7 +160,8 @@ export function numberOf(
   max: number = Number.MAX_SAFE_INTEGER,
 ): number {
   const given = fields[field] ?? preset;
-  // Computed durations, such as those with random jitter, have fractions. A positive one is not rounded to below the minimum.
+  // Computed durations, such as those with random jitter, may be fractional. A positive duration is never
+  // rounded below the minimum.
   const isTime = typeof given === "number" && given > 0 && /_ms$|^run_at$/.test(field);
   const value = isTime ? Math.max(Math.round(given), min) : given;
   if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
@@ -175,7 +176,7 @@ export function flagOf(fields: Fields, field: string): boolean {
   throw wrong(field, `must be true or false, not ${JSON.stringify(value)}`);
 }
 
-/** @param reason what follows the name of the field in the message */
+/** @param reason the text that follows the field name in the message */
 export function wrong(field: string, reason: string): NodeError {
   return new NodeError("bad_request", `Cannot use the input of this call: "${field}" ${reason}`, { field });
 }

@@ -2,15 +2,20 @@ import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SystemTable, SystemTables } from "./built_in.ts";
 
-/** From minus this. A worker looks for jobs of each. */
+/**
+ * Priorities range from -PRIORITY_MAX to PRIORITY_MAX. The range is small because workers search each
+ * priority separately.
+ */
 export const PRIORITY_MAX = 10;
 
 /**
- * The jobs of a database. `due_ms` says when somebody may take a job: when it is its turn, or, while one runs, when the lease of
- * its worker ends. So what was lost is taken again by the same search as what is new. A job that has failed for good has none.
+ * The per-database job queue. `due_ms` is the time at which a worker may take the job: its scheduled time or,
+ * while it runs, the end of its lease. One query therefore finds both new and abandoned jobs. `due_ms` is
+ * NULL for a permanently failed job.
  *
- * `is_new` is 0 unless the job was added after it was last taken, which can happen to a unique job while it runs. In that case a value
- * above 1 is the time at which the replacement is due. Versions that do not know this treat it as 1.
+ * `is_new` is 0 unless the job was added after it was last taken, which can happen to a unique job while it
+ * runs. In that case a value above 1 is the time at which the replacement is due. Older versions treat such a
+ * value as 1.
  */
 export const JOB_TABLE: SystemTable = {
   name: "sqlite_walraft_jobs",
@@ -38,7 +43,7 @@ export const JOB_TABLE: SystemTable = {
 };
 const { name: TABLE } = JOB_TABLE;
 
-/** Searches among the jobs that fit one pattern. Each reads a few rows for each priority that occurs among them. */
+/** Queries over the jobs that match one pattern. Each reads a few rows per distinct priority. */
 export interface JobScope {
   /** The first parameter of each query. */
   readonly value: string;
@@ -46,33 +51,42 @@ export interface JobScope {
 }
 
 interface ScopeQueries {
-  /** The highest priority that is lower than the second parameter. */
+  /** Finds the highest priority below the second parameter. */
   readonly priority: string;
-  /** Parameters: value, priority, now, count. */
+  /** Selects due jobs. Parameters: value, priority, now, count. */
   readonly due: string;
-  /** Counts these. The same parameters. */
+  /** Counts due jobs. Takes the same parameters as `due`. */
   readonly ready: string;
-  /** What a call has taken. Parameters: value, priority, now, the latest end of its lease, lease. */
+  /** Selects the jobs taken by one call. Parameters: value, priority, now, latest lease expiry, lease. */
   readonly taken: string;
-  /** Gives `due_ms` of the next one. Parameters: value, priority. */
+  /** Finds the earliest `due_ms`. Parameters: value, priority. */
   readonly next: string;
-  /** Parameters: value, priority, the id to begin after, count. */
+  /** Selects failed jobs. Parameters: value, priority, the id to start after, count. */
   readonly failed: string;
-  /** Parameters: value, the id to begin after, count, state or null. It reads all that it passes by. */
+  /**
+   * Lists jobs in id order, scanning past those that do not match. Parameters: value, the id to start after,
+   * count, state or null.
+   */
   readonly all: string;
 }
 
-/** The columns of a job that its worker is given. */
+/** The columns read when a worker takes a job. */
 const TAKEN = "id, name, attempt, retries, lease, is_new, due_ms, taken_ms, data";
-/** Those that a list has. */
+/** The columns returned by `jobs.list`. */
 const LISTED = "id, name, state, priority, due_ms, attempt, retries, added_ms, taken_ms, unique_key, error";
 
-/** One for each of the constraints that begin with `priority`; SQLite must not choose another index, whatever ANALYZE has seen. */
+/**
+ * Each set of queries is pinned to one of the indexes that include `priority`, so that ANALYZE results cannot
+ * change the plan.
+ */
 const EVERY = queriesOf("?1 = '*'", 1);
 const OF_TOPIC = queriesOf("topic = ?1", 2);
 const OF_NAME = queriesOf("name = ?1", 3);
 
-/** A plain `LIMIT ?` would have SQLite compile the query again for each run: it plans with the value. */
+/**
+ * The queries use `LIMIT +?` because SQLite plans with the value of a plain `LIMIT ?`, and so would recompile
+ * on every run.
+ */
 function queriesOf(fits: string, index: number): ScopeQueries {
   const ofScope = `FROM ${TABLE} AS job INDEXED BY sqlite_autoindex_${TABLE}_${index} WHERE ${fits}`;
   const isDue = "priority = ?2 AND due_ms <= ?3";
@@ -89,16 +103,19 @@ function queriesOf(fits: string, index: number): ScopeQueries {
   };
 }
 
-/** From the index alone. Names with the most failed jobs first, then those with the most jobs. Parameter: count. */
+/** Counts jobs by name using only the index, ordered by failed jobs and then by total. Parameter: count. */
 export const COUNT_JOBS = `SELECT name, count(*) AS total, count(*) - count(due_ms) AS failed
   FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_3 GROUP BY name ORDER BY failed DESC, total DESC, name LIMIT +?`;
-/** Those that a worker has, among the next whose time comes: leases are short. Parameters: priority, now, how many are looked at. */
+/**
+ * Counts running jobs. Leases are short, so only the jobs due soonest are scanned. Parameters: priority, now,
+ * rows to scan.
+ */
 export const COUNT_RUNNING = `SELECT name, count(*) AS running FROM (
     SELECT name, taken_ms FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_1
     WHERE priority = ? AND due_ms > ? ORDER BY due_ms LIMIT +?
   ) WHERE taken_ms IS NOT NULL GROUP BY name`;
 
-/** The priorities of the jobs that fit, highest first. Most queues have one. */
+/** Yields the distinct priorities of the matching jobs, highest first. Most queues use only one. */
 export function* prioritiesOf(
   tables: SystemTables,
   { value, queries }: JobScope,
@@ -112,8 +129,8 @@ export function* prioritiesOf(
 }
 
 /**
- * What a pattern stands for: all names, those that begin with the same word and a dot, or one name. There is an index for each of
- * these, and none for others: a worker would read the whole queue to find its jobs.
+ * Parses a pattern, which is `*`, a topic such as `mail.*`, or an exact name. Only these forms have an index;
+ * with any other, a worker would have to scan the whole queue.
  *
  * @throws NodeError
  */

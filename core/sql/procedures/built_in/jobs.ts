@@ -24,10 +24,10 @@ import { JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts"
 
 const { name: TABLE } = JOB_TABLE;
 
-/** A worker that is alive asks for more in time. */
+/** The default lease duration. A live worker extends its lease before it expires. */
 const LEASE_MS = 30_000;
 const LEASE_MS_MAX = 24 * 3_600_000;
-/** Between an attempt that has failed and the next one: 1 s, 4 s, 16 s, …, but no more than an hour. */
+/** The backoff between attempts is 1 s, 4 s, 16 s and so on, up to one hour. */
 const FIRST_PAUSE_MS = 1_000;
 const PAUSE_GROWTH = 4;
 const PAUSE_MS_MAX = 3_600_000;
@@ -37,10 +37,13 @@ const PATTERNS_MAX = 16;
 const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked for more time";
 /** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
-/** `jobs.next` accepts them too, so that one input serves both calls. */
+/** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
 const TAKE = ["names", "count", "lease_ms", "lease", "again"];
 
-/** A queue of jobs. Each is done at least once: whoever takes one has it until its lease ends, and then others may. */
+/**
+ * A job queue with at-least-once delivery. A worker holds a job until its lease expires, after which another
+ * worker may take it.
+ */
 export const JOBS: BuiltInModule = {
   add: {
     run(tables, input) {
@@ -182,7 +185,8 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
   const givenLease = fields.lease === undefined ? undefined : numberOf(fields, "lease", undefined, 1);
-  // Only the typed client sends `again`. Its earlier versions throw on a malformed tag, which would end the worker.
+  // Only the typed client sends `again`. Older versions of that client throw on a malformed tag, which would
+  // crash the worker.
   const escapes = fields.again !== undefined;
   if (flagOf(fields, "again") && givenLease !== undefined) {
     const jobs = takenBefore(tables, scopes, givenLease, leaseMs);
@@ -245,14 +249,17 @@ function readData(text: string, escapes: boolean): unknown {
   }
 }
 
-/** The answer to a call whose client has not heard the first one. */
+/**
+ * Returns the jobs already taken under this lease, for a client that retries because the first response was
+ * lost.
+ */
 function takenBefore(
   tables: SystemTables,
   scopes: readonly JobScope[],
   lease: number,
   leaseMs: number,
 ): unknown[] {
-  // Another member may lead now, whose clock is behind.
+  // Allow for a new leader whose clock is behind.
   const untilMs = tables.nowMs + 2 * leaseMs;
   const jobs = scopes.flatMap((scope) =>
     [...prioritiesOf(tables, scope)].flatMap((priority) =>
@@ -287,7 +294,7 @@ interface TakenRow {
   readonly retries: number;
   readonly lease: number;
   readonly due_ms: number;
-  /** Not null: the worker that had it is lost. */
+  /** Non-null if the job's previous worker let its lease expire. */
   readonly taken_ms: number | null;
   readonly data: string;
 }
@@ -298,7 +305,7 @@ function giveUp(tables: SystemTables, id: number, error: string): void {
   tables.count("givenUpJobs");
 }
 
-/** @returns in how many milliseconds somebody may take a job that fits; null: there is none */
+/** @returns the milliseconds until a matching job becomes available, or null if there is none */
 function nextMs(tables: SystemTables, scopes: readonly JobScope[]): number | null {
   const times: number[] = [];
   for (const scope of scopes) {
@@ -344,7 +351,7 @@ function failJob(tables: SystemTables, input: unknown): unknown {
   return { next_ms: delayMs === null ? null : Math.max(delayMs, Number(known.is_new) - tables.nowMs) };
 }
 
-/** @returns whether the caller still had the job */
+/** @returns whether the caller still held the job */
 function changeHeld(
   tables: SystemTables,
   { id, lease }: HeldJob,
@@ -355,7 +362,10 @@ function changeHeld(
   return tables.run(sql, ...values, id, lease) > 0;
 }
 
-/** A call that was answered, but whose client did not hear it, finds its work done: nobody has taken the job since. @throws NodeError */
+/**
+ * Accepts a retry of a call that already succeeded, provided that no worker has taken the job since. @throws
+ * NodeError
+ */
 function mustBeRepeated(tables: SystemTables, job: HeldJob): void {
   const same = `SELECT 1 FROM ${TABLE} WHERE id = ? AND lease = ? AND taken_ms IS NULL`;
   if (tables.all(same, job.id, job.lease).length === 0) throw lostLease(job);
@@ -368,7 +378,7 @@ function lostLease({ id }: HeldJob): NodeError {
   return new NodeError("not_found", message);
 }
 
-/** Of one pattern, or of a list, whose first ones go first. */
+/** Parses one pattern or a list of patterns. Earlier patterns take precedence. */
 function scopesOf({ names }: Fields): JobScope[] {
   if (!Array.isArray(names)) return [scopeOf(names)];
   if (names.length > 0 && names.length <= PATTERNS_MAX) return names.map(scopeOf);

@@ -10,7 +10,7 @@ interface Taken {
   readonly attempt: number;
 }
 
-/** A database and its queue. */
+/** A test wrapper around one database's job queue. */
 class Queue {
   readonly database: SqlDatabase;
 
@@ -57,7 +57,7 @@ Deno.test("a job is taken once, and gone when it is done", async () => {
   assert.deepEqual(await queue.states(), [["mail.receipt", "running"]]);
   queue.call("done", job);
   assert.deepEqual(await queue.states(), []);
-  // The answer was lost, and the client asks again.
+  // The client retries as if the response had been lost.
   assert.equal(queue.call("done", job), null);
   assert.notEqual(queue.add("mail.receipt"), id);
 });
@@ -121,7 +121,7 @@ Deno.test("others take a job when its lease has ended, and its first worker hear
   }
   assert.deepEqual(queue.call("extend", { jobs: [first, second] }), { lost: [first.id] });
   clock.advance(30_000);
-  // It may have ended its worker each time: that must have an end.
+  // The job itself may be crashing its workers, so the number of attempts is limited.
   assert.deepEqual(queue.take("*"), []);
   const [failed] = queue.call("list", { state: "failed" });
   assert.match(failed.error, /worker was lost/);

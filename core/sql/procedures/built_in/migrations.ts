@@ -11,17 +11,17 @@ import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
 const MODULES = "sqlite_walraft_modules";
 
 export interface ModuleMigration {
-  /** What the table remembers. */
+  /** The SQL recorded in the migrations table. */
   readonly text: string;
   readonly statements: readonly UserStatement[];
 }
 
 /**
- * Applies the migrations that the database has not had, as `Database.migrate` of the client does: each goes on where the other one
- * has stopped.
+ * Applies the pending migrations. It uses the same table as the client's `Database.migrate`, so either can
+ * continue where the other stopped.
  *
- * @returns how many were new
- * @throws NodeError when one fails, or has another text than when it was applied
+ * @returns the number of migrations applied
+ * @throws NodeError if a migration fails, or if its SQL has changed since it was applied
  */
 export function applyMigrations(
   module: string,
@@ -48,7 +48,10 @@ export function applyMigrations(
   return count;
 }
 
-/** The list of the database, unless that is another module's: then this one has its own, from its first migration on. */
+/**
+ * Returns the database's shared migration list or, if another module owns that list, a separate list for this
+ * module.
+ */
 function listOf(
   module: string,
   first: ModuleMigration,
@@ -63,7 +66,7 @@ function listOf(
   return names.length === 0 || names.some(({ name }) => name === module) ? shared : own;
 }
 
-/** As a user reads it: the table is theirs, and may be a view. */
+/** Reads with user permissions, because the table belongs to the user and may be a view. */
 function readApplied(
   list: MigrationList,
   tables: SystemTables,

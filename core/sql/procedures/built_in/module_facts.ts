@@ -3,18 +3,18 @@ import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
 import type { ModuleTimers } from "./timers.ts";
 
-/** What a module tells of itself. Fields that may be missing came or come later. */
+/** A module's description of itself. Optional fields may be absent in modules built by other versions. */
 export interface ModuleFacts {
-  /** Version of what a module and a node expect of each other. */
+  /** The version of the interface between the module and the node. */
   readonly contract: number;
   readonly procedures: readonly string[];
-  /** Those of them that change nothing, so that any member runs them. */
+  /** The read-only procedures, which any node can run. */
   readonly reads?: readonly string[];
   readonly timers?: ModuleTimers;
   readonly migrations?: readonly ModuleMigration[];
 }
 
-/** The newest contract that this version keeps. */
+/** The newest contract that this version supports. */
 const CONTRACT = 1;
 
 /** @throws NodeError when this version cannot run the module */
@@ -43,7 +43,7 @@ function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts)
   return areIntact ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
 
-/** @param optionNames the keys of the module's options; modules of earlier versions do not report them */
+/** @param optionNames the keys of the module's options, which modules built by older versions do not report */
 function unknownNameIn({ procedures, timers }: Facts, optionNames: unknown): string | undefined {
   const problem = (kind: string, names: readonly string[], known: readonly string[]): string | undefined => {
     const name = names.find((each) => !known.includes(each))?.slice(0, FIELD_LENGTH_MAX);
@@ -66,7 +66,7 @@ interface Facts {
   readonly [name: string]: unknown;
 }
 
-/** What the table of modules has, which may be from a file that was changed by hand. */
+/** The facts stored in the modules table. They are untrusted, because the file may have been edited by hand. */
 export interface StoredFacts {
   readonly procedures: readonly string[];
   readonly reads: readonly string[];

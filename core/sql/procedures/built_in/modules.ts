@@ -6,7 +6,10 @@ import { applyMigrations } from "./migrations.ts";
 import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.ts";
 import { setTimers } from "./timers.ts";
 
-/** The modules of a database. With row ids: a search by another key would read the whole code. */
+/**
+ * The modules deployed to a database. This is a rowid table because a key lookup in a WITHOUT ROWID table
+ * would read all the code.
+ */
 export const MODULE_TABLE: SystemTable = {
   name: "sqlite_walraft_modules",
   definition:
@@ -16,29 +19,29 @@ export const MODULE_TABLE: SystemTable = {
 const { name: TABLE } = MODULE_TABLE;
 
 const NAME = /^[A-Za-z_]\w{0,63}$/;
-/** SHA-256 of the code, as `walraft deploy` sends it. */
+/** Matches the SHA-256 hash of the code, as sent by `walraft deploy`. */
 const HASH = /^[0-9a-f]{64}$/;
-/** Modules that every database has, or may have with a later version. */
+/** Names reserved for current and future built-in modules. */
 const TAKEN = new Set(["modules", "jobs", "cache", "timers", "writes", "walraft", "sqlite"]);
 
 interface Deployed {
   readonly name: string;
   readonly hash: string;
-  /** Missing: another database of the cluster has it. */
+  /** Omitted if the code was already deployed to another database in the cluster. */
   readonly code?: string | undefined;
-  /** From the code to its source. */
+  /** The source map. */
   readonly map: string | null;
 }
 
 export const MODULES: BuiltInModule = {
-  /** Tries the code, applies its migrations and stores it: all of that, or nothing. */
+  /** Test-loads the code, applies its migrations and stores it, all in one transaction. */
   deploy: {
     run(tables, input, host) {
       const module = mustBeModule(input);
       const { name, hash, map } = module;
       const code = module.code ?? host.find(hash, name);
       const packed = host.pack(code, name);
-      // Also where nothing changes: the cluster may have lost the code.
+      // Notify even if the module is unchanged, because the cluster may have lost the shared code.
       tables.notifyLeader();
       const known = findSame(tables, module, packed);
       if (known !== undefined) return { name, hash, changed: false, applied: 0, ...known };
@@ -68,7 +71,7 @@ export const MODULES: BuiltInModule = {
       return tables.all(`SELECT ${SHOWN} FROM ${TABLE} ORDER BY name`).map(describe);
     },
   },
-  /** As `list`, with the code. */
+  /** Like `list`, but returns one module and includes its code. */
   show: {
     reads: true,
     run(tables, input, host) {
@@ -78,7 +81,7 @@ export const MODULES: BuiltInModule = {
       return { ...describe(module), code: host.unpack(module.code, name) };
     },
   },
-  /** Leaves what its migrations have made. */
+  /** Removes a module without reverting its migrations. */
   remove: {
     run(tables, input) {
       const name = nameIn(input, "remove");
@@ -97,7 +100,10 @@ function describe({ facts, ...module }: OwnRow): object {
   return { ...module, ...parseStoredFacts(facts as string) };
 }
 
-/** What the database knows of this very module: then nothing is tried, and nothing written. */
+/**
+ * Returns the stored facts if this exact module is already deployed, so that the trial run and the write can
+ * be skipped.
+ */
 function findSame(
   tables: SystemTables,
   { name, hash, map }: Deployed,

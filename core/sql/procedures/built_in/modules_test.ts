@@ -17,7 +17,7 @@ function call(database: SqlDatabase, procedure: string, input: unknown): unknown
   return JSON.parse(rows![0]![0] as string);
 }
 
-/** A migration as the client cuts it: each text is one statement. */
+/** Builds a migration that is already split into statements, as the client sends it. */
 const migration = (...texts: readonly string[]) => ({
   text: texts.join(";\n"),
   statements: texts.map((sql) => ({ sql })),
@@ -79,7 +79,7 @@ Deno.test("a second module with other migrations has a list of its own, and a re
   const texts = (table: string) => database.rows(`SELECT sql FROM ${table} ORDER BY number`);
   assert.deepEqual(await texts("applied_migration"), [[ITEM], [COLOUR]]);
   assert.equal((await texts("applied_migration_bank")).length, 2);
-  // Its list stays its own, whoever goes.
+  // The module keeps its own list even after the other modules are removed.
   for (const name of ["shop", "renamed"]) call(database, "remove", { name });
   const changed = errorOf(() => deploy(bank("CREATE TABLE other(id)")));
   assert.match(changed.message, /migration 1 was applied on .* with different SQL, "CREATE TABLE account/);
@@ -94,7 +94,7 @@ Deno.test("the migrations of a module may do what their user may", async () => {
     ...["statement_refused", 1, 1],
   ]);
   assert.deepEqual(await database.rows("SELECT name FROM sqlite_schema"), []);
-  // Rebuilds a table as drizzle-kit does: with foreign keys, the rows that refer to it would go.
+  // Rebuild a table as drizzle-kit does. With foreign keys on, the referencing rows would be deleted.
   database.batch([
     ITEM,
     "INSERT INTO item VALUES (7, 2)",

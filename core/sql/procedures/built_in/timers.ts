@@ -5,7 +5,7 @@ import type { SqlParameter } from "../../values.ts";
 import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
-/** The timers of a database: procedures that run again and again. */
+/** The per-database timers, which run procedures at a fixed interval. */
 export const TIMER_TABLE: SystemTable = {
   name: "sqlite_walraft_timers",
   definition:
@@ -14,39 +14,39 @@ export const TIMER_TABLE: SystemTable = {
 };
 const { name: TABLE } = TIMER_TABLE;
 
-/** As `CALL timers.list()` and a SELECT show it. */
+/** A timer as returned by `CALL timers.list()` or a SELECT. */
 export interface TimerRow {
   readonly module: string;
   readonly procedure: string;
   readonly every_ms: Milliseconds;
-  /** The number of the next run. It never comes back. */
+  /** The sequence number of the next run. Numbers are never reused. */
   readonly moment: number;
-  /** When that is due, on the wall clock. */
+  /** The wall clock time at which the next run is due. */
   readonly due_ms: Milliseconds;
-  /** When it last ran; null: not yet. */
+  /** The time of the last run, or null if the timer has never run. */
   readonly ran_ms: Milliseconds | null;
-  /** Why the last run has failed; null: it has not. */
+  /** The error from the last run, or null if it did not fail. */
   readonly error: string | null;
 }
 
-/** What a module says of its timers, by the procedure that they run. */
+/** The timers that a module declares, by procedure name. */
 export interface ModuleTimers {
   readonly [procedure: string]: { readonly every_ms: Milliseconds };
 }
 
-/** One run of one timer. */
+/** Identifies one run of a timer. */
 interface PointInTime {
   readonly module: string;
   readonly procedure: string;
   readonly moment: number;
-  /** The procedure has failed. */
+  /** Set if the procedure failed. */
   readonly error?: string | undefined;
 }
 
 export const TIMERS: BuiltInModule = {
   /**
-   * Takes a moment. Together with the CALL of the procedure in one transaction, the procedure runs once for it, whoever leads and
-   * however often this is tried.
+   * Consumes one scheduled run. When it shares a transaction with the procedure's CALL, the procedure runs
+   * exactly once for that run, despite retries and leader changes.
    */
   fire: {
     run(tables, input) {
@@ -85,8 +85,8 @@ export const TIMERS: BuiltInModule = {
 };
 
 /**
- * Gives a module the timers that its code names, and no others. One whose interval has not changed keeps its next moment, so that
- * frequent deployments do not put it off for ever.
+ * Replaces a module's timers with the ones that its code declares. A timer whose interval is unchanged keeps
+ * its schedule, so that frequent deployments cannot postpone it indefinitely.
  *
  * @throws NodeError
  */
@@ -120,7 +120,10 @@ function find(tables: SystemTables, which: string, ...values: readonly SqlParame
   return tables.all(`SELECT * FROM ${TABLE} ${which}`, ...values) as unknown as readonly TimerRow[];
 }
 
-/** When the next moment is. Those that were missed count as one. When the clock was set back, it is an interval away from now. */
+/**
+ * Computes the time of the next run. Missed runs are collapsed into one. If the clock was set back, the next
+ * run is one interval from now.
+ */
 export function nextRunTime(
   { every_ms, due_ms }: Pick<TimerRow, "every_ms" | "due_ms">,
   nowMs: Milliseconds,

@@ -12,7 +12,7 @@ async function open(everyMs: number | undefined = MINUTE_MS): Promise<SqlDatabas
   return database;
 }
 
-/** A module with one procedure, which adds a row, or fails. */
+/** Deploys a module whose `tidy` procedure adds a row and whose `fail` procedure fails. */
 function deploy(database: SqlDatabase, everyMs: number | undefined): void {
   const timers = everyMs === undefined ? {} : { tidy: { every_ms: everyMs } };
   const facts = JSON.stringify({ contract: 1, procedures: ["tidy", "fail"], timers });
@@ -34,7 +34,7 @@ function timer(database: SqlDatabase): TimerRow {
   return (call(database, "timers.list", null) as TimerRow[])[0]!;
 }
 
-/** As the leader does it. */
+/** Fires the timer as the leader would. */
 function fire(database: SqlDatabase, moment: number, procedure = "tidy"): void {
   const input = JSON.stringify({ module: "shop", procedure: "tidy", moment });
   database.batch([["CALL timers.fire(?)", [input]], `CALL shop.${procedure}()`]);

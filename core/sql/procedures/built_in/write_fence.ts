@@ -1,8 +1,9 @@
 import type { NodeError } from "../../../base/errors.ts";
 
 /**
- * Keeps a worker that no longer holds its job from committing the job's work. Ending such a job is harmless alone, because it may be a
- * retry. Combined with another write in one transaction, in either order, it is an error. One instance covers one transaction.
+ * Prevents a worker that no longer holds its job from committing the job's work. Ending such a job is
+ * harmless on its own, because the call may be a retry. It is an error if the same transaction makes any
+ * other write, before or after. Each instance covers one transaction.
  */
 export class WriteFence {
   #hasWritten = false;

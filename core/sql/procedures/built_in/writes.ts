@@ -2,13 +2,13 @@ import { NodeError } from "../../../base/errors.ts";
 import type { BuiltInModule } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
-/** The table of idempotency keys has one of two names, or both (`writer/key_table.ts`). */
+/** The idempotency table may exist under either or both of two names (see `writer/key_table.ts`). */
 const KEY_TABLES = `SELECT name FROM sqlite_schema
   WHERE type = 'table' AND name IN ('sqlite_walraft_idempotency', 'walraft_idempotency')`;
 
-/** What became of writes, by their idempotency keys. */
+/** Looks up the outcome of a write by its idempotency key. */
 export const WRITES: BuiltInModule = {
-  /** @returns the first answer as msgpack in base64; null for a key that is not known */
+  /** @returns the original response as base64-encoded msgpack, or null if the key is unknown */
   answer: {
     reads: true,
     run(tables, input) {
@@ -18,7 +18,8 @@ export const WRITES: BuiltInModule = {
       }
       for (const { name } of tables.all(KEY_TABLES)) {
         const [row] = tables.all(`SELECT answer FROM ${name} WHERE key = ?`, key);
-        // The npm package is compiled without this method, and has no such table.
+        // The cast is needed because the npm package is compiled without `toBase64`. That package has no
+        // idempotency table.
         if (row !== undefined) {
           return { answer: (row.answer as unknown as { toBase64(): string }).toBase64() };
         }

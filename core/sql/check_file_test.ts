@@ -59,7 +59,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("an uploaded file with a virtual table that the engine lacks is refused, with its name", async () => {
+Deno.test("an upload with an unsupported virtual table is rejected, and the error names the table", async () => {
   const places = 'CREATE VIRTUAL TABLE "my ""places""" USING rtree(id, x0, x1)';
   await check("sqlite-wasm", places);
   await rejects(check("wa-sqlite", places), {

@@ -45,7 +45,7 @@ function placeInLog(bench: StoreFixture, pageNumber: number, offset: number): [s
   return [segment.path, position - segment.startPosition + offset];
 }
 
-Deno.test("a query that needs a damaged page of the .db file fails with data_damaged and reports it; the others go on", async () => {
+Deno.test("a query that reads a corrupt .db page fails with data_damaged and reports it; other queries succeed", async () => {
   const bench = await fillFile();
   const view = bench.openView();
   const intact = bench.disk.contentOf("db/main.db").slice(49 * PAGE, 50 * PAGE);
@@ -62,7 +62,7 @@ Deno.test("a query that needs a damaged page of the .db file fails with data_dam
   deepStrictEqual(bench.takeCorruption(), []);
 });
 
-Deno.test("a query that needs a damaged page of the log fails in the same way", async () => {
+Deno.test("a query that reads a corrupt Raft log page fails with data_damaged and reports it", async () => {
   const filled = await fill(new SimDisk({ seed: 1 }));
   const bench = await StoreFixture.open(filled.disk, PAGE);
   const view = bench.openView();
@@ -98,7 +98,7 @@ for (const pageNumber of [1, 50]) {
   });
 }
 
-Deno.test("a checkpoint that meets a damaged page of the log records nothing, and is made after the repair", async () => {
+Deno.test("a checkpoint that reads a corrupt Raft log page does not advance, and succeeds after the repair", async () => {
   const bench = await fillFile();
   const before = readCheckpointMeta(bench.disk, "main");
   await bench.write("UPDATE t SET v = zeroblob(3001) WHERE id > 50");
@@ -118,7 +118,7 @@ Deno.test("a checkpoint that meets a damaged page of the log records nothing, an
   deepStrictEqual((await bench.read(bench.openView(), COUNT)).rows, [[100, 300_050]]);
 });
 
-Deno.test("a checkpoint that a full disk ends is no reason to end the process", async () => {
+Deno.test("a checkpoint that fails on a full disk is not fatal", async () => {
   const bench = await fill(new SimDisk({ seed: 1 }));
   bench.disk.capacityBytes = bench.disk.usedBytes + 50 * PAGE;
   await rejects(bench.checkpoint(), { code: "disk_full" });
@@ -137,7 +137,7 @@ const CHANGES = [
   "UPDATE t SET v = zeroblob(2999) WHERE id % 7 = 0",
 ];
 
-Deno.test("a power failure at any operation of a checkpoint leaves all data readable, each page checked (promise 3)", async () => {
+Deno.test("a power failure at any step of a checkpoint leaves all pages readable and checksummed (promise 3)", async () => {
   const bench = await fillFile();
   for (const sql of CHANGES) await bench.write(sql);
   await bench.commit();
@@ -173,7 +173,7 @@ Deno.test("a power failure at any operation of a checkpoint leaves all data read
   }
 });
 
-Deno.test("SqlPool hands the report of a damaged page on", () => {
+Deno.test("SqlPool forwards corrupt page reports", () => {
   const reports: CorruptPageReport[] = [];
   const executors: ((message: MessageFromExecutor) => void)[] = [];
   const pool = new SqlPool({

@@ -9,7 +9,7 @@ const POISON = `SELECT 1${"+1".repeat(20_000)}`;
 /** Disables the limit in `expression_depth.ts`. Only wa-sqlite then crashes; sqlite-wasm has its own limit. */
 const UNCHECKED = { expressionDepthMax: Infinity };
 
-Deno.test("an expression that is too deep is refused before SQLite sees it, naming the limit", async () => {
+Deno.test("an overly deep expression is rejected before compilation, and the error names the limit", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a)");
   const expression = `SELECT 1${"+1".repeat(4_000)}`;
@@ -23,7 +23,7 @@ Deno.test("an expression that is too deep is refused before SQLite sees it, nami
   assert.deepEqual(queryJson(reader, `SELECT 1${"+1".repeat(999)}`, [], 1).rows, [[1_000]]);
 });
 
-Deno.test("a writer that loses its stack in mid-batch delivers nothing, and a new one goes on (promise 7)", async () => {
+Deno.test("a writer that overflows its stack mid-batch delivers no pages, and a new writer recovers (promise 7)", async () => {
   const database = await SqlDatabase.open({ limits: UNCHECKED, engine: "wa-sqlite" });
   database.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)");
   database.execute("INSERT INTO t VALUES (1)");
@@ -50,7 +50,7 @@ Deno.test("a writer that loses its stack in mid-batch delivers nothing, and a ne
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
 });
 
-Deno.test("it dies as well in the middle of a transaction, and stays dead", async () => {
+Deno.test("a writer that overflows its stack mid-transaction stays dead", async () => {
   const database = await SqlDatabase.open({ limits: UNCHECKED, engine: "wa-sqlite" });
   database.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)");
   const batch = database.runBatch([batchJob(["INSERT INTO t VALUES (2)", POISON])]);
@@ -60,7 +60,7 @@ Deno.test("it dies as well in the middle of a transaction, and stays dead", asyn
   database.writer.close();
 });
 
-Deno.test("a reader that loses its stack is dead, another one over the same source works (promise 7)", async () => {
+Deno.test("a stack overflow kills one reader but not another on the same source (promise 7)", async () => {
   const database = await SqlDatabase.open({ limits: UNCHECKED, engine: "wa-sqlite" });
   database.execute("CREATE TABLE t(a)");
   const [reader, other] = [await database.openReader(), await database.openReader()];
@@ -71,7 +71,7 @@ Deno.test("a reader that loses its stack is dead, another one over the same sour
   reader.close();
 });
 
-Deno.test("what only grows deep through views costs the instance and no more (promise 7)", async () => {
+Deno.test("an expression made too deep by nested views kills only its own instance (promise 7)", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a)");
   const levels = Array.from({ length: 6 }, (_, level) => {
@@ -85,7 +85,7 @@ Deno.test("what only grows deep through views costs the instance and no more (pr
   assert.equal(database.execute("INSERT INTO t VALUES (1)").changes, 1);
 });
 
-Deno.test("deep nesting of every kind is an error, not a loss", async () => {
+Deno.test("every kind of deep nesting causes an error without killing the instance", async () => {
   const database = await SqlDatabase.open();
   const reader = await database.openReader();
   const repeat = (before: string, middle: string, after: string, times = 3_000) =>

@@ -18,7 +18,7 @@ async function openWithHistory(rows: number, pages = new MemoryPages()): Promise
 const count = (reader: ReaderSession, index: number) =>
   queryJson(reader, "SELECT count(*) FROM t", [], index).rows![0]![0];
 
-Deno.test("one reader hops between views, forward and back, and sees each as it was (promise 2)", async () => {
+Deno.test("a reader moves forward and backward between views and sees each one unchanged (promise 2)", async () => {
   const database = await openWithHistory(40);
   const reader = await database.openReader();
   for (const index of [41, 1, 20, 20, 20, 5, 41, 40, 2]) {
@@ -27,7 +27,7 @@ Deno.test("one reader hops between views, forward and back, and sees each as it 
   }
 });
 
-Deno.test("while the writer goes on, a view stays", async () => {
+Deno.test("a view is unaffected by later writes", async () => {
   const database = await openWithHistory(3);
   const reader = await database.openReader();
   assert.equal(count(reader, 4), 3);
@@ -38,7 +38,7 @@ Deno.test("while the writer goes on, a view stays", async () => {
   assert.equal(count(reader, 5), 0);
 });
 
-Deno.test("the schema and the columns of a kept statement follow the view", async () => {
+Deno.test("the schema and a cached statement's columns follow the view", async () => {
   const database = await openWithHistory(1);
   database.execute("ALTER TABLE t ADD COLUMN extra DEFAULT 7");
   database.execute("CREATE TABLE other(x)");
@@ -92,7 +92,7 @@ Deno.test("a view of a database without pages is an empty database", async () =>
   assert.deepEqual(queryJson(reader, "SELECT count(*) FROM sqlite_schema", [], 0).rows, [[0]]);
 });
 
-Deno.test("every page size works, and long values that lie in overflow pages", async () => {
+Deno.test("every page size works, including long values in overflow pages", async () => {
   for (const pageSize of [512, 1024, 8192, 65_536]) {
     const database = await openWithHistory(2, new MemoryPages(pageSize));
     const long = "0123456789".repeat(30_000);
@@ -105,7 +105,7 @@ Deno.test("every page size works, and long values that lie in overflow pages", a
   }
 });
 
-Deno.test("reads at a fixed view cost no page reads once the pages are cached, a moved view reads anew", async () => {
+Deno.test("repeated queries on one view use cached pages, and moving to another view rereads them", async () => {
   const database = await openWithHistory(5);
   const reader = await database.openReader();
   for (let round = 0; round < 3; round += 1) count(reader, 6);
@@ -116,7 +116,7 @@ Deno.test("reads at a fixed view cost no page reads once the pages are cached, a
   assert.ok(database.pages.reads > before);
 });
 
-Deno.test("formats and row shapes", async () => {
+Deno.test("a query supports each result format and row shape", async () => {
   const database = await openWithHistory(1);
   const reader = await database.openReader();
   const sql = "SELECT id, v, id, NULL AS n, 2.0 AS r FROM t UNION ALL SELECT 2.5, x'01', 1, NULL, 1";
@@ -145,7 +145,7 @@ Deno.test("formats and row shapes", async () => {
   }
 });
 
-Deno.test("parameters by position and by name; every mistake is a parameter_mismatch", async () => {
+Deno.test("parameters bind by position and by name, and every binding error is a parameter_mismatch", async () => {
   const database = await openWithHistory(1);
   const one = async (sql: string, parameters: Parameters<typeof queryJson>[2]) =>
     (await database.rows(sql, parameters))[0];
@@ -174,7 +174,7 @@ Deno.test("parameters by position and by name; every mistake is a parameter_mism
   }
 });
 
-Deno.test("time limits, cancelling, and limits of rows and bytes stop a query and name themselves", async () => {
+Deno.test("timeouts, cancellation, and row and byte limits each stop a query with a specific error", async () => {
   const database = await openWithHistory(5);
   const reader = await database.openReader({ resultRowsMax: 3, resultBytesMax: 2_000 });
   const endless = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT max(i) FROM c";
@@ -196,7 +196,7 @@ Deno.test("time limits, cancelling, and limits of rows and bytes stop a query an
   assert.equal(count(reader, 6), 5);
 });
 
-Deno.test("a sort larger than the temporary space is refused, and the reader goes on", async () => {
+Deno.test("a sort that exceeds the temporary space fails, and the reader remains usable", async () => {
   const database = await openWithHistory(1);
   const reader = await database.openReader({ temporaryBytesMax: 128 * 1024, cacheKib: 64 });
   const sort = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 60000) " +
@@ -208,7 +208,7 @@ Deno.test("a sort larger than the temporary space is refused, and the reader goe
   assert.equal(count(reader, 2), 1);
 });
 
-Deno.test("what the page source throws ends the session and reaches the caller with its own code", async () => {
+Deno.test("a page source error kills the session and reaches the caller with its original code", async () => {
   const database = await openWithHistory(1);
   const source = database.pages.source();
   let broken = false;
@@ -240,7 +240,7 @@ Deno.test("what the page source throws ends the session and reaches the caller w
   assert.equal(reader.isDead, true);
 });
 
-Deno.test("EXPLAIN shows the program of today's schema", async () => {
+Deno.test("EXPLAIN reflects the current schema", async () => {
   const database = await openWithHistory(1);
   const reader = await database.openReader();
   const plan = (index: number) =>
@@ -251,7 +251,7 @@ Deno.test("EXPLAIN shows the program of today's schema", async () => {
   assert.match(plan(3), /USING COVERING INDEX t_v/);
 });
 
-Deno.test("a query that was run before goes on when its view gets a text in double quotes", async () => {
+Deno.test("a cached query still works after its view is redefined with a double-quoted string", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE VIEW v AS SELECT 'old' AS a");
   assert.deepEqual(await database.rows("SELECT * FROM v"), [["old"]]);
@@ -259,7 +259,7 @@ Deno.test("a query that was run before goes on when its view gets a text in doub
   assert.deepEqual(await database.rows("SELECT * FROM v"), [["new"]]);
 });
 
-Deno.test("the time limit holds while one operation reads page after page", async () => {
+Deno.test("the time limit applies while a single operation reads many pages", async () => {
   const database = await SqlDatabase.open();
   const rows =
     "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 300) SELECT zeroblob(3000) FROM c";
@@ -273,7 +273,7 @@ Deno.test("the time limit holds while one operation reads page after page", asyn
   assert.match(new TextDecoder().decode(count(Infinity).fields.bytes), /\[\[300\]\]/);
 });
 
-Deno.test("the time limit holds while SQLite compiles, which views upon views make long", async () => {
+Deno.test("the time limit applies while SQLite compiles deeply nested views", async () => {
   const database = await SqlDatabase.open();
   const views = ["CREATE VIEW v0 AS SELECT 1 AS a"];
   for (let level = 1; level <= 7; level++) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 
-Deno.test("reads give what was written, over the borders of chunks, and nothing beyond the end", () => {
+Deno.test("reads return the written data across chunk boundaries and stop at the end of the file", () => {
   const file = new TemporaryFile(new TemporarySpace(2 ** 20));
   const bytes = Uint8Array.from({ length: 150_000 }, (_, index) => index % 251);
   assert.equal(file.write(bytes, 60_000), true);
@@ -12,7 +12,7 @@ Deno.test("reads give what was written, over the borders of chunks, and nothing 
   assert.equal(file.read(into, 300_000), 0);
 });
 
-Deno.test("what was cut off reads as zeros when the file grows again", () => {
+Deno.test("a truncated region reads as zeros when the file grows again", () => {
   const file = new TemporaryFile(new TemporarySpace(2 ** 20));
   file.write(new Uint8Array(100).fill(9), 0);
   file.truncate(10);
@@ -22,7 +22,7 @@ Deno.test("what was cut off reads as zeros when the file grows again", () => {
   assert.deepEqual([into[9], into[10], into[98], into[99]], [9, 0, 0, 1]);
 });
 
-Deno.test("all files share one bound, and closing gives back", () => {
+Deno.test("all files share one limit, and closing a file frees its space", () => {
   const space = new TemporarySpace(128 * 1024);
   const files = [new TemporaryFile(space), new TemporaryFile(space)];
   assert.equal(files[0]!.write(new Uint8Array(65_000), 0), true);

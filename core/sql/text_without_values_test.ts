@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { textWithoutValues } from "./text_without_values.ts";
 
-Deno.test("textWithoutValues() shows what a statement does, and none of its values", () => {
+Deno.test("textWithoutValues() keeps a statement's structure and hides its values", () => {
   const cases: readonly (readonly [sql: string, shown: string])[] = [
     ["SELECT name FROM t1 WHERE id = ?1 AND a=:b2", "SELECT name FROM t1 WHERE id = ?1 AND a=:b2"],
     [
@@ -17,7 +17,7 @@ Deno.test("textWithoutValues() shows what a statement does, and none of its valu
   for (const [sql, shown] of cases) strictEqual(textWithoutValues(sql), shown);
 });
 
-Deno.test("textWithoutValues() is short, and a value that is cut off does not show", () => {
+Deno.test("textWithoutValues() limits its length and does not leak a truncated value", () => {
   strictEqual(textWithoutValues(`SELECT '${"secret ".repeat(100_000)}', 1`), "SELECT ?…");
   strictEqual(textWithoutValues(`SELECT ${"a, ".repeat(1_000)}`).length, 201);
 });

@@ -14,7 +14,7 @@ const namesOf = ({ schema }: Counted) => schema.map(({ type, name }) => `${type}
 const numbers = (count: number): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
 
-Deno.test("compareDatabases() tells 1 from 1.0 and '1', and keeps all 64 bits", async () => {
+Deno.test("compareDatabases() distinguishes 1, 1.0 and '1', and preserves 64-bit integers", async () => {
   const { tables } = await changing(
     "CREATE TABLE t (id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES (1, 1), (2, 1), (3, 'a'), (4, 9007199254740993), (5, 5)",
     `UPDATE t SET v = CASE id WHEN 1 THEN 1.0 WHEN 2 THEN '1' WHEN 3 THEN x'61' ELSE v - 1 END WHERE id < 5;
@@ -44,7 +44,7 @@ Deno.test("compareDatabases() tells 1 from 1.0 and '1', and keeps all 64 bits", 
   }]);
 });
 
-Deno.test("compareDatabases() compares long values to their end, and lists their beginning", async () => {
+Deno.test("compareDatabases() compares long values in full but lists only a prefix", async () => {
   const long = (last: string) => `'a' || printf('%.5000c', 'é') || '${last}'`;
   const found = await changing(
     `CREATE TABLE t (v); INSERT INTO t VALUES (${long("x")})`,
@@ -54,7 +54,7 @@ Deno.test("compareDatabases() compares long values to their end, and lists their
   deepStrictEqual(found.tables[0]?.rows, [{ change: "changed", before: row, after: row, differs: [1] }]);
 });
 
-Deno.test("compareDatabases() names what differs in the schemas; a column that a side lacks is NULL there", async () => {
+Deno.test("compareDatabases() lists schema differences and treats a missing column as NULL", async () => {
   const found = await changing(
     `CREATE TABLE t (id INTEGER PRIMARY KEY, old); INSERT INTO t VALUES (1, NULL), (2, 'lost'), (3, NULL);
      CREATE TABLE gone (a); INSERT INTO gone VALUES (7); CREATE TABLE same (a); CREATE INDEX by_a ON same (a);
@@ -85,7 +85,7 @@ Deno.test("compareDatabases() names what differs in the schemas; a column that a
   ]);
 });
 
-Deno.test("compareDatabases() takes any name, in any case, and a database without pages", async () => {
+Deno.test("compareDatabases() handles unusual names, case differences and an empty database", async () => {
   const table = (name: string, column: string) =>
     `CREATE TABLE ${name} ("" , ${column}, rowid, "__proto__", "1"); INSERT INTO ${name} VALUES (1, 2, 3, 4, 5)`;
   const [from, to] = [table(`"a""b; --Ä"`, `"Select"`), table(`"A""B; --Ä"`, `"sELECT"`)];
@@ -97,7 +97,7 @@ Deno.test("compareDatabases() takes any name, in any case, and a database withou
   deepStrictEqual(added.rows[0]?.after, [1, 1, 2, 3, 4, 5]);
 });
 
-Deno.test("compareDatabases() matches by all values where columns have taken every name of the rowid", async () => {
+Deno.test("compareDatabases() matches on all values when columns shadow every rowid alias", async () => {
   const found = await changing(
     "CREATE TABLE t (rowid, oid, _rowid_); INSERT INTO t VALUES (1, 1, 1), (1, 1, 1)",
     "INSERT INTO t VALUES (1, 1, 1)",
@@ -105,7 +105,7 @@ Deno.test("compareDatabases() matches by all values where columns have taken eve
   deepStrictEqual([found.tables[0]?.key, rowsOf(found)], [[], [["t", null, [1, 1, 1]]]]);
 });
 
-Deno.test("compareDatabases() pairs rows that SQLite finds equal: 1 and 1.0 by their types, NOCASE up to a NUL", async () => {
+Deno.test("compareDatabases() pairs rows that SQLite considers equal: 1 and 1.0 by type, NOCASE up to a NUL", async () => {
   const { tables } = await new ComparedFiles(
     "CREATE TABLE t (a); INSERT INTO t VALUES (1), (1.0)",
     "CREATE TABLE t (a, b PRIMARY KEY); INSERT INTO t (a) VALUES (1.0), (1)",
@@ -118,7 +118,7 @@ Deno.test("compareDatabases() pairs rows that SQLite finds equal: 1 and 1.0 by t
   deepStrictEqual(rowsOf(found), [["t", ["a\0b"], ["A\0c"]]]);
 });
 
-Deno.test("compareDatabases() lists the rows of virtual tables that store some, and not how they are stored", async () => {
+Deno.test("compareDatabases() lists the rows of virtual tables but not of their shadow tables", async () => {
   const found = await changing(
     `CREATE VIRTUAL TABLE notes USING fts5(content); INSERT INTO notes VALUES ('one'), ('two');
      CREATE VIRTUAL TABLE words USING fts5vocab(notes, row); CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1);
@@ -137,7 +137,7 @@ Deno.test("compareDatabases() lists the rows of virtual tables that store some, 
   ]);
 });
 
-Deno.test("compareDatabases() leaves out the tables of SQLite and walraft, unless one is named that clients may read", async () => {
+Deno.test("compareDatabases() skips SQLite and walraft system tables unless a readable one is requested", async () => {
   const base = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE INDEX i ON t (id)";
   const change = `INSERT INTO t VALUES (3); ANALYZE; DROP INDEX i; CREATE TABLE other (a);
     CREATE TABLE walraft_idempotency (key); INSERT INTO walraft_idempotency VALUES ('secret')`;
@@ -190,7 +190,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("compareDatabases() counts on when its answer is full, and stops when it is told to", async () => {
+Deno.test("compareDatabases() keeps counting when the response is full, and can be canceled", async () => {
   const made = ["a", "b"].map((name) => `CREATE TABLE ${name} AS ${numbers(1_000)} SELECT i FROM n`).join(
     ";",
   );

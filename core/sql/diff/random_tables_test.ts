@@ -205,7 +205,7 @@ function columnsOf(x: Shape, y: Shape): string[] {
   return [...new Set(["a", "b", "c", rowid, ...names])].filter((name) => typeof name === "string").sort();
 }
 
-Deno.test("compareDatabases() finds what joins find, in any number of pieces", async () => {
+Deno.test("compareDatabases() agrees with SQL joins, however the result is split into chunks", async () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed++) {
     const draw = new Drawing(seed);

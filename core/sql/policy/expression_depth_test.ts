@@ -10,7 +10,7 @@ Deno.test("a chain of one operator is as deep as it is long", () => {
   assert.equal(expressionDepth(`SELECT a IS DISTINCT FROM b${" IS DISTINCT FROM c".repeat(99)}`), 101);
 });
 
-Deno.test("runs of different operators are counted apart, and lists do not add up", () => {
+Deno.test("runs of different operators are counted separately, and list items do not accumulate", () => {
   const terms = Array.from({ length: 500 }, (_, index) => `a = ${index}`);
   assert.equal(expressionDepth(`SELECT * FROM t WHERE ${terms.join(" OR ")}`), 501);
   assert.equal(
@@ -20,7 +20,7 @@ Deno.test("runs of different operators are counted apart, and lists do not add u
   assert.equal(expressionDepth(`INSERT INTO t VALUES ${terms.map(() => "(1 + 2, 'x')").join(", ")}`), 3);
 });
 
-Deno.test("nesting adds to the chain around it", () => {
+Deno.test("nesting adds to the depth of the enclosing chain", () => {
   // Each parenthesis counts as a level, because it may be a function call.
   assert.equal(expressionDepth("SELECT 1 + (2 + (3 + 4 + 5))"), 7);
   assert.equal(expressionDepth("SELECT CASE WHEN a THEN 1 + 2 ELSE 3 END + 4"), 4);
@@ -28,27 +28,27 @@ Deno.test("nesting adds to the chain around it", () => {
   assert.ok(expressionDepth(`SELECT ${nested}`) > 4_000);
 });
 
-Deno.test("operators inside of literals, names and comments do not count", () => {
+Deno.test("operators inside literals, names and comments do not count", () => {
   const noise = `'1+1+1' "a+b" [c+d] \`e+f\` /* 1+1 */ x'00' 1.5 -- 2+2\n`;
   assert.equal(expressionDepth(`SELECT ${noise}`), 1);
   assert.equal(expressionDepth("SELECT 'it''s + it' + 1"), 2);
   assert.equal(expressionDepth("SELECT 'never closed + 1"), 1);
 });
 
-Deno.test("unbalanced texts end well: SQLite will refuse them", () => {
+Deno.test("unbalanced SQL is scanned without error and left for SQLite to reject", () => {
   for (const text of [")))", "(((", "CASE CASE", "END END", "", "/*", "'"]) {
     assert.ok(expressionDepth(text) >= 1);
   }
 });
 
-Deno.test("a text that nests deeper than the limit is read no further", () => {
+Deno.test("scanning stops when nesting exceeds the limit", () => {
   for (const open of ["(", "CASE ", "f("]) {
     assert.equal(depthUpTo(`SELECT ${open.repeat(400_000)}`, 1_000), 1_001);
   }
   assert.equal(depthUpTo(`SELECT ${"(".repeat(990)}1${")".repeat(990)}`, 1_000), 991);
 });
 
-Deno.test("a text that is short enough needs no look", () => {
+Deno.test("short SQL needs no scan", () => {
   const deepest = `SELECT 1${"+1".repeat(1_000)}`;
   assert.ok(expressionDepth(deepest) > 1_000 && canBeDeeperThan(1_000, deepest.length));
   assert.equal(canBeDeeperThan(1_000, 1_999), false);

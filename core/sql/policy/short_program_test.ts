@@ -123,7 +123,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("WriterSession finds no text short that is so only without foreign keys", async () => {
+Deno.test("WriterSession does not inline a write that is fast only with foreign keys off", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE a (id INTEGER PRIMARY KEY)");
   database.execute("CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)");
@@ -135,7 +135,7 @@ Deno.test("WriterSession finds no text short that is so only without foreign key
   }
 });
 
-Deno.test("a text is not short where the program or the schema is long", async () => {
+Deno.test("a statement does not run inline if its program or the schema is large", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   database.execute(`CREATE TABLE wide (${Array.from({ length: 500 }, (_, i) => `c${i}`).join()})`);
@@ -148,7 +148,7 @@ Deno.test("a text is not short where the program or the schema is long", async (
   strictEqual(isShort("SELECT id FROM t"), false);
 });
 
-Deno.test("ReaderSession runs a short query only with the schema for which it is short", async () => {
+Deno.test("ReaderSession runs an inline query only under the schema it was checked with", async () => {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)");
   const reader = await database.openReader();

@@ -69,7 +69,7 @@ async function openPrepared(): Promise<SqlDatabase> {
   return database;
 }
 
-Deno.test("statements that would break replication are refused with a reason, and nothing changes", async () => {
+Deno.test("statements that would break replication are rejected with a reason and change nothing", async () => {
   const database = await openPrepared();
   const before = database.pages.toFile(database.pages.tip);
   for (const [sql, reason] of REJECTED.filter(([, reason]) => reason.source !== "^$")) {
@@ -86,7 +86,7 @@ Deno.test("statements that would break replication are refused with a reason, an
   assert.equal(database.writer.isDead, false);
 });
 
-Deno.test("extensions cannot be loaded, whether the engine has the function or not", async () => {
+Deno.test("extensions cannot be loaded on either engine", async () => {
   for (const engine of ENGINE_NAMES) {
     const database = await SqlDatabase.open({ engine });
     assert.match(
@@ -96,7 +96,7 @@ Deno.test("extensions cannot be loaded, whether the engine has the function or n
   }
 });
 
-Deno.test("a reader refuses the same, and everything that writes, naming the call to use", async () => {
+Deno.test("a reader rejects the same statements, and rejects writes with a hint to use execute or batch", async () => {
   const database = await openPrepared();
   const reader = await database.openReader();
   const query = (sql: string) =>
@@ -160,7 +160,7 @@ Deno.test("harmless PRAGMAs and EXPLAIN are allowed everywhere", async () => {
   assert.deepEqual(await database.rows("PRAGMA user_version"), [[12]]);
 });
 
-Deno.test("the policy also holds for what SQLite compiles at run time", async () => {
+Deno.test("the policy also applies to SQL that SQLite compiles at run time", async () => {
   const database = await openPrepared();
   // An FTS5 table can use any table as its content, and reads it with internal statements.
   database.execute(
@@ -179,7 +179,7 @@ Deno.test("the policy also holds for what SQLite compiles at run time", async ()
   assert.equal(database.writer.isDead, false);
 });
 
-Deno.test("defer_foreign_keys lasts until the end of its transaction and no longer", async () => {
+Deno.test("defer_foreign_keys lasts only until the end of its transaction", async () => {
   const database = await SqlDatabase.open();
   database.batch(["CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p(id))"]);
   database.execute("PRAGMA defer_foreign_keys = ON");
@@ -212,7 +212,7 @@ Deno.test("triggers and views over FTS5 work", async () => {
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
 });
 
-Deno.test("settings that hold anyway are no errors, for readers and writers", async () => {
+Deno.test("readers and writers accept PRAGMAs that would have no effect", async () => {
   for (const engine of ENGINE_NAMES) {
     const database = await SqlDatabase.open({ engine });
     database.execute("CREATE TABLE t(a)");
@@ -247,7 +247,7 @@ Deno.test("settings that hold anyway are no errors, for readers and writers", as
   }
 });
 
-Deno.test("a PRAGMA with a million spaces is read in a moment", () => {
+Deno.test("a PRAGMA with a million spaces is parsed quickly", () => {
   const spaces = " ".repeat(1_000_000);
   assert.equal(
     settledPragma(`PRAGMA journal_mode${spaces}=${spaces}wal${spaces};${spaces}`)?.slice(0, 6),

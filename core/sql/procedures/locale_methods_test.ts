@@ -105,7 +105,7 @@ Deno.test("localeCompare does not call the host for each comparison of non-ASCII
   assert.ok(checks < 100, `${checks} checks`);
 });
 
-Deno.test("procedures use UTC and en-US whatever the node's time zone and language", async () => {
+Deno.test("procedures use UTC and en-US regardless of the node's time zone and language", async () => {
   const code = `[${DATE}.getHours(), ${DATE}.getTimezoneOffset(), new Date(2026, 0, 1).toISOString(),
     Date.parse("1970-01-01T00:00"), ${DATE}.toLocaleTimeString("de"), (0.5).toLocaleString("zz")]`;
   const program = `import { scriptsOf } from ${JSON.stringify(import.meta.resolve("./script_file.ts"))};

@@ -49,7 +49,7 @@ const COUNTS = SYSTEM_TABLES.map(({ name }) => `SELECT count(*) > 0 AS count FRO
   " UNION ALL ",
 );
 
-Deno.test("walraft's own tables pass through VACUUM, stock SQLite, and an upload", async () => {
+Deno.test("system tables survive VACUUM, native SQLite and an upload", async () => {
   const database = await shop();
   database.execute("VACUUM");
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
@@ -62,7 +62,7 @@ Deno.test("walraft's own tables pass through VACUUM, stock SQLite, and an upload
   });
 });
 
-Deno.test("an uploaded file whose own tables of walraft were changed by hand is refused", async () => {
+Deno.test("an upload with hand-edited system tables is rejected", async () => {
   const database = await shop();
   const { name } = SYSTEM_TABLES[0]!;
   const write = (sql: string) => (file: DatabaseSync): void => {
@@ -82,7 +82,7 @@ Deno.test("an uploaded file whose own tables of walraft were changed by hand is 
   }
 });
 
-Deno.test("a module whose stored code was damaged says so, and is deployed again", async () => {
+Deno.test("a module with corrupt stored code reports an error and can be redeployed", async () => {
   const database = await shop();
   const file = database.pages.toFile(database.pages.tip);
   const path = Deno.makeTempFileSync();
@@ -102,7 +102,7 @@ Deno.test("a module whose stored code was damaged says so, and is deployed again
   }
 });
 
-Deno.test("what a user makes that refers to walraft's own tables does not reach them from inside", async () => {
+Deno.test("a user trigger fired by a built-in procedure cannot write to system tables", async () => {
   const database = await shop();
   database.execute("INSERT INTO item VALUES (1, 1)", [], { idempotencyKey: "k", keyTable: "hidden" });
   // Removing the module cascades to the referencing row, which fires the user's trigger.

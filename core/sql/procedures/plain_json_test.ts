@@ -78,7 +78,7 @@ Deno.test("an older module reads malformed tags as objects, and long integers ex
   assert.equal(call("m.remember", '{"value":1152921504606847000}', "tagged"), "[1152921504606847000,null]");
 });
 
-Deno.test("numbers that would change and deep nesting are rejected", async () => {
+Deno.test("deep nesting and numbers that would lose precision are rejected", async () => {
   const call = await openWith(await Deno.readTextFile(`${MODULES}contract_1.txt`));
   const set = (value: string): string => call("cache.set", `{"key":"k","value":${value}}`);
   for (const number of ["1e999", "1e-999", "0.12345678901234567890123", "9007199254740993.0"]) {

@@ -35,7 +35,7 @@ async function failing(database: SqlDatabase, procedure: string, input: unknown 
   return error;
 }
 
-Deno.test("a procedure that does not end is stopped, in whatever it is lost", async () => {
+Deno.test("a procedure that never finishes is stopped, wherever it is stuck", async () => {
   const database = await started(`
     loop() { for (;;); },
     pattern: () => /(a+)+$/.test("a".repeat(50) + "b"),
@@ -49,7 +49,7 @@ Deno.test("a procedure that does not end is stopped, in whatever it is lost", as
   }
 });
 
-Deno.test("a module that does not end while it is loaded is stopped, and is not stored", async () => {
+Deno.test("a module that never finishes loading is stopped and not stored", async () => {
   const database = await started("nothing() {}");
   database.clock.stepMs = 10;
   assert.equal(errorOf(() => deployModule(database, "x", "for (;;);")).code, "statement_timeout");
@@ -57,7 +57,7 @@ Deno.test("a module that does not end while it is loaded is stopped, and is not 
   assert.equal(callModule(database, "m.ok").result, 1);
 });
 
-Deno.test("a module that cannot be loaded says why, leaves nothing behind, and is not stored", async () => {
+Deno.test("a module that fails to load reports why, leaks no memory and is not stored", async () => {
   const database = await started("nothing() {}");
   const cases: [string, RegExp][] = [
     ["throw new Error('no such thing')", /Module x failed: Error: no such thing/],
@@ -82,7 +82,7 @@ Deno.test("a module that cannot be loaded says why, leaves nothing behind, and i
   assert.equal(callModule(database, "m.ok").result, 1);
 });
 
-Deno.test("a procedure that takes all memory fails, and the next request has new memory", async () => {
+Deno.test("a procedure that exhausts its memory fails, and the next request gets new memory", async () => {
   const database = await started(`
     texts() { const all = []; for (;;) all.push("x".repeat(1e5) + all.length); },
     buffers() { const all = []; for (;;) all.push(new Uint8Array(1e6)); },
@@ -99,7 +99,7 @@ Deno.test("a procedure that takes all memory fails, and the next request has new
   }
 });
 
-Deno.test("requests of a batch behind a procedure that has used up its memory are left for the next batch", async () => {
+Deno.test("calls that follow a procedure that exhausted its memory are deferred to the next batch", async () => {
   const database = await started(`large() { new Uint8Array(4e7); }`);
   const { results, pages } = database.runBatch(
     ["INSERT INTO t VALUES (2)", "CALL m.large()", "INSERT INTO t VALUES (3)", "CALL m.ok()"].map((sql) =>
@@ -112,7 +112,7 @@ Deno.test("requests of a batch behind a procedure that has used up its memory ar
   assert.equal(callModule(database, "m.ok").result, 3);
 });
 
-Deno.test("deep recursion ends the procedure, in JavaScript and in the engine itself", async () => {
+Deno.test("deep recursion in JavaScript or inside the engine fails the procedure", async () => {
   const database = await started(`
     calls() { const f = (n) => f(n + 1) + 1; return f(0); },
     nested() { let all = []; for (let i = 0; i < 1e5; i++) all = [all]; return all; }`);
@@ -120,7 +120,7 @@ Deno.test("deep recursion ends the procedure, in JavaScript and in the engine it
   assert.equal((await failing(database, "nested")).code, "procedure_failed");
 });
 
-Deno.test("an enormous result is refused, of a statement and of the procedure", async () => {
+Deno.test("oversized statement results and procedure results are rejected", async () => {
   const database = await started(
     `bytes: () => ask("SELECT zeroblob(9000000) AS b"), result: () => "x".repeat(1e6)`,
     { limits: { resultBytesMax: 100_000 } },
@@ -130,7 +130,7 @@ Deno.test("an enormous result is refused, of a statement and of the procedure", 
   assert.equal((await failing(database, "result")).code, "result_too_large");
 });
 
-Deno.test("a statement that fails can be caught, and the procedure goes on", async () => {
+Deno.test("a procedure can catch a statement error and continue", async () => {
   const database = await started(`add() {
     try { ask("INSERT INTO t VALUES (2), (1)"); } catch ({ code }) { ask("INSERT INTO t VALUES (?)", code); }
   }`);
@@ -138,7 +138,7 @@ Deno.test("a statement that fails can be caught, and the procedure goes on", asy
   assert.deepEqual(await database.rows("SELECT a FROM t"), [[1], ["constraint_failed"]]);
 });
 
-Deno.test("a statement that rolls the transaction back ends the procedure, which cannot catch that", async () => {
+Deno.test("a statement that rolls back the transaction ends the procedure, even if the error is caught", async () => {
   const database = await started(`
     conflict() { ask("INSERT INTO t VALUES (2)"); try { ask("INSERT OR ROLLBACK INTO t VALUES (1)"); } catch {} ask("INSERT INTO t VALUES (3)"); }`);
   const error = await failing(database, "conflict");
@@ -146,14 +146,14 @@ Deno.test("a statement that rolls the transaction back ends the procedure, which
   assert.match(error.message, /^m\.conflict: /);
 });
 
-Deno.test("a procedure cannot end its transaction, nor leave its database", async () => {
+Deno.test("a procedure cannot end its transaction or access another database", async () => {
   const database = await started(`run: (sql) => ask(sql)`);
   for (const sql of ["COMMIT", "ROLLBACK", "BEGIN", "ATTACH 'x' AS y", "VACUUM", "CALL m.ok()"]) {
     assert.equal((await failing(database, "run", sql)).code, "statement_refused", sql);
   }
 });
 
-Deno.test("a statement that kills the SQLite session inside a procedure costs this call, and no other", async () => {
+Deno.test("a statement that kills the SQLite session inside a procedure does not affect later calls", async () => {
   const database = await started(
     `die() { try { ask("SELECT 1" + "+1".repeat(20000)); } catch {} ask("INSERT INTO t VALUES (2)"); }`,
     { limits: UNCHECKED, engine: "wa-sqlite" },
@@ -165,7 +165,7 @@ Deno.test("a statement that kills the SQLite session inside a procedure costs th
   assert.equal(callModule(database, "m.ok").result, 1);
 });
 
-Deno.test("a procedure ends with its request: cancelled or out of time, in JavaScript and in SQL", async () => {
+Deno.test("cancellation or a request timeout stops a procedure in both JavaScript and SQL", async () => {
   const database = await started(`
     loop() { for (;;); },
     sql: () => ask("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"),
@@ -182,7 +182,7 @@ Deno.test("a procedure ends with its request: cancelled or out of time, in JavaS
   }
 });
 
-Deno.test("values that no statement takes are refused, whatever the module sends", async () => {
+Deno.test("invalid parameter values from a module are rejected", async () => {
   const database = await started(
     `raw: (values) => walraftAsk("SELECT ? AS v", values), nothing: () => walraftAsk()`,
   );
@@ -215,7 +215,7 @@ Deno.test("values that no statement takes are refused, whatever the module sends
   }
 });
 
-Deno.test("texts of any kind pass, and what is no Unicode becomes U+FFFD as everywhere", async () => {
+Deno.test("all strings round-trip, except that invalid Unicode becomes U+FFFD", async () => {
   const database = await started(
     `same: (text) => ask("SELECT ? AS v", text)[0].v, print: (text) => walraftPrint(text)`,
   );
@@ -226,7 +226,7 @@ Deno.test("texts of any kind pass, and what is no Unicode becomes U+FFFD as ever
   assert.equal(callModule(database, "m.print", "ä€😀").printed, "ä€😀");
 });
 
-Deno.test("what a procedure prints is cut where it is too long, says so, and comes with an error, too", async () => {
+Deno.test("long printed output is truncated with a notice, and errors include printed output", async () => {
   const database = await started(`
     much() { for (let i = 0; i < 10; i++) walraftPrint("x".repeat(4000)); },
     fails() { walraftPrint("one"); walraftPrint("two"); throw new TypeError("no"); }`);
@@ -237,14 +237,14 @@ Deno.test("what a procedure prints is cut where it is too long, says so, and com
   assert.deepEqual([details.printed, details.thrown?.name], ["one\ntwo", "TypeError"]);
 });
 
-Deno.test("a procedure that wants to wait is told to add a job", async () => {
+Deno.test("a procedure that uses fetch or timers gets an error that suggests a job", async () => {
   const database = await started(
     `net: () => fetch("http://localhost"), timer: () => setTimeout(() => {}, 1)`,
   );
   for (const name of ["net", "timer"]) assert.match((await failing(database, name)).message, /add a job/);
 });
 
-Deno.test("an error names the lines of its author's files", async () => {
+Deno.test("an error points to the line in the author's source file", async () => {
   const database = await SqlDatabase.open();
   await database.writer.prepareCalls();
   const module = await bundleModule("tests/support/orders.ts");
@@ -265,7 +265,7 @@ Deno.test("an error names the lines of its author's files", async () => {
   assert.match(other.details.thrown!.stack!, /module\.js:2:/);
 });
 
-Deno.test("a module takes less room than its code, and one that was changed by hand says so", async () => {
+Deno.test("module code is stored compressed, and corrupt code causes a clear error", async () => {
   const database = await started(`text: () => "${"walraft ".repeat(1_000)}".length`);
   const [[size]] = await database.rows("SELECT length(code) FROM sqlite_walraft_modules") as [[number]];
   assert.ok(size < 1_000);
@@ -275,7 +275,7 @@ Deno.test("a module takes less room than its code, and one that was changed by h
   }
 });
 
-Deno.test("an async procedure is refused with a word, whatever its types have said", async () => {
+Deno.test("an async procedure fails with a clear error, even without type checking", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-async-" });
   try {
     const file = `${directory}/late.js`;
@@ -294,7 +294,7 @@ Deno.test("an async procedure is refused with a word, whatever its types have sa
   }
 });
 
-Deno.test("a statement of a procedure with a NUL is refused: SQLite would run what stands before it", () => {
+Deno.test("a procedure statement that contains NUL is rejected, because SQLite would run only the part before it", () => {
   const asked: string[] = [];
   const db = sessionDatabase((sql) => `{"rows":[{"sql":${JSON.stringify(asked.push(sql))}}]}`);
   assert.throws(

@@ -34,21 +34,21 @@ Deno.test("a procedure reads, decides and writes in one transaction", async () =
   assert.deepEqual(await database.rows("SELECT * FROM item"), [[7, 0]]);
 });
 
-Deno.test("a call with a key runs once", async () => {
+Deno.test("a call with an idempotency key runs once", async () => {
   const database = await shop(BUY);
   const once = { idempotencyKey: "k" };
   assert.deepEqual(call(database, "buy", { item: 7 }, once), call(database, "buy", { item: 7 }, once));
   assert.deepEqual(await database.rows("SELECT * FROM item"), [[7, 1]]);
 });
 
-Deno.test("a procedure calls what every database has, and no other module", async () => {
+Deno.test("a procedure can CALL built-in procedures but not user procedures", async () => {
   const database = await shop(`names: () => ask("CALL modules.list()"), buy: () => ask("CALL shop.names()")`);
   const [{ result }] = call(database, "names").result as [{ result: string }];
   assert.equal(JSON.parse(result)[0].name, "shop");
   assert.equal(errorOf(() => call(database, "buy")).code, "statement_refused");
 });
 
-Deno.test("a procedure that is declared to read writes nothing, whoever runs it", async () => {
+Deno.test("a procedure declared read-only cannot write, even on the writer", async () => {
   const reads = ["sell", "leave", "look"];
   const database = await shop(
     `sell: () => ask("UPDATE item SET stock = 0"), look: () => ask("SELECT stock FROM item")[0],
@@ -61,14 +61,14 @@ Deno.test("a procedure that is declared to read writes nothing, whoever runs it"
   assert.deepEqual(call(database, "look").result, { stock: 2 });
 });
 
-Deno.test("an input that is not in quotes is refused in words", async () => {
+Deno.test("an unquoted input is rejected with a helpful error", async () => {
   const database = await shop(BUY);
   const error = errorOf(() => database.execute(`CALL shop.buy({"item":7})`));
   assert.equal(error.code, "statement_refused");
   assert.match(error.message, /put the JSON in quotes/);
 });
 
-Deno.test("what a procedure writes counts against the quota of its database, jobs too", async () => {
+Deno.test("a procedure's writes, including jobs, count against the database quota", async () => {
   const database = await shop(`${BUY},
     grow: () => ask("INSERT INTO item SELECT 8, zeroblob(100000)"),
     add: () => ask("CALL jobs.add(?)", JSON.stringify({ name: "a", data: "x".repeat(100000) }))`);
@@ -80,7 +80,7 @@ Deno.test("what a procedure writes counts against the quota of its database, job
   assert.deepEqual(call(database, "buy", { item: 7 }).result, { left: 1 });
 });
 
-Deno.test("a session says while it loads QuickJS or a module, also when that fails", async () => {
+Deno.test("a session reports when it is loading QuickJS or a module, even if loading fails", async () => {
   const database = await shop(BUY);
   const reported: boolean[] = [];
   database.onLoading = (isLoading) => reported.push(isLoading);

@@ -5,7 +5,7 @@ import { scriptsOf } from "./script_file.ts";
 
 const HOST: ScriptHost = { ask: () => "{}", print: () => {}, shouldStop: () => false };
 
-Deno.test("an engine keeps so many memories, and gives up the one that was used least recently", async () => {
+Deno.test("an engine limits the number of open memories and evicts the least recently used", async () => {
   const engine = scriptsOf();
   const memories: ScriptMemory[] = [];
   for (let i = 0; i < LIMITS.procedureMemoriesMax; i++) memories.push(await engine.open());

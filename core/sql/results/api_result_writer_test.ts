@@ -41,7 +41,7 @@ function msgpack(write: (writer: ValueEncoder) => void): unknown {
   return decode(writer.take(), { useBigInt64: true });
 }
 
-Deno.test("integers are exact in both formats, also beyond 2^53", () => {
+Deno.test("integers are exact in both formats, even beyond 2^53", () => {
   for (const value of INTEGERS) {
     assert.equal(json((writer) => writer.integer(value)), String(value));
     assert.equal(Number(msgpack((writer) => writer.integer(value))), value, String(value));
@@ -52,7 +52,7 @@ Deno.test("integers are exact in both formats, also beyond 2^53", () => {
   }
 });
 
-Deno.test("a REAL is never taken for an INTEGER", () => {
+Deno.test("a REAL is never encoded as an INTEGER", () => {
   const cases: [number, string][] = [[3, "3.0"], [-0, "-0.0"], [0.1, "0.1"], [1e21, "1e+21"], [
     5e-324,
     "5e-324",
@@ -67,7 +67,7 @@ Deno.test("a REAL is never taken for an INTEGER", () => {
   }
 });
 
-Deno.test("text survives: NUL, quotes, control characters, a byte order mark, every plane", () => {
+Deno.test("strings round-trip with NUL, quotes, control characters, a byte order mark and astral characters", () => {
   for (
     const text of ["", "plain", 'a"b\\c', "\0\u0001\n\t\u001f", "\uFEFFbom", "äöü€𝄞", "x".repeat(5_000) + "€"]
   ) {
@@ -85,7 +85,7 @@ Deno.test("bytes that are not UTF-8 become U+FFFD", () => {
   assert.equal(msgpack((writer) => writer.text(broken)), "a\uFFFDb\uFFFD");
 });
 
-Deno.test("blobs of every length modulo 3, and long ones", () => {
+Deno.test("blobs round-trip at every length modulo 3 and at large sizes", () => {
   for (const length of [0, 1, 2, 3, 4, 255, 256, 70_000]) {
     const blob = Uint8Array.from({ length }, (_, index) => (index * 7) % 256);
     const { base64 } = JSON.parse(json((writer) => writer.blob(blob))) as { base64: string };
@@ -94,7 +94,7 @@ Deno.test("blobs of every length modulo 3, and long ones", () => {
   }
 });
 
-Deno.test("repeated column names get a number, past names that are taken", () => {
+Deno.test("duplicate column names get a numeric suffix that avoids existing names", () => {
   assert.deepEqual(distinctNames(["a", "b"]), ["a", "b"]);
   assert.deepEqual(distinctNames(["id", "id", "id"]), ["id", "id_2", "id_3"]);
   assert.deepEqual(distinctNames(["id", "id", "id_2"]), ["id", "id_3", "id_2"]);
@@ -131,7 +131,7 @@ function writeBatch(writer: ResultWriter): void {
 
 const textOf = (writer: ResultWriter): string => `{${new TextDecoder().decode(writer.take().bytes)}}`;
 
-Deno.test("an answer tells what changed, then columns, types and rows", () => {
+Deno.test("a response lists the outcome, then columns, types and rows", () => {
   const writers = new ResultWriters();
   const arrays = writers.get("json", "arrays");
   writeSample(arrays);
@@ -148,7 +148,7 @@ Deno.test("an answer tells what changed, then columns, types and rows", () => {
   assert.deepEqual(results.map((result: object) => Object.keys(result).length), [2, 5, 5]);
 });
 
-Deno.test("a stored answer is written again in any format and shape as if it were the first time (promise 5)", () => {
+Deno.test("a stored response is replayed identically in every format and row shape (promise 5)", () => {
   const writers = new ResultWriters();
   for (const write of [writeSample, writeBatch, (writer: ResultWriter) => writer.outcome(3, 9)]) {
     const first = writers.get("msgpack", "arrays");
@@ -167,7 +167,7 @@ Deno.test("a stored answer is written again in any format and shape as if it wer
   }
 });
 
-Deno.test("what was written last can be moved to an earlier place", () => {
+Deno.test("moveTailTo() moves the last bytes written to an earlier position", () => {
   const writer = new JsonEncoder();
   writer.raw(new TextEncoder().encode("begin|rows rows rows"));
   const middle = writer.length;

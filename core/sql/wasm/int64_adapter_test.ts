@@ -22,7 +22,7 @@ const high = (value: bigint): number => Number(value >> 32n);
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 
-Deno.test("compileInt64Adapter(): halves arrive in C as the integer, the result leaves as halves", () => {
+Deno.test("compileInt64Adapter() joins argument halves for C and splits the result", () => {
   let seen: (number | bigint)[] = [];
   let result = 0n;
   const calls: Adapted = {
@@ -45,7 +45,7 @@ Deno.test("compileInt64Adapter(): halves arrive in C as the integer, the result 
   assert.equal(adapted.plain!(7, 9), -2);
 });
 
-Deno.test("compileInt64Adapter(): integers of C arrive in JavaScript as halves", () => {
+Deno.test("compileInt64Adapter() passes 64-bit integers from C to JavaScript as halves", () => {
   let seen: (number | bigint)[] = [];
   const callbacks: Adapted = {
     read: (...values) => {

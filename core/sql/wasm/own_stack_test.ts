@@ -10,7 +10,7 @@ const I32 = 0x7f;
 const withGlobal = (isMutable: 0 | 1): Uint8Array =>
   Uint8Array.from([...HEADER, 6, 6, 1, I32, isMutable, 0x41, 9, 0x0b, 7, 5, 1, 1, 0x67, 3, 0]);
 
-Deno.test("exposeStackPointer(): the first global can be read and moved, all other exports stay", () => {
+Deno.test("exposeStackPointer() exports the first global and keeps all other exports", () => {
   const module = new WebAssembly.Module(exposeStackPointer(withGlobal(1)));
   assert.deepEqual(WebAssembly.Module.exports(module).map(({ name, kind }) => `${name} ${kind}`), [
     "g global",
@@ -21,7 +21,7 @@ Deno.test("exposeStackPointer(): the first global can be read and moved, all oth
   assert.equal((g as WebAssembly.Global).value, 16);
 });
 
-Deno.test("exposeStackPointer(): a module that cannot have a stack pointer is refused", () => {
+Deno.test("exposeStackPointer() rejects a module without a stack pointer", () => {
   assert.throws(() => exposeStackPointer(withGlobal(0)), /not a stack pointer/);
   assert.throws(() => exposeStackPointer(Uint8Array.from(HEADER)), /exports nothing/);
   for (let length = 0; length < withGlobal(1).length; length += 1) {

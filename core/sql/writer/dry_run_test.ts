@@ -37,7 +37,7 @@ function wouldChange(database: SqlDatabase, write: WriteJob): string {
     .join(", ");
 }
 
-Deno.test("a dry run counts rows by table, with those of triggers and foreign keys", async () => {
+Deno.test("a dry run counts rows per table, including rows changed by triggers and foreign keys", async () => {
   const database = await open();
   const cases = [
     ["INSERT INTO city(name) VALUES ('Voss'), ('Hamar')", "city +2 ~0 -0"],
@@ -66,7 +66,7 @@ Deno.test("a dry run counts rows by table, with those of triggers and foreign ke
   assert.deepEqual(await database.rows("PRAGMA user_version"), [[0]]);
 });
 
-Deno.test("a dry run answers as the real one would, and the real one is not disturbed", async () => {
+Deno.test("a dry run returns the same response as the real write and does not affect it", async () => {
   const [database, other] = [await open(), await open()];
   const returning = "INSERT INTO city(name) VALUES ('Voss') RETURNING id, name";
   const first = dry(database, job(returning));
@@ -79,7 +79,7 @@ Deno.test("a dry run answers as the real one would, and the real one is not dist
   assert.deepEqual(database.execute(state).rows, other.execute(state).rows);
 });
 
-Deno.test("a batch runs dry as a whole, with changes of the schema in it", async () => {
+Deno.test("a dry run covers a whole batch, including schema changes", async () => {
   const database = await open();
   const batch = batchJob([
     "CREATE TABLE t(a)",
@@ -102,7 +102,7 @@ Deno.test("a batch runs dry as a whole, with changes of the schema in it", async
   assert.deepEqual(database.execute("INSERT INTO t(b) VALUES (1) RETURNING b").rows, [[1]]);
 });
 
-Deno.test("a dry run fails as the real one would, at the commit too", async () => {
+Deno.test("a dry run fails as the real write would, including at commit", async () => {
   const database = await open({ limits: { transactionBytesMax: 1024 * 1024 } });
   const failures = [
     ["INSERT INTO city(name) VALUES ('Oslo')", "constraint_failed"],
@@ -125,7 +125,7 @@ Deno.test("a dry run fails as the real one would, at the commit too", async () =
   assert.equal(wouldChange(database, job("DELETE FROM log")), "log +0 ~0 -2");
 });
 
-Deno.test("a dry run uses no idempotency key up, and shows the answer of one that was used", async () => {
+Deno.test("a dry run does not consume an idempotency key, and replays the response for a used one", async () => {
   const database = await open();
   const write = { ...job("INSERT INTO city(name) VALUES ('Voss')"), idempotencyKey: "k" };
   assert.equal(wouldChange(database, write), "city +1 ~0 -0");
@@ -138,7 +138,7 @@ Deno.test("a dry run uses no idempotency key up, and shows the answer of one tha
   );
 });
 
-Deno.test("dry runs among real writes of one batch change nothing of them", async () => {
+Deno.test("dry runs do not affect real writes in the same batch", async () => {
   const database = await open();
   const insert = job("INSERT INTO log VALUES ('x')");
   const jobs = [insert, { ...job("DELETE FROM log"), isDry: true }, insert, {
@@ -150,13 +150,13 @@ Deno.test("dry runs among real writes of one batch change nothing of them", asyn
   assert.deepEqual(await database.rows("SELECT count(*) FROM log"), [[5]]);
 });
 
-Deno.test("an engine that cannot count rows runs dry all the same", async () => {
+Deno.test("a dry run works on an engine that cannot count rows", async () => {
   const database = await open({ engine: "wa-sqlite" });
   assert.deepEqual(dry(database, job("DELETE FROM log")), { changes: 2, last_insert_rowid: 0 });
   assert.deepEqual(await database.rows("SELECT count(*) FROM log"), [[2]]);
 });
 
-Deno.test("a procedure runs dry, and what failed inside of it does not count", async () => {
+Deno.test("a dry run of a procedure does not count its failed statements", async () => {
   const database = await open();
   await database.writer.prepareCalls();
   const code = `function walraft(name, input) {
@@ -175,7 +175,7 @@ Deno.test("a procedure runs dry, and what failed inside of it does not count", a
 });
 
 /** Each dry run is checked against the real write that follows it. */
-Deno.test("what a dry run says is what the write then does, for drawn batches", async () => {
+Deno.test("a dry run predicts the real outcome of random batches", async () => {
   const random = new SeededRandom(11);
   const database = await open();
   const count = async (): Promise<number[]> => {

@@ -56,7 +56,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("PRAGMA foreign_keys=OFF in a batch means the same, wherever it stands", async () => {
+Deno.test("PRAGMA foreign_keys=OFF works at any position in a batch", async () => {
   const scripts = {
     drizzle: ["PRAGMA foreign_keys=OFF;", ...rebuild(""), "PRAGMA foreign_keys=ON;"],
     prisma: [
@@ -79,7 +79,7 @@ Deno.test("PRAGMA foreign_keys=OFF in a batch means the same, wherever it stands
   }
 });
 
-Deno.test("a text with more than PRAGMA foreign_keys is refused, not run in part", async () => {
+Deno.test("SQL that continues after PRAGMA foreign_keys is rejected rather than partly run", async () => {
   const database = await openFamily();
   for (const rest of ["; DELETE FROM child", " DELETE FROM child", "; -- now\n DELETE FROM child"]) {
     const error = errorOf(() => database.batch([`PRAGMA foreign_keys = OFF${rest}`]));
@@ -89,7 +89,7 @@ Deno.test("a text with more than PRAGMA foreign_keys is refused, not run in part
   assert.deepEqual(await database.rows("SELECT count(*) FROM child"), [[4]]);
 });
 
-Deno.test("only violations that were not there before refuse a batch without foreign keys", async () => {
+Deno.test("only new violations fail a batch that runs with foreign keys off", async () => {
   const database = await openFamily();
   const ok = (...statements: string[]) => database.batch(statements, checked);
   const rejected = (...statements: string[]) =>
@@ -121,7 +121,7 @@ Deno.test("only violations that were not there before refuse a batch without for
   ok("CREATE TABLE person(id INTEGER PRIMARY KEY)", "INSERT INTO person VALUES (5)");
 });
 
-Deno.test("violations that were there before stay with a table that a batch renames", async () => {
+Deno.test("existing violations are still tolerated after a batch renames their table", async () => {
   const rename = "ALTER TABLE child RENAME TO kid";
   const columns = "(id INTEGER PRIMARY KEY, parent_id REFERENCES parent(id))";
   const taken: Record<string, string[]> = {
@@ -177,7 +177,7 @@ Deno.test("violations that were there before stay with a table that a batch rena
   }
 });
 
-Deno.test("a check of foreign keys ends with the time limit of its batch", async () => {
+Deno.test("the foreign key check obeys the batch's time limit", async () => {
   const database = await SqlDatabase.open({ limits: { progressOperations: 200 } });
   database.batch([
     "CREATE TABLE parent(id INTEGER PRIMARY KEY)",

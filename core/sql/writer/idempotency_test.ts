@@ -25,7 +25,7 @@ async function openTable(options: ConstructorParameters<typeof SqlDatabase>[0] =
 
 const INSERT = "INSERT INTO t(v) VALUES (?) RETURNING id, v, 2.0 AS r";
 
-Deno.test("a repeat gives the first answer and writes nothing, in a new session too (promise 5)", async () => {
+Deno.test("a retry returns the original response and writes nothing, even in a new session (promise 5)", async () => {
   const database = await openTable();
   const write = { ...job(INSERT, ["once"]), idempotencyKey: "k1" };
   const first = database.runBatch([write]).results[0]!;
@@ -43,7 +43,7 @@ Deno.test("a repeat gives the first answer and writes nothing, in a new session 
   assert.deepEqual(await database.rows("SELECT count(*) FROM t"), [[1]]);
 });
 
-Deno.test("the first answer comes in the format and shape of the repeat", async () => {
+Deno.test("a replayed response uses the retry's format and row shape", async () => {
   const database = await openTable();
   const statements: [string, (string | bigint)[]][] = [[INSERT, [2n ** 60n]], [
     "SELECT count(*) AS n FROM t",
@@ -64,7 +64,7 @@ Deno.test("the first answer comes in the format and shape of the repeat", async 
   assert.deepEqual((response as { results: { rows: unknown[] }[] }).results[0]!.rows, [[1, 2n ** 60n, 2]]);
 });
 
-Deno.test("a first keyed answer equals that of the same request without a key", async () => {
+Deno.test("a request returns the same response with and without an idempotency key", async () => {
   const [keyed, plain] = [await openTable(), await openTable()];
   for (const format of ["json", "msgpack"] as const) {
     for (const rowShape of ["arrays", "objects"] as const) {
@@ -86,7 +86,7 @@ Deno.test("a first keyed answer equals that of the same request without a key", 
   }
 });
 
-Deno.test("the same key with another request is refused", async () => {
+Deno.test("reusing a key for a different request is rejected", async () => {
   const database = await openTable();
   database.execute(INSERT, ["a"], { idempotencyKey: "k" });
   for (const other of [job(INSERT, ["b"]), job(`${INSERT} `, ["a"]), batchJob([[INSERT, ["a"]]])]) {
@@ -99,7 +99,7 @@ Deno.test("the same key with another request is refused", async () => {
   );
 });
 
-Deno.test("a request that failed is not remembered: it may be repeated and succeed", async () => {
+Deno.test("a failed request is not stored, so its retry can succeed", async () => {
   const database = await openTable();
   const insert = () => database.execute("INSERT INTO t VALUES (1, 'x')", [], { idempotencyKey: "k" });
   database.execute("INSERT INTO t VALUES (1, 'in the way')");
@@ -110,7 +110,7 @@ Deno.test("a request that failed is not remembered: it may be repeated and succe
   assert.deepEqual(await database.rows("SELECT count(*) FROM t"), [[1]]);
 });
 
-Deno.test("the first keyed write may be rolled back and come again", async () => {
+Deno.test("the first keyed write can be rolled back and retried", async () => {
   const database = await openTable();
   assert.equal(
     codeOf(() => database.execute("INSERT INTO nowhere VALUES (1)", [], { idempotencyKey: "a" })),
@@ -122,7 +122,7 @@ Deno.test("the first keyed write may be rolled back and come again", async () =>
   assert.deepEqual(await database.rows("SELECT v FROM t"), [[1], [2]]);
 });
 
-Deno.test("keyed requests that only read, or write no row: the first are not stored, the second are", async () => {
+Deno.test("keys are not stored for reads, but are stored for writes that change no rows", async () => {
   const database = await openTable();
   const tip = database.pages.tip;
   assert.deepEqual(database.execute("SELECT count(*) FROM t", [], { idempotencyKey: "r" }).rows, [[0]]);
@@ -186,7 +186,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("a write that is taken back takes the new name of the table of keys along", async () => {
+Deno.test("rolling back a write also undoes the key table's rename", async () => {
   const database = await openTable();
   database.execute("CREATE TABLE child(t REFERENCES t)");
   insertOnce(database, "first", "plain");
@@ -198,7 +198,7 @@ Deno.test("a write that is taken back takes the new name of the table of keys al
   assert.equal(insertOnce(database, "second", "hidden"), false);
 });
 
-Deno.test("keys are found under both names, if a member of version 0.1 has made a table of its own", async () => {
+Deno.test("keys are found under both names if a version 0.1 node created its own table", async () => {
   const before = await openTable();
   insertOnce(before, "new", "hidden");
   const file = Deno.makeTempFileSync();
@@ -223,7 +223,7 @@ Deno.test("keys are found under both names, if a member of version 0.1 has made 
   }
 });
 
-Deno.test("tables of a later version are left alone, and everything works beside them", async () => {
+Deno.test("system tables from a newer version are left intact and cause no errors", async () => {
   const before = await openTable();
   insertOnce(before, "key");
   const pages = MemoryPages.fromFile(withLaterTables(before.pages.toFile(before.pages.tip)), 1);
@@ -283,7 +283,7 @@ class KeyedDays {
   }
 }
 
-Deno.test("keys are known for a day, and forgotten soon after, in new sessions too", async () => {
+Deno.test("keys are kept for a day and expire soon after, across sessions", async () => {
   const days = new KeyedDays(await openTable());
   days.pass(24);
   assert.equal(days.hoursKnown, 24);
@@ -312,7 +312,7 @@ for (const step of [-25, 25, -24 * 365 * 30, 24 * 365 * 30]) {
   });
 }
 
-Deno.test("old keys go a bounded number at a time", async () => {
+Deno.test("expired keys are deleted in bounded batches", async () => {
   const count = LIMITS.idempotencyKeysPerRemoval + LIMITS.idempotencyWritesPerRemoval;
   const days = new KeyedDays(await openTable(), count);
   days.pass(1);
@@ -325,14 +325,14 @@ Deno.test("old keys go a bounded number at a time", async () => {
   assert.equal(knownOld(), LIMITS.idempotencyWritesPerRemoval);
 });
 
-Deno.test("an answer that is too large to be stored takes the write back", async () => {
+Deno.test("a response that is too large to store rolls back the write", async () => {
   const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
   const error = errorOf(() => database.execute(INSERT, ["x".repeat(2_000)], { idempotencyKey: "k" }));
   assert.deepEqual([error.code, error.details.limit?.name], ["result_too_large", "idempotency_answer_bytes"]);
   assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
 });
 
-Deno.test("the hash of a request: what is stored alike is alike, everything else differs", () => {
+Deno.test("request hashes are equal for equivalent values and differ otherwise", () => {
   const hash = (kind: "execute" | "batch", sql: string, parameters: SqlParameters) =>
     hashRequest(kind, [{ sql, parameters }]).join(" ");
   const base = hash("execute", "SELECT ?", [1]);

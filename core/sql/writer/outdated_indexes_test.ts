@@ -26,7 +26,7 @@ async function open(): Promise<SqlDatabase> {
 
 const problems = (database: SqlDatabase) => database.execute("PRAGMA integrity_check").rows;
 
-Deno.test("rows that another build of SQLite has indexed can be changed, and all its indexes are sound then", async () => {
+Deno.test("rows indexed by another SQLite build can be changed, and all indexes are valid afterward", async () => {
   for (const write of [job(REMOVE), { ...job(REMOVE), idempotencyKey: "k" }]) {
     const database = await open();
     assert.equal(database.run(write).changes, 1);
@@ -42,7 +42,7 @@ Deno.test("rows that another build of SQLite has indexed can be changed, and all
   ]]);
 });
 
-Deno.test("a batch that runs again begins as it did: with foreign keys, and with what its client has written last", async () => {
+Deno.test("a batch that is rerun after reindexing starts with its original foreign key setting and last rowid", async () => {
   const database = await open();
   database.batch([
     "CREATE TABLE parent(id INTEGER PRIMARY KEY)",
@@ -57,7 +57,7 @@ Deno.test("a batch that runs again begins as it did: with foreign keys, and with
   assert.deepEqual(first?.rows, [[0]]);
 });
 
-Deno.test("a transaction that meets such an index is rolled back as a whole, and REINDEX mends it", async () => {
+Deno.test("a transaction that hits an outdated index is rolled back, and REINDEX fixes the index", async () => {
   const database = await open();
   const { writer } = database;
   const run = (sql: string) =>
@@ -90,7 +90,7 @@ for (const [engine, other] of [ENGINE_NAMES, ENGINE_NAMES.toReversed()]) {
   });
 }
 
-Deno.test("a small database is taken over within the first transaction over several requests that is committed", async () => {
+Deno.test("a small database is reindexed in the first interactive transaction that commits", async () => {
   const database = await SqlDatabase.open({ engine: "wa-sqlite" });
   for (const sql of SCHEMA) database.execute(sql);
   await database.reopenWriter("sqlite-wasm");
@@ -111,7 +111,7 @@ Deno.test("a small database is taken over within the first transaction over seve
   assert.deepEqual(problems(database), [["ok"]]);
 });
 
-Deno.test("a session for short writes leaves a small database to one that takes it over", async () => {
+Deno.test("an inline session defers writes until another session has reindexed a small database", async () => {
   const database = await SqlDatabase.open({ engine: "wa-sqlite" });
   const write = [job("INSERT INTO j(b) VALUES (zeroblob(9000))")];
   for (const sql of SCHEMA) database.execute(sql);

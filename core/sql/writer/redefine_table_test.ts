@@ -123,7 +123,7 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
-Deno.test("the last number is exact, however large", async () => {
+Deno.test("a very large AUTOINCREMENT value is preserved exactly", async () => {
   const database = await openShop();
   const last = 2n ** 62n + 1n;
   database.batch([[`INSERT INTO "order"(id) VALUES (?)`, [last]], `DELETE FROM "order" WHERE n IS NULL`]);
@@ -133,7 +133,7 @@ Deno.test("the last number is exact, however large", async () => {
   assert.deepEqual(await database.rows(sql), [[String(last + 1n)]]);
 });
 
-Deno.test("rows from before an ADD COLUMN keep the default of that time", async () => {
+Deno.test("rows that predate an ADD COLUMN keep the original default", async () => {
   const database = await openShop();
   database.execute(`ALTER TABLE "order" ADD COLUMN state TEXT DEFAULT 'a'`);
   const define = (text: string) =>
@@ -149,7 +149,7 @@ Deno.test("rows from before an ADD COLUMN keep the default of that time", async 
   await assertIntact(database);
 });
 
-Deno.test("a default that was a word or an expression is kept, too", async () => {
+Deno.test("a default written as a bare word or an expression is preserved", async () => {
   const database = await openShop();
   database.execute("ALTER TABLE customer ADD COLUMN state TEXT DEFAULT active");
   database.execute(`ALTER TABLE customer ADD COLUMN "place" TEXT DEFAULT "at home"`);
@@ -167,7 +167,7 @@ Deno.test("a default that was a word or an expression is kept, too", async () =>
   ]]);
 });
 
-Deno.test("a table keeps its rows where no column is left", async () => {
+Deno.test("a table keeps its rows when all of its columns are replaced", async () => {
   const cases: Record<string, unknown[][]> = {
     "(id INTEGER PRIMARY KEY, n INT DEFAULT 4)": [[1, 4], [2, 4], [3, 4]],
     "(rowid TEXT DEFAULT word, _rowid_ INT, oid INT)": Array(3).fill(["word", null, null]),
@@ -182,13 +182,13 @@ Deno.test("a table keeps its rows where no column is left", async () => {
   }
 });
 
-Deno.test("a table that counts no longer leaves no number to a later one of its name", async () => {
+Deno.test("removing AUTOINCREMENT deletes the table's sqlite_sequence entry", async () => {
   const database = await openShop();
   redefine(database, "order", "(id INTEGER PRIMARY KEY, customer_id INT, note TEXT, n INT)", ALL);
   assert.deepEqual(await database.rows("SELECT * FROM sqlite_sequence"), []);
 });
 
-Deno.test("what the rows break is refused, and nothing has changed", async () => {
+Deno.test("a definition that existing rows violate is rejected and changes nothing", async () => {
   const database = await openShop();
   database.execute(`UPDATE "order" SET note = NULL WHERE id = 7`);
   const before = await database.rows("SELECT * FROM sqlite_schema");
@@ -215,7 +215,7 @@ Deno.test("what the rows break is refused, and nothing has changed", async () =>
   assert.equal((await database.rows("PRAGMA foreign_key_check")).length, 4988);
 });
 
-Deno.test("only a definition of a user's table is taken", async () => {
+Deno.test("only a valid definition of a user table is accepted", async () => {
   const database = await openShop();
   database.execute("INSERT INTO log VALUES ('x')", [], { idempotencyKey: "key" });
   for (
@@ -237,7 +237,7 @@ Deno.test("only a definition of a user's table is taken", async () => {
   await assertIntact(database);
 });
 
-Deno.test("an index gets another name", async () => {
+Deno.test("an index can be renamed", async () => {
   const database = await openShop();
   assert.ok(change(database, RENAME_INDEX, ["ORDER.note", 'a "new" name']) < 4);
   const named = `SELECT sql FROM sqlite_schema WHERE name = 'a "new" name'`;
@@ -249,7 +249,7 @@ Deno.test("an index gets another name", async () => {
   }
 });
 
-Deno.test("an index gets another name however its text is written; what SQLite could not read is refused", async () => {
+Deno.test("an index can be renamed however its name is quoted, but not to a name that SQLite cannot parse", async () => {
   const database = await openShop();
   const names = { "short/* why */": "short", "with\u00a0space ": "with\u00a0space", '"quoted"': "quoted" };
   for (const [text, name] of Object.entries(names)) {
@@ -262,7 +262,7 @@ Deno.test("an index gets another name however its text is written; what SQLite c
   }
 });
 
-Deno.test("a trigger that names its table in capitals stays with a copied table", async () => {
+Deno.test("a trigger that spells its table name in uppercase survives a table copy", async () => {
   const database = await openShop();
   database.batch([
     "CREATE INDEX by_text ON LOG(text)",

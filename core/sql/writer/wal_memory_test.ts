@@ -17,7 +17,7 @@ function taken(wal: WalMemory): [number, number][] {
   return wal.takePages().map(({ pageNumber, bytes }) => [pageNumber, bytes[0]!]);
 }
 
-Deno.test("pages leave in their newest committed version, once", () => {
+Deno.test("each page is delivered once, in its newest committed version", () => {
   const wal = new WalMemory(PAGE, 1, 100 * PAGE, 0);
   writeFrame(wal, 0, 1, 10);
   writeFrame(wal, 1, 2, 20, 2);
@@ -30,7 +30,7 @@ Deno.test("pages leave in their newest committed version, once", () => {
   assert.equal(wal.commits, 2);
 });
 
-Deno.test("frames of a transaction that was rolled back are not delivered, and are overwritten", () => {
+Deno.test("rolled-back frames are overwritten and never delivered", () => {
   const wal = new WalMemory(PAGE, 1, 100 * PAGE, 0);
   writeFrame(wal, 0, 1, 10, 1);
   wal.commit();
@@ -42,7 +42,7 @@ Deno.test("frames of a transaction that was rolled back are not delivered, and a
   assert.deepEqual(taken(wal), [[1, 11]]);
 });
 
-Deno.test("after a cache spill frames are written again in place: the state at the commit counts", () => {
+Deno.test("frames rewritten after a cache spill are delivered as they were at commit", () => {
   const wal = new WalMemory(PAGE, 1, 100 * PAGE, 0);
   writeFrame(wal, 0, 1, 1);
   writeFrame(wal, 1, 2, 1);
@@ -59,7 +59,7 @@ Deno.test("a commit without frames changes nothing", () => {
   assert.deepEqual([wal.commits, wal.pageCount, taken(wal).length], [0, 5, 0]);
 });
 
-Deno.test("a database that shrank and grew delivers every page between, zeros where nothing was written", () => {
+Deno.test("a database that shrank and grew delivers every regrown page, with zeros for unwritten ones", () => {
   const wal = new WalMemory(PAGE, 6, 100 * PAGE, 0);
   writeFrame(wal, 0, 1, 1, 2);
   wal.commit();
@@ -68,7 +68,7 @@ Deno.test("a database that shrank and grew delivers every page between, zeros wh
   assert.deepEqual(taken(wal), [[1, 1], [3, 0], [4, 4], [5, 0]]);
 });
 
-Deno.test("pages beyond the end are left out", () => {
+Deno.test("pages past the end of the database are omitted", () => {
   const wal = new WalMemory(PAGE, 1, 100 * PAGE, 0);
   writeFrame(wal, 0, 9, 9, 9);
   wal.commit();
@@ -77,7 +77,7 @@ Deno.test("pages beyond the end are left out", () => {
   assert.deepEqual(taken(wal), [[1, 1]]);
 });
 
-Deno.test("a transaction of more pages than the limit is refused at its first page too many", () => {
+Deno.test("a transaction is rejected at the first page over the size limit", () => {
   const wal = new WalMemory(PAGE, 1, 2 * PAGE, 0);
   assert.equal(writeFrame(wal, 0, 1, 1), true);
   assert.equal(writeFrame(wal, 1, 2, 1), true);
@@ -88,7 +88,7 @@ Deno.test("a transaction of more pages than the limit is refused at its first pa
   assert.deepEqual(taken(wal), []);
 });
 
-Deno.test("frames lie in many chunks and are read back whole", () => {
+Deno.test("frames stored across many chunks are read back intact", () => {
   const wal = new WalMemory(PAGE, 1, 1_000 * PAGE, 0);
   for (let frame = 0; frame < 300; frame += 1) {
     writeFrame(wal, frame, frame + 1, frame % 256, frame === 299 ? 300 : 0);

@@ -16,7 +16,7 @@ async function openTable(options: ConstructorParameters<typeof SqlDatabase>[0] =
   return database;
 }
 
-Deno.test("the first batch of a new database carries page 1, and a native SQLite opens what was delivered", async () => {
+Deno.test("a new database's first batch includes page 1, and native SQLite can open the result", async () => {
   const database = await SqlDatabase.open();
   const batch = database.runBatch([job("PRAGMA user_version = 5")]);
   assert.deepEqual(batch.pages.map((page) => page.pageNumber), [1]);
@@ -35,7 +35,7 @@ Deno.test("the first batch of a new database carries page 1, and a native SQLite
   }
 });
 
-Deno.test("each request of a batch is its own transaction: one fails alone", async () => {
+Deno.test("each request in a batch is its own transaction and fails independently", async () => {
   const database = await openTable();
   const { results, pages } = database.runBatch([
     job("INSERT INTO t VALUES (1, 'a')"),
@@ -73,7 +73,7 @@ Deno.test("pages changed by many transactions of a batch are delivered once, in 
   assert.deepEqual(await database.rows("SELECT count(*) FROM t"), [[200]]);
 });
 
-Deno.test("answers: changes, row ids that are exact, rows of RETURNING", async () => {
+Deno.test("responses include the change count, exact rowids and RETURNING rows", async () => {
   const database = await openTable();
   assert.deepEqual(database.execute("INSERT INTO t VALUES (?, 'x'), (7, 'y')", [2n ** 62n]), {
     changes: 2,
@@ -119,7 +119,7 @@ Deno.test("foreign keys are on; deferred ones are checked at the end of a batch"
   assert.deepEqual(await database.rows("SELECT * FROM c"), [[1]]);
 });
 
-Deno.test("a batch is all or nothing, and its error names the statement", async () => {
+Deno.test("a batch is atomic, and its error identifies the failing statement", async () => {
   const database = await openTable();
   const error = errorOf(() =>
     database.batch(["INSERT INTO t VALUES (1, 1)", "SELECT 1", "INSERT INTO t VALUES (1, 2)"])
@@ -130,7 +130,7 @@ Deno.test("a batch is all or nothing, and its error names the statement", async 
   assert.deepEqual(await database.rows("SELECT * FROM t"), []);
 });
 
-Deno.test("what failed has changed nothing, also with OR FAIL and RAISE(FAIL) (promise 5)", async () => {
+Deno.test("a failed request changes nothing, even with OR FAIL or RAISE(FAIL) (promise 5)", async () => {
   const database = await openTable();
   database.execute("INSERT INTO t VALUES (5, 'five')");
   assert.equal(
@@ -155,7 +155,7 @@ Deno.test("what failed has changed nothing, also with OR FAIL and RAISE(FAIL) (p
   assert.deepEqual(await database.rows("SELECT id FROM t"), [[1], [2], [5]]);
 });
 
-Deno.test("a result of RETURNING that is too large takes its changes back", async () => {
+Deno.test("an oversized RETURNING result rolls back the statement", async () => {
   const database = await openTable({ limits: { resultRowsMax: 10 } });
   const many =
     "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50) INSERT INTO t SELECT i, i FROM c RETURNING id";
@@ -165,7 +165,7 @@ Deno.test("a result of RETURNING that is too large takes its changes back", asyn
   assert.equal(database.execute("INSERT INTO t VALUES (1, 1)").changes, 1);
 });
 
-Deno.test("a transaction larger than the limit is rolled back and names it", async () => {
+Deno.test("a transaction over the size limit is rolled back, and the error names the limit", async () => {
   const limits = { transactionBytesMax: 40 * 4096, cacheKib: 40 };
   const database = await openTable({ limits });
   const fill = (rows: number) =>
@@ -180,7 +180,7 @@ Deno.test("a transaction larger than the limit is rolled back and names it", asy
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
 });
 
-Deno.test("a batch that holds too much tells the rest to come again", async () => {
+Deno.test("a batch that grows too large fails its remaining requests with queue_full", async () => {
   const database = await openTable({ limits: { transactionBytesMax: 20 * 4096 } });
   const fill = job(
     "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 4) INSERT INTO t(v) SELECT hex(randomblob(2000)) FROM c",
@@ -189,7 +189,7 @@ Deno.test("a batch that holds too much tells the rest to come again", async () =
   assert.deepEqual(results.map((result) => result.ok ? "ok" : result.error.code), ["ok", "ok", "queue_full"]);
 });
 
-Deno.test("a statement is stopped at its time limit or when it is cancelled, and leaves nothing behind", async () => {
+Deno.test("a statement that times out or is canceled changes nothing", async () => {
   const database = await openTable();
   const endless =
     "INSERT INTO t WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT i, i FROM c";
@@ -206,7 +206,7 @@ Deno.test("a statement is stopped at its time limit or when it is cancelled, and
   assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
 });
 
-Deno.test("a batch may hold what finds nothing to do", async () => {
+Deno.test("a batch may contain no-op statements", async () => {
   const database = await openTable();
   database.execute("CREATE INDEX i ON t (v)");
   database.batch([
@@ -217,7 +217,7 @@ Deno.test("a batch may hold what finds nothing to do", async () => {
   assert.equal(codeOf(() => database.batch(["/* * */ -- x\n VACUUM"])), "statement_refused");
 });
 
-Deno.test("VACUUM works, shrinks the database, and a view behind it is sound", async () => {
+Deno.test("VACUUM shrinks the database and leaves earlier views intact", async () => {
   const database = await openTable();
   const fill =
     "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 3000) INSERT INTO t(v) SELECT hex(randomblob(100)) FROM c";
@@ -237,7 +237,7 @@ Deno.test("VACUUM works, shrinks the database, and a view behind it is sound", a
   assert.equal(codeOf(() => database.execute("VACUUM", [], { idempotencyKey: "v" })), "statement_refused");
 });
 
-Deno.test("PRAGMA incremental_vacuum frees as many pages as it is told, or all", async () => {
+Deno.test("PRAGMA incremental_vacuum frees the requested number of pages, or all of them", async () => {
   const native = new DatabaseSync(":memory:");
   const path = Deno.makeTempFileSync({ suffix: ".db" });
   native.exec(`PRAGMA auto_vacuum = INCREMENTAL; CREATE TABLE t(v); VACUUM INTO '${path}'`);
@@ -257,7 +257,7 @@ Deno.test("PRAGMA incremental_vacuum frees as many pages as it is told, or all",
   assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
 });
 
-Deno.test("the WAL is emptied between batches; pages are served until the source has them", async () => {
+Deno.test("the WAL is emptied between batches, and the writer keeps pages until the source has them", async () => {
   const database = await openTable({ limits: { walBytesMax: 64 * 1024, cacheKib: 40 } });
   database.locatesAtOnce = false;
   // This source receives pages only through `locate`, so until then the writer must read them from its own
@@ -305,7 +305,7 @@ Deno.test("the WAL is emptied between batches; pages are served until the source
   assert.deepEqual(reopened.execute("SELECT count(*), sum(length(v)) FROM t").rows, [[199, 199 * 1800]]);
 });
 
-Deno.test("a database made elsewhere, in another journal mode, is taken over", async () => {
+Deno.test("an imported database in another journal mode can be written", async () => {
   const native = new DatabaseSync(":memory:");
   const path = Deno.makeTempFileSync({ suffix: ".db" });
   native.exec(
@@ -323,14 +323,14 @@ Deno.test("a database made elsewhere, in another journal mode, is taken over", a
   assert.deepEqual(await database.rows("SELECT a FROM t", [], 7), [[42]]);
 });
 
-Deno.test("the clock and the random numbers of SQL come from the ports", async () => {
+Deno.test("SQL gets its time and random numbers from the injected ports", async () => {
   const [first, second] = [await openTable({ seed: 5 }), await openTable({ seed: 5 })];
   const sql = "INSERT INTO t(v) VALUES (random() || datetime('now')) RETURNING v";
   assert.deepEqual(first.execute(sql), second.execute(sql));
   assert.match(String(first.execute(sql).rows![0]![0]), /2026-01-01 00:00:/);
 });
 
-Deno.test("WriterSession stops a write at any moment before its commit, and at none behind it (promise 5)", async () => {
+Deno.test("WriterSession can stop a write at any point before its commit, but never after (promise 5)", async () => {
   const database = await SqlDatabase.open({ limits: { progressOperations: 1 } });
   database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   let questionsLeft = Infinity;
@@ -346,7 +346,7 @@ Deno.test("WriterSession stops a write at any moment before its commit, and at n
   assert.deepEqual(await database.rows("SELECT COUNT(*) FROM t"), [[1]]);
 });
 
-Deno.test("an answer in a format of a later version is refused, and costs nobody else anything", async () => {
+Deno.test("a request for an unknown result format is rejected without affecting other requests", async () => {
   const database = await openTable();
   const { results } = database.runBatch([
     job("INSERT INTO t VALUES (1, 'a')"),

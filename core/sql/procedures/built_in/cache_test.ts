@@ -28,7 +28,7 @@ class Cache {
   }
 }
 
-Deno.test("a value is there until it is deleted, replaced or has expired", async () => {
+Deno.test("a value stays cached until it is deleted, is replaced or expires", async () => {
   const cache = await Cache.open();
   assert.equal(cache.get("a"), null);
   cache.call("set", { key: "a", value: { n: [1, "ü"] } });
@@ -44,7 +44,7 @@ Deno.test("a value is there until it is deleted, replaced or has expired", async
   );
 });
 
-Deno.test("a pattern deletes keys by their beginning, and the table goes with the last one", async () => {
+Deno.test("a pattern deletes keys by prefix, and deleting the last key drops the table", async () => {
   const cache = await Cache.open();
   const keys = ["user", "user:1", "user:2", "user:ü", "users"];
   for (const key of keys) cache.call("set", { key, value: 1 });
@@ -56,7 +56,7 @@ Deno.test("a pattern deletes keys by their beginning, and the table goes with th
   assert.equal(errorOf(() => cache.call("delete", { keys: "*:1" })).details.field, "keys");
 });
 
-Deno.test("when the cache is full, what was used least recently goes first", async () => {
+Deno.test("a full cache evicts the least recently used entries first", async () => {
   const cache = await Cache.open();
   const value = "x".repeat(1_000);
   cache.call("limit", { bytes: 3_500 });

@@ -46,7 +46,7 @@ class Queue {
   }
 }
 
-Deno.test("a job is taken once, and gone when it is done", async () => {
+Deno.test("a job is taken once and deleted when it is done", async () => {
   const queue = await Queue.open();
   assert.deepEqual(queue.call("take", { names: "*" }), { jobs: [], next_ms: null });
   const id = queue.add("mail.receipt", { data: { to: ["a", "ü"], big: { int64: "9007199254740993" } } });
@@ -62,7 +62,7 @@ Deno.test("a job is taken once, and gone when it is done", async () => {
   assert.notEqual(queue.add("mail.receipt"), id);
 });
 
-Deno.test("a pattern is a name, the first word of names, all, or a list of these", async () => {
+Deno.test("a pattern can be a name, a topic, * or a list of patterns", async () => {
   const queue = await Queue.open();
   const names = ["mail", "mail.receipt", "mail.receipt.late", "mailing.x", "sms"];
   const found = (pattern: unknown) => {
@@ -86,7 +86,7 @@ Deno.test("a pattern is a name, the first word of names, all, or a list of these
   }
 });
 
-Deno.test("jobs go by priority, then by the time that they were to begin", async () => {
+Deno.test("jobs are taken in order of priority, then due time", async () => {
   const queue = await Queue.open();
   const { clock } = queue.database;
   queue.add("later", { delay_ms: 1_000, priority: 9 });
@@ -104,7 +104,7 @@ Deno.test("jobs go by priority, then by the time that they were to begin", async
   assert.equal(queue.takeOne().name, "later");
 });
 
-Deno.test("others take a job when its lease has ended, and its first worker hears so", async () => {
+Deno.test("another worker can take a job whose lease expired, and the first worker gets an error", async () => {
   const queue = await Queue.open();
   const { clock } = queue.database;
   queue.add("slow", { retries: 1 });
@@ -127,7 +127,7 @@ Deno.test("others take a job when its lease has ended, and its first worker hear
   assert.match(failed.error, /worker was lost/);
 });
 
-Deno.test("a job that fails is tried again after growing pauses, and stays with its error at last", async () => {
+Deno.test("a failing job is retried with backoff, and is finally kept with its error", async () => {
   const queue = await Queue.open();
   const { clock } = queue.database;
   const id = queue.add("mail", { retries: 2 });
@@ -151,7 +151,7 @@ Deno.test("a job that fails is tried again after growing pauses, and stays with 
   await assert.rejects(queue.states(), /no such table/, "a node can go back to an older release");
 });
 
-Deno.test("a job that its worker hands back has not been tried", async () => {
+Deno.test("returning a job to the queue does not count as an attempt", async () => {
   const queue = await Queue.open();
   queue.add("mail", { retries: 0 });
   queue.call("retry", { ...queue.takeOne(), delay_ms: 10 });
@@ -160,7 +160,7 @@ Deno.test("a job that its worker hands back has not been tried", async () => {
   assert.equal(queue.takeOne().attempt, 1);
 });
 
-Deno.test("calls that are repeated because nobody heard their answer do the same once", async () => {
+Deno.test("calls that are retried after a lost response take effect once", async () => {
   const queue = await Queue.open();
   queue.call("add", { jobs: [{ name: "mail" }, { name: "mail", unique: "u" }, { name: "mail" }] });
   const take = { names: "mail", lease: 4711 };
@@ -178,7 +178,7 @@ Deno.test("calls that are repeated because nobody heard their answer do the same
   assert.deepEqual(attempts, [["waiting", 1], ["waiting", 0], ["waiting", 0]]);
 });
 
-Deno.test("a unique job is there once, and runs again when it was added while it ran", async () => {
+Deno.test("a unique job is stored once, and runs again if it was added while running", async () => {
   const queue = await Queue.open();
   const add = (data: unknown) => queue.add("sync", { unique: "customer 7", data });
   const id = add(1);
@@ -197,7 +197,7 @@ Deno.test("a unique job is there once, and runs again when it was added while it
   assert.equal(queue.takeOne().data, 4);
 });
 
-Deno.test("to take a job costs the same in a long queue of many names", async () => {
+Deno.test("the cost of taking a job does not grow with queue length or the number of names", async () => {
   const queue = new Queue(await SqlDatabase.open({ limits: { progressOperations: 10 } }));
   let looks = 0;
   Object.defineProperty(queue.database, "isCancelled", { get: () => ++looks < 0 });
@@ -228,7 +228,7 @@ Deno.test("to take a job costs the same in a long queue of many names", async ()
   });
 });
 
-Deno.test("jobs are counted by name; one whose worker is lost waits again", async () => {
+Deno.test("jobs are counted by name, and a job with an expired lease counts as waiting", async () => {
   const queue = await Queue.open();
   assert.deepEqual(queue.call("count", null), []);
   for (const name of ["mail", "mail", "mail", "sms"]) queue.add(name, { retries: 0 });
@@ -241,7 +241,7 @@ Deno.test("jobs are counted by name; one whose worker is lost waits again", asyn
   assert.deepEqual(queue.call("count", null), [sms, { name: "mail", waiting: 4, running: 0, failed: 0 }]);
 });
 
-Deno.test("a taken list has no more data than one job may have", async () => {
+Deno.test("the jobs taken by one call contain no more data than the limit for one job", async () => {
   const queue = await Queue.open();
   const data = "x".repeat(200_000);
   queue.call("add", { jobs: [{ name: "a", data }, { name: "a", data }] });
@@ -251,7 +251,7 @@ Deno.test("a taken list has no more data than one job may have", async () => {
   assert.equal(error.details.limit?.name, "job_data_length");
 });
 
-Deno.test("bad input is refused with the field that is wrong", async () => {
+Deno.test("invalid input is rejected, and the error names the field", async () => {
   const queue = await Queue.open();
   const wrong: [string, unknown, string][] = [
     ["add", null, "name"],
@@ -276,7 +276,7 @@ Deno.test("bad input is refused with the field that is wrong", async () => {
   );
 });
 
-Deno.test("everybody reads the jobs, and nobody else changes them", async () => {
+Deno.test("clients can read the jobs table but cannot write to it", async () => {
   const queue = await Queue.open();
   queue.add("mail");
   for (const sql of ["DELETE FROM sqlite_walraft_jobs", "UPDATE sqlite_walraft_jobs SET name = 'x'"]) {
@@ -285,7 +285,7 @@ Deno.test("everybody reads the jobs, and nobody else changes them", async () => 
   assert.deepEqual(await queue.states(), [["mail", "waiting"]]);
 });
 
-Deno.test("a worker whose job was removed hears the same, whether or not the table went with it", async () => {
+Deno.test("a worker whose job was removed gets the same result whether or not the table was dropped", async () => {
   const outcomes = async (hasOther: boolean): Promise<unknown[]> => {
     const queue = await Queue.open();
     queue.add("mail");
@@ -361,7 +361,7 @@ Deno.test("a waiting unique job takes the time and options of its replacement", 
   assert.equal(queue.takeOne().id, id, "a job that is already due keeps its place in the queue");
 });
 
-Deno.test("a unique job that reschedules itself runs at the new time, however its run ends", async () => {
+Deno.test("a unique job that reschedules itself runs at the new time, regardless of how its run ends", async () => {
   for (const end of ["done", "fail", "retry", "crash"]) {
     const queue = await Queue.open();
     const { clock } = queue.database;

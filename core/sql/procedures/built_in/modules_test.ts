@@ -50,7 +50,7 @@ Deno.test("modules.deploy applies new migrations and stores the module in one tr
   assert.equal((call(database, "show", { name: "shop" }) as { migrations: number }).migrations, 2);
 });
 
-Deno.test("modules.deploy goes on where a client has stopped, and refuses another text as it does", async () => {
+Deno.test("modules.deploy continues a client's migrations and rejects a modified one", async () => {
   const database = await open();
   database.batch([CREATE_MIGRATIONS, [ADD_MIGRATION, [1, ITEM]], ITEM]);
   const { applied } = call(database, "deploy", withMigrations(migration(ITEM), migration(COLOUR))) as {
@@ -68,7 +68,7 @@ Deno.test("modules.deploy goes on where a client has stopped, and refuses anothe
   assert.match(message, /^Cannot deploy shop: migration 2 was applied on \d{4}-.* with different SQL, "ALTER/);
 });
 
-Deno.test("a second module with other migrations has a list of its own, and a renamed one goes on with the first", async () => {
+Deno.test("a second module gets its own migration list, and a renamed module keeps the original list", async () => {
   const database = await open();
   const bank = (...texts: string[]) => moduleOf({ migrations: texts.map((text) => migration(text)) }, "bank");
   const deploy = (module: object) => (call(database, "deploy", module) as { applied: number }).applied;
@@ -85,7 +85,7 @@ Deno.test("a second module with other migrations has a list of its own, and a re
   assert.match(changed.message, /migration 1 was applied on .* with different SQL, "CREATE TABLE account/);
 });
 
-Deno.test("the migrations of a module may do what their user may", async () => {
+Deno.test("module migrations run under the same policy as user statements", async () => {
   const database = await open();
   const rejection = errorOf(() =>
     call(database, "deploy", withMigrations(migration(ITEM, "CREATE TABLE walraft_jobs(a)")))
@@ -108,7 +108,7 @@ Deno.test("the migrations of a module may do what their user may", async () => {
   assert.equal(errorOf(() => database.execute("INSERT INTO sale VALUES (8)")).code, "constraint_failed");
 });
 
-Deno.test("modules.deploy of what is there says so, and writes nothing", async () => {
+Deno.test("redeploying an identical module reports no change and writes nothing", async () => {
   const database = await open();
   call(database, "deploy", moduleOf({}));
   const { tip } = database.pages;
@@ -137,7 +137,7 @@ Deno.test("modules are listed, shown and removed", async () => {
   assert.deepEqual(call(database, "list", null), [about("bank")]);
 });
 
-Deno.test("modules.deploy refuses what could not be called", async () => {
+Deno.test("modules.deploy rejects a module that could not be called", async () => {
   const database = await open();
   const rejections: [object, RegExp][] = [
     [{ contract: 2 }, /newer walraft deploy \(contract 2, .* upgrade the nodes/],

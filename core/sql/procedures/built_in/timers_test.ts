@@ -40,7 +40,7 @@ function fire(database: SqlDatabase, moment: number, procedure = "tidy"): void {
   database.batch([["CALL timers.fire(?)", [input]], `CALL shop.${procedure}()`]);
 }
 
-Deno.test("a moment of a timer is taken once, with what its procedure does", async () => {
+Deno.test("a timer run commits once, together with its procedure's writes", async () => {
   const database = await open();
   const { moment, due_ms } = timer(database);
   assert.equal(due_ms - Math.floor(database.clock.wallMs()), MINUTE_MS);
@@ -55,7 +55,7 @@ Deno.test("a moment of a timer is taken once, with what its procedure does", asy
   );
 });
 
-Deno.test("an hour of missed moments is one, and the next keeps the beat", async () => {
+Deno.test("an hour of missed runs collapses into one, and the next run stays on schedule", async () => {
   const database = await open();
   const { due_ms } = timer(database);
   database.clock.advance(60 * MINUTE_MS + 1_234);
@@ -63,14 +63,14 @@ Deno.test("an hour of missed moments is one, and the next keeps the beat", async
   assert.equal(timer(database).due_ms, due_ms + 60 * MINUTE_MS);
 });
 
-Deno.test("a clock that was set back does not hold up a timer for longer than its interval", async () => {
+Deno.test("setting the clock back delays a timer by at most its interval", async () => {
   const database = await open();
   database.clock.stepWall(-60 * MINUTE_MS);
   fire(database, 1);
   assert.equal(timer(database).due_ms, Math.floor(database.clock.wallMs()) + MINUTE_MS);
 });
 
-Deno.test("deploying a module changes a timer only with its interval, and removes what it does not name", async () => {
+Deno.test("deploying a module reschedules a timer only if its interval changed, and removes undeclared timers", async () => {
   const database = await open();
   const { due_ms } = timer(database);
   database.clock.advance(MINUTE_MS / 2);
@@ -82,7 +82,7 @@ Deno.test("deploying a module changes a timer only with its interval, and remove
   assert.equal(timer(database), undefined);
 });
 
-Deno.test("an error of a moment is kept until the next", async () => {
+Deno.test("a run's error is kept until the next run", async () => {
   const database = await open();
   const moment = { module: "shop", procedure: "tidy", moment: 1 };
   call(database, "timers.fire", { ...moment, error: "x".repeat(2_000) });
@@ -91,7 +91,7 @@ Deno.test("an error of a moment is kept until the next", async () => {
   assert.equal(timer(database).error, null);
 });
 
-Deno.test("intervals that make no sense are refused with the module", async () => {
+Deno.test("a module with an invalid timer interval is rejected", async () => {
   const database = await open();
   for (const everyMs of [0, 999, 1.5, 1e15]) {
     assert.match(

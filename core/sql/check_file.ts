@@ -27,10 +27,10 @@ export async function checkDatabaseFile(
     const header = new Uint8Array(HEADER_BYTES);
     const read = file.readAt(header, 0);
     const pageSize = read === header.length ? pageSizeOf(header) : undefined;
-    if (pageSize === undefined) throw invalid("it does not begin with a SQLite header");
+    if (pageSize === undefined) throw invalid("it does not start with a SQLite header");
     const size = file.size();
     if (size % pageSize !== 0) {
-      throw invalid(`its ${size} bytes are not a multiple of its page size ${pageSize}`);
+      throw invalid(`its size (${size} bytes) is not a multiple of its page size (${pageSize})`);
     }
     const pageCount = size / pageSize;
     const source = fileSource(file, pageSize, pageCount);
@@ -84,17 +84,17 @@ class FileQueries {
 }
 
 function checkContent(file: FileQueries, engine: EngineName): void {
-  const problems = file.texts("integrity_check fails", "PRAGMA integrity_check(3)").join("; ");
-  if (problems !== "ok") throw invalid(`integrity_check says: ${problems}`);
+  const problems = file.texts("integrity_check failed", "PRAGMA integrity_check(3)").join("; ");
+  if (problems !== "ok") throw invalid(`integrity_check reported: ${problems}`);
   for (const { sql, parameters } of [FOREIGN_KEY_TABLES, FOREIGN_SYSTEM_TABLES]) {
     const [intruder] = file.texts("its schema cannot be read", sql, parameters);
     if (intruder === undefined) continue;
     throw invalid(
-      `the name of ${intruder}, or of its table, belongs to walraft, which makes it otherwise; drop it from the file first`,
+      `${intruder} or its table has a name that belongs to walraft, but a different definition; drop it from the file first`,
     );
   }
   for (const table of file.texts("its schema cannot be read", VIRTUAL_TABLES)) {
-    const what = `${engine}, the engine of this node, cannot use its table ${table}`;
+    const what = `${engine}, this node's engine, cannot use its table ${table}`;
     file.texts(what, `SELECT 1 FROM "${table.replaceAll('"', '""')}" LIMIT 0`);
   }
 }

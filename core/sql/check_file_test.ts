@@ -40,7 +40,7 @@ const SYSTEM_TABLE = "CREATE TABLE walraft_idempotency(key TEXT PRIMARY KEY, req
   "answer BLOB NOT NULL, created_at_ms INTEGER NOT NULL) WITHOUT ROWID";
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: an uploaded file may have walraft's own tables, also of a later version, but no other table of keys`, async () => {
+  Deno.test(`${engine}: an upload may contain system tables, even newer ones, but not a modified idempotency table`, async () => {
     await check(engine);
     await check(engine, SYSTEM_TABLE);
     const database = await SqlDatabase.open();
@@ -72,7 +72,7 @@ Deno.test("an upload with an unsupported virtual table is rejected, and the erro
 });
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: an uploaded file in UTF-16 is taken`, async () => {
+  Deno.test(`${engine}: a UTF-16 upload is accepted`, async () => {
     for (const encoding of ["UTF-16le", "UTF-16be"] as const) await checkFile(engine, utf16File(encoding));
   });
 }

@@ -73,7 +73,7 @@ Deno.test("a query that reads a corrupt Raft log page fails with data_damaged an
 });
 
 for (const pageNumber of [1, 50]) {
-  Deno.test(`a write that needs damaged page ${pageNumber} replicates nothing of its batch and reports it (promise 5)`, async () => {
+  Deno.test(`a write that reads corrupt page ${pageNumber} reports it and replicates none of its batch (promise 5)`, async () => {
     const bench = await fillFile();
     bench.disk.flipBit("db/main.db", (pageNumber - 1) * PAGE + 200, 1);
     const tip = bench.log.lastIndex();
@@ -161,7 +161,7 @@ Deno.test("a power failure at any step of a checkpoint leaves all pages readable
     await rejects(crashing.checkpoint());
     disk.crash();
     const reopened = await StoreFixture.open(disk, PAGE);
-    for (const repeat of ["after the crash", "after the repeat"]) {
+    for (const repeat of ["after the crash", "after the retry"]) {
       const view = reopened.openView();
       deepStrictEqual(await reopened.read(view, COUNT), expected, `${repeat}, operation ${number}`);
       deepStrictEqual((await reopened.read(view, "PRAGMA integrity_check")).rows, [["ok"]]);

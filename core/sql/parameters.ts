@@ -57,13 +57,13 @@ function bindValue(statement: EngineStatement, index: number, value: SqlParamete
   else if (typeof value === "boolean") statement.bindInteger(index, value ? 1 : 0);
   else if (typeof value === "bigint") {
     if (value < INT64_MIN || value > INT64_MAX) {
-      throw mismatch(`${value} for parameter ${name()} does not fit into 64 bits`);
+      throw mismatch(`the value ${value} for parameter ${name()} does not fit in 64 bits`);
     }
     statement.bindInteger(index, value);
   } else if (value instanceof Uint8Array) statement.bindBlob(index, value);
   else if (typeof value === "object" && typeof value.real === "number") {
     bindReal(statement, index, value.real, name);
-  } else throw mismatch(`the value for parameter ${name()} is of no type SQLite knows`);
+  } else throw mismatch(`the value for parameter ${name()} has a type that SQLite does not support`);
 }
 
 function bindNumber(statement: EngineStatement, index: number, value: number, name: () => string): void {

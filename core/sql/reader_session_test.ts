@@ -52,7 +52,7 @@ Deno.test("the schema and a cached statement's columns follow the view", async (
 });
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`statements are compiled with the schema of their view, whichever was loaded before: ${engine}`, async () => {
+  Deno.test(`statements compile against their view's schema, regardless of the one loaded before: ${engine}`, async () => {
     const database = await SqlDatabase.open();
     database.batch(["CREATE TABLE t(a)", "CREATE TABLE wide(a, b)", "INSERT INTO t VALUES (1)"]);
     database.batch(["ALTER TABLE t ADD COLUMN b DEFAULT 2", "CREATE TABLE new(a UNIQUE REFERENCES t)"]);

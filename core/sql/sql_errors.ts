@@ -42,15 +42,15 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
 
 function indexOutdated({ message }: SqliteError, details: ErrorDetails): NodeError {
   const text =
-    `Cannot run the statement: ${message}: an index does not match its table, as after a change of ` +
-    "the build of SQLite. Run REINDEX, then try again; a transaction that was open is rolled back";
+    `Cannot run the statement: ${message}: an index does not match its table, which can happen after a change of ` +
+    "SQLite build. Run REINDEX, then try again; any open transaction was rolled back";
   return new NodeError("sql_error", text, details);
 }
 
 function patternTooLong(details: ErrorDetails): NodeError {
   const limit = { name: "like_pattern_bytes", value: LIMITS.likePatternBytesMax };
-  const message = `Cannot run the statement: a pattern of LIKE or GLOB has more than ${limit.value} bytes; ` +
-    "instr() finds texts of any length";
+  const message = `Cannot run the statement: a LIKE or GLOB pattern exceeds ${limit.value} bytes; ` +
+    "use instr() to search for longer strings";
   return new NodeError("sql_error", message, { ...details, limit });
 }
 
@@ -86,22 +86,22 @@ export function inBatch(error: NodeError, index: number, count: number): NodeErr
 
 function interrupted(context: FailureContext): NodeError {
   if (context.stopped === "cancelled") {
-    return new NodeError("cancelled", "Cannot finish the statement: the caller gave up");
+    return new NodeError("cancelled", "Cannot finish the statement: the caller canceled it");
   }
-  return new NodeError("statement_timeout", "Cannot finish the statement: it ran longer than its time limit");
+  return new NodeError("statement_timeout", "Cannot finish the statement: it exceeded its time limit");
 }
 
 function exceeded(limit: { name: string; value: number }, details: ErrorDetails): NodeError {
   if (limit.name === "transaction_bytes") {
     const message =
       `Cannot run the statement: its transaction changes more than ${limit.value} bytes of pages; split it into smaller ones. ` +
-      "VACUUM and CREATE INDEX cannot be split: stop the programs that write, run walraft backup, the statement on that file " +
-      "with sqlite3, and walraft restore --replace. VACUUM is not needed to use free pages again, only to make the file smaller";
+      "VACUUM and CREATE INDEX cannot be split: stop all writers, run walraft backup, run the statement on that file " +
+      "with sqlite3, then run walraft restore --replace. Free pages are reused without VACUUM, which only shrinks the file";
     return new NodeError("transaction_too_large", message, { ...details, limit });
   }
   if (limit.name === "size_bytes") {
     const message =
-      `Cannot run the statement: the database is full, its quota is ${limit.value} bytes; delete something, or have the quota raised`;
+      `Cannot run the statement: the database is full (its quota is ${limit.value} bytes); delete data or raise the quota`;
     return new NodeError("database_full", message, { ...details, limit });
   }
   const message = `Cannot run the statement: it needs more than ${limit.value} bytes (limit ${limit.name})`;
@@ -110,6 +110,6 @@ function exceeded(limit: { name: string; value: number }, details: ErrorDetails)
 
 export function tooManyStatements(count: number): NodeError {
   const limit = { name: "statements_per_batch", value: LIMITS.statementsPerBatchMax };
-  const message = `Cannot run ${count} statements in one batch: ${limit.value} are allowed`;
+  const message = `Cannot run ${count} statements in one batch: the limit is ${limit.value}`;
   return new NodeError("bad_request", message, { limit });
 }

@@ -174,7 +174,7 @@ export class SqlSession {
     this.#checkText(sql);
     const isShort = sql.length <= LIMITS.cachedStatementLengthMax;
     const { statement, rest } = this.#prepare(settledPragma(sql) ?? sql, isShort);
-    if (statement === undefined) throw rejected("the text holds no statement");
+    if (statement === undefined) throw rejected("the SQL contains no statement");
     const compiled = new CompiledStatement(
       statement,
       sql,
@@ -184,7 +184,7 @@ export class SqlSession {
     );
     if (withoutBlank(rest) === "") return compiled;
     statement.finalize();
-    throw rejected("the text holds several statements; send them as the statements of one batch");
+    throw rejected("the SQL contains several statements; send them separately in one batch");
   }
 
   /**
@@ -228,7 +228,7 @@ export class SqlSession {
 
   #checkText(sql: string): void {
     if (sql.includes("\0")) {
-      throw rejected("the text holds a NUL character, at which SQLite would stop reading");
+      throw rejected("the SQL contains a NUL character, and SQLite would ignore everything after it");
     }
     const depthMax = this.#options.limits.expressionDepthMax;
     if (!canBeDeeperThan(depthMax, sql.length) || expressionDepth(sql, depthMax) <= depthMax) return;
@@ -404,7 +404,7 @@ function engineFailed(cause: unknown): NodeError {
   const text = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
   return new NodeError(
     "engine_failed",
-    `Cannot finish the statement: its SQLite instance was lost (${text}); nothing was changed`,
+    `Cannot finish the statement: its SQLite instance crashed (${text}); nothing was changed`,
     {},
     { cause },
   );

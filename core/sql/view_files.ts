@@ -19,7 +19,7 @@ export class ViewFiles implements EngineFileSystem {
 
   open(kind: EngineFileKind): EngineFile {
     if (kind === "database") return this.#database;
-    assert(kind === "temporary", () => `A view was asked for its ${kind}`);
+    assert(kind === "temporary", () => `SQLite tried to open a ${kind} file on a view`);
     return new TemporaryFile(this.temporarySpace);
   }
 
@@ -123,11 +123,11 @@ class ViewDatabaseFile implements EngineFile {
   }
 
   write(): boolean {
-    throw new Error("SQLite writes to a view");
+    throw new Error("SQLite tried to write to a view");
   }
 
   truncate(): void {
-    throw new Error("SQLite cuts a view");
+    throw new Error("SQLite tried to truncate a view");
   }
 
   size(): number {

@@ -120,7 +120,7 @@ function withNativeFile<T>(bytes: Uint8Array, use: (native: DatabaseSync) => T):
 }
 
 for (const seed of [1, 2, 3]) {
-  Deno.test(`a random workload has the results of native SQLite, seed ${seed} (promises 2, 4, 5)`, async () => {
+  Deno.test(`a random workload matches native SQLite, seed ${seed} (promises 2, 4, 5)`, async () => {
     const random = new SeededRandom(seed);
     const native = new DatabaseSync(":memory:");
     const pages = new MemoryPages(random.pick([512, 1024, 4096]));

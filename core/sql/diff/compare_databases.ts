@@ -103,7 +103,7 @@ class Comparison {
     }
     const tables = pairs.filter((pair) => latest(pair).type === "table");
     if (tables.length > 0) return tables;
-    throw new NodeError("not_found", `Cannot compare table ${only}: neither side has a table of that name`);
+    throw new NodeError("not_found", `Cannot compare table ${only}: neither side has a table with that name`);
   }
 
   #compare({ before, after }: Pair, task: Omit<TableTask, "copies">): ComparedTable {

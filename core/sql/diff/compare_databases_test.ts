@@ -165,7 +165,7 @@ Deno.test("compareDatabases() names the table that cannot be read", async () => 
 });
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: compareDatabases() sorts nothing where both sides have one key`, async () => {
+  Deno.test(`${engine}: compareDatabases() does not sort when both sides have the same key`, async () => {
     const shapes = [
       "(k INTEGER PRIMARY KEY, v)",
       "(k, v)",

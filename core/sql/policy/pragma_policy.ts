@@ -73,14 +73,14 @@ const CHANGING: ReadonlySet<string> = new Set([
 ]);
 
 const REASONS: ReadonlyMap<string, string> = new Map([
-  ["auto_vacuum", "auto_vacuum of a database is fixed when it is created"],
+  ["auto_vacuum", "a database's auto_vacuum mode is fixed when it is created"],
   ["encoding", "every database is created in UTF-8"],
   [
     "foreign_keys",
-    "they are on for each statement by itself; to rebuild a table that others refer to, send this PRAGMA and the other " +
-    "statements as one batch",
+    "foreign keys are always enforced for single statements; to rebuild a referenced table, send this PRAGMA and the " +
+    "other statements as one batch",
   ],
-  ["page_size", "the page size of a database is fixed when it is created"],
+  ["page_size", "a database's page size is fixed when it is created"],
 ]);
 
 /**
@@ -157,6 +157,6 @@ export function rejectPragma(name: string, argument: string): string | undefined
   if (REPORTING.has(pragma) || CHANGING.has(pragma)) return undefined;
   if (argument === "" && REPORTING_WITHOUT_ARGUMENT.has(pragma)) return undefined;
   const reason = REASONS.get(pragma) ??
-    "it would change how this node stores or runs the database, which the other nodes cannot follow";
+    "it would change how this node stores or runs the database, and the change cannot be replicated";
   return `PRAGMA ${pragma}${argument === "" ? "" : " with a value"}: ${reason}`;
 }

@@ -52,7 +52,7 @@ function isShortQuery(reader: ReaderSession, sql: string, viewIndex: number): bo
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(reader.findShort(sql), undefined, "with the first run");
+  strictEqual(reader.findShort(sql), undefined, "after the first run");
   return reader.findShort(sql) !== undefined;
 }
 
@@ -62,19 +62,19 @@ function isShortWrite(database: SqlDatabase, sql: string): boolean {
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(database.writer.isShort(sql), false, "with the first run");
+  strictEqual(database.writer.isShort(sql), false, "after the first run");
   return database.writer.isShort(sql);
 }
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`ReaderSession finds by its program whether a query is short (${engine})`, async () => {
+  Deno.test(`ReaderSession decides from a query's program whether it can run inline (${engine})`, async () => {
     const database = await SqlDatabase.open();
     for (const sql of SCHEMA) database.execute(sql);
     const reader = await database.openReader({}, engine);
     const { tip } = database.pages;
     for (const sql of SHORT) strictEqual(isShortQuery(reader, sql, tip), true, sql);
     for (const sql of LONG) strictEqual(isShortQuery(reader, sql, tip), false, sql);
-    strictEqual(reader.findShort(SHORT[0]!), undefined, "it says so once");
+    strictEqual(reader.findShort(SHORT[0]!), undefined, "an inline query is reported only once");
     reader.close();
   });
 }
@@ -103,7 +103,7 @@ const LONG_WRITES = [
 ];
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`WriterSession finds by its program whether a write is short (${engine})`, async () => {
+  Deno.test(`WriterSession decides from a write's program whether it can run inline (${engine})`, async () => {
     const database = await SqlDatabase.open();
     await database.reopenWriter(engine);
     const schema = [

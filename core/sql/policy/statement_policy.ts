@@ -153,7 +153,7 @@ export class StatementPolicy {
     if (this.#mode === "transaction") {
       if (action === Action.savepoint) return isReservedName(second) ? reserved(second) : undefined;
       if (action === Action.transaction) {
-        return `the transaction is ended by the calls for it, not by ${first}`;
+        return `${first} is not allowed here; end the transaction with the commit or rollback call`;
       }
     }
     return reject(action, first, second, database);
@@ -240,16 +240,16 @@ function reject(action: number, first: string, second: string, database: string)
   }
   if (NAMES_SECOND.has(action) && isReservedName(second)) return reserved(second);
   if (TEMPORARY_OBJECTS.has(action) || (SCHEMA_CHANGES.has(action) && database === "temp")) {
-    return "temporary tables, views and triggers belong to one connection and would vanish between two requests; " +
+    return "temporary tables, views and triggers belong to one connection and would vanish between requests; " +
       "use an ordinary table or a WITH clause";
   }
   switch (action) {
     case Action.attach:
     case Action.detach:
-      return "a statement works on one database; ATTACH and DETACH are not available";
+      return "ATTACH and DETACH are not supported, because a statement can access only one database";
     case Action.transaction:
     case Action.savepoint:
-      return "each request is a transaction of its own; send several statements as one batch instead of " +
+      return "each request is its own transaction; send several statements as one batch instead of " +
         `${action === Action.savepoint ? "SAVEPOINT" : first}`;
     case Action.pragma:
       return rejectPragma(first, second);
@@ -264,7 +264,7 @@ function reject(action: number, first: string, second: string, database: string)
 /** Plain VACUUM attaches an unnamed temporary database, whereas VACUUM INTO attaches its output file. */
 function rejectInVacuum(action: number, first: string): string | undefined {
   if (action !== Action.attach || first === "") return undefined;
-  return "VACUUM INTO would write a file of this node; download a backup instead";
+  return "VACUUM INTO would write a file on this node; download a backup instead";
 }
 
 function reserved(name: string): string {

@@ -118,7 +118,7 @@ export class LoadedModules {
     try {
       const [facts] = this.run(running, () => script.run("", ""));
       if (isObject(facts)) return facts;
-      throw rejected(`the module ${name} does not say what it has: ${facts.slice(0, 100)}`);
+      throw rejected(`the module ${name} returned an invalid description of itself: ${facts.slice(0, 100)}`);
     } finally {
       script.close();
     }
@@ -131,7 +131,7 @@ export class LoadedModules {
 
   #start(running: RunningScript, code: string): Script {
     const memory = this.#memory;
-    if (this.#engine === undefined) throw rejected("this program runs no procedures");
+    if (this.#engine === undefined) throw rejected("procedures are not available in this program");
     if (memory === undefined || !this.isReady) throw new NotPrepared();
     const run = new ProcedureRun(running, this.#deps);
     const host = {

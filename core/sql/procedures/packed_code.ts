@@ -18,6 +18,6 @@ export function unpackCode(stored: SqlValue | undefined): string {
     });
     return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
   } catch {
-    throw rejected("the code of the module is damaged: deploy it again");
+    throw rejected("the module's code is corrupt; deploy it again");
   }
 }

@@ -102,7 +102,7 @@ export class ProcedureRun implements ScriptHost {
       MISSING.exec(message.replace(/^(ReferenceError|Unhandled promise rejection): /, "")) ?? [];
     const wayOut = missing === undefined
       ? ""
-      : ": a procedure waits for nothing, so add a job, and let a program that takes it do this";
+      : ": procedures cannot wait for I/O or timers; add a job and do this in a worker";
     const details = this.#details(thrown);
     const text = `${this.#script.title} failed: ${message}${wayOut}${placeIn(details)}`;
     return new NodeError("procedure_failed", text, details);
@@ -118,7 +118,7 @@ export class ProcedureRun implements ScriptHost {
       if (error instanceof ScriptStopped) throw this.#stopped(error);
       if (error instanceof ScriptError) throw this.#failed(error.message, { stack: error.scriptStack ?? "" });
       const reason = error instanceof Error ? error.message : String(error);
-      throw this.#failed(`its engine was lost (${reason})`, {});
+      throw this.#failed(`the JavaScript engine crashed (${reason})`, {});
     }
     throw this.#failure.error;
   }
@@ -126,7 +126,8 @@ export class ProcedureRun implements ScriptHost {
   #stopped({ scriptStack }: ScriptStopped): Error {
     if (this.#deps.session.isStopped) return new SqliteError(ResultCode.interrupt, "interrupted", undefined);
     const { title, limit } = this.#script;
-    const message = `${title} was stopped: it ran for more than ${limit.value} ms beside its statements`;
+    const message =
+      `${title} was stopped: it ran for more than ${limit.value} ms, not counting its statements`;
     return new NodeError("statement_timeout", message, { limit, ...this.#details({ stack: scriptStack }) });
   }
 
@@ -204,7 +205,7 @@ const RANDOM_BYTES_MAX = 65_536;
 export function whileLoading(session: SqlSession): RunStatement {
   return ({ sql, parameters }) => {
     if (sql !== RANDOM_BYTES) {
-      throw rejected("a module has no database while it is loaded, only its procedures have");
+      throw rejected("a module has no database while it is loading; run statements inside its procedures");
     }
     const [count] = Object.values(parameters ?? []);
     if (typeof count !== "number" || count > RANDOM_BYTES_MAX) {
@@ -220,7 +221,7 @@ function parseValues(values: string): SqlParameters {
   try {
     return toParameters(JSON.parse(values));
   } catch {
-    throw rejected("its values are neither a list nor an object in JSON, with each value as the API has it");
+    throw rejected("its values must be a JSON array or object, with each value encoded as in the HTTP API");
   }
 }
 
@@ -248,7 +249,9 @@ function toThrown(text: string): ThrownError {
     thrown = { message: undefined };
   }
   if (!text.startsWith("!") || typeof thrown?.message !== "string") {
-    return { message: "The function walraft has returned neither = and a result nor ! and an error" };
+    return {
+      message: "The function walraft returned neither = followed by a result nor ! followed by an error",
+    };
   }
   const { name, message, code, stack, statement } = thrown;
   return {

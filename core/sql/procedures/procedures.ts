@@ -132,14 +132,16 @@ export class Procedures {
   #call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
     const call = parseCall(sql);
     if (call === undefined) {
-      throw rejected("a call is written CALL module.procedure(input), where the input is a text of JSON");
+      throw rejected("the syntax is CALL module.procedure(input), where the input is a JSON string");
     }
     const input = this.#inputOf(call, parameters);
     const { module, procedure } = call;
     const builtIn = Object.hasOwn(BUILT_IN, module) ? BUILT_IN[module] : undefined;
     if (builtIn !== undefined) return [this.#runBuiltIn(builtIn, call, input, context), null];
     if (this.#modules.isRunning) {
-      throw rejected("a procedure calls another one as a function of its own module");
+      throw rejected(
+        "a procedure cannot CALL another user procedure; call it as a function of the same module",
+      );
     }
     const known = this.#modules.find(module);
     const { procedures, reads, toSource } = known;
@@ -202,14 +204,14 @@ export class Procedures {
     if (argument === "(?)" && typeof only === "string") return only;
     return this.#readArgument(argument, ({ engine, isReadOnly }) => {
       if (!isReadOnly || engine.columnCount() !== 1) {
-        throw rejected("a procedure has one argument, a text of JSON");
+        throw rejected("a procedure takes one argument, a JSON string");
       }
       bindParameters(engine, parameters);
       engine.step();
       const type = engine.columnType(0);
       if (type === StorageClass.null) return "null";
       if (type === StorageClass.blob) {
-        throw rejected("the argument of a procedure is a text of JSON, not a blob");
+        throw rejected("a procedure's argument must be a JSON string, not a blob");
       }
       return UTF8.decode(engine.columnText(0));
     });
@@ -223,7 +225,7 @@ export class Procedures {
       throw rejected(
         `${
           argument.slice(0, 100)
-        } is no input of a procedure (${error.message}): put the JSON in quotes, as in ` +
+        } is not a valid procedure input (${error.message}): put the JSON in quotes, as in ` +
           `CALL orders.buy('{"item":7}'); the only other argument allowed is the literal 'plain' or 'tagged'`,
       );
     }
@@ -261,7 +263,7 @@ function rowsOfBatch(
   statements: readonly UserStatement[],
   runBatch: ProcedureContext["runBatch"],
 ): readonly (readonly OwnRow[])[] {
-  if (runBatch === undefined) throw rejected("a procedure that only reads runs no batch");
+  if (runBatch === undefined) throw rejected("a read-only procedure cannot run a batch");
   const writer = new ResultWriters().get("json", "objects");
   const toRun = statements.map(({ sql, params = [] }) => ({ sql, parameters: toParameters(params) }));
   const { bytes } = runBatch(toRun, { writer, format: "json", limits: RESPONSE_LIMITS });

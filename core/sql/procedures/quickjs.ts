@@ -139,7 +139,7 @@ class Memory implements ScriptMemory {
 
   load(code: string, host: ScriptHost): Script {
     const engine = this.#engine;
-    if (engine === undefined) throw new ScriptError("The memory of the scripts is closed");
+    if (engine === undefined) throw new ScriptError("The script memory is closed");
     return this.use(() => {
       const script = new QuickJsScript(engine, this.#instance!, host, this);
       this.#scripts.add(script);
@@ -219,7 +219,7 @@ class QuickJsScript implements Script {
     this.#asyncWork!.reset();
     this.#function = context.getProp(context.global, "walraft");
     if (context.typeof(this.#function) === "function") return;
-    throw new ScriptError("The text defines no function walraft: walraft deploy makes one that does");
+    throw new ScriptError("The code defines no function walraft; build the module with walraft deploy");
   }
 
   run(name: string, input: string): string {
@@ -250,7 +250,7 @@ class QuickJsScript implements Script {
       context.typeof(returned) === "string" ? context.getString(returned) : undefined
     );
     if (text !== undefined) return text;
-    throw new ScriptError("The function walraft has returned no text; it cannot be async");
+    throw new ScriptError("The function walraft did not return a string; it cannot be async");
   }
 
   /** @returns the error of the call, if its asynchronous work failed or cannot finish */
@@ -287,7 +287,7 @@ class QuickJsScript implements Script {
   }
 
   #mustBeOpen(): QuickJSContext {
-    if (this.#context === undefined) throw new ScriptError("The memory of the scripts is closed");
+    if (this.#context === undefined) throw new ScriptError("The script memory is closed");
     return this.#context;
   }
 

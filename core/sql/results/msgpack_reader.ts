@@ -29,7 +29,7 @@ export class MsgpackReader {
     if ((tag >= 0xa0 && tag <= 0xbf) || (tag >= 0xd9 && tag <= 0xdb)) return "text";
     if (tag >= 0xc4 && tag <= 0xc6) return "blob";
     if (tag === 0xcb) return "float";
-    assert(tag === 0xc0, () => `An answer of the node holds the unexpected tag ${tag}`);
+    assert(tag === 0xc0, () => `Unexpected msgpack tag ${tag} in a response`);
     return "null";
   }
 
@@ -38,7 +38,7 @@ export class MsgpackReader {
     if (tag >= 0x90 && tag <= 0x9f) return tag & 0x0f;
     assert(
       tag === 0xdc || tag === 0xdd,
-      () => `An answer of the node holds tag ${tag} where an array must be`,
+      () => `Expected an array in a response, but found msgpack tag ${tag}`,
     );
     return this.#unsigned(tag === 0xdc ? 2 : 4);
   }
@@ -47,7 +47,7 @@ export class MsgpackReader {
   mapLength(): number {
     const tag = this.#tag();
     if (tag >= 0x80 && tag <= 0x8f) return tag & 0x0f;
-    assert(tag === 0xde || tag === 0xdf, () => `An answer of the node holds tag ${tag} where a map must be`);
+    assert(tag === 0xde || tag === 0xdf, () => `Expected a map in a response, but found msgpack tag ${tag}`);
     return this.#unsigned(tag === 0xde ? 2 : 4);
   }
 
@@ -66,7 +66,7 @@ export class MsgpackReader {
     if (tag >= 0xcc && tag <= 0xce) return this.#unsigned(bytes);
     assert(
       tag >= 0xd0 && tag <= 0xd3,
-      () => `An answer of the node holds tag ${tag} where an integer must be`,
+      () => `Expected an integer in a response, but found msgpack tag ${tag}`,
     );
     this.offset += bytes;
     if (tag === 0xd0) return this.#view.getInt8(at);
@@ -79,7 +79,7 @@ export class MsgpackReader {
 
   float(): number {
     const tag = this.#tag();
-    assert(tag === 0xcb, () => `An answer of the node holds tag ${tag} where a float must be`);
+    assert(tag === 0xcb, () => `Expected a float in a response, but found msgpack tag ${tag}`);
     this.offset += 8;
     return this.#view.getFloat64(this.offset - 8);
   }
@@ -146,7 +146,7 @@ function lengthBytes(tag: number): number {
     default:
       assert(
         tag === 0xc6 || tag === 0xdb,
-        () => `An answer of the node holds tag ${tag} where bytes must be`,
+        () => `Expected a string or blob in a response, but found msgpack tag ${tag}`,
       );
       return 4;
   }

@@ -13,7 +13,9 @@ export function encoderOf(format: ResultFormat): ValueEncoder | undefined {
 /** @param fields an object whose values are objects, arrays or `SqlValue`s */
 export function encodeFields(fields: object, format: ResultFormat): EncodedFields {
   const encoder = encoderOf(format);
-  if (encoder === undefined) throw new NodeError("bad_request", `Cannot answer in the format ${format}`);
+  if (encoder === undefined) {
+    throw new NodeError("bad_request", `Cannot encode the response in the format ${format}`);
+  }
   writeFields(encoder, fields);
   return { format, count: Object.keys(fields).length, bytes: encoder.take() };
 }

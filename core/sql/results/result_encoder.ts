@@ -66,7 +66,7 @@ function writeColumn(writer: ResultWriter, statement: EngineStatement, column: n
 function tooLarge(what: string, name: string, value: number): NodeError {
   return new NodeError(
     "result_too_large",
-    `Cannot return more than ${value} ${what} (limit ${name}); ask for less with LIMIT, or fetch it in parts`,
+    `Cannot return more than ${value} ${what} (limit ${name}); add a LIMIT, or fetch the result in parts`,
     { limit: { name, value } },
   );
 }

@@ -43,6 +43,6 @@ export class ResultWriters {
 function unknownFormat(format: ResultFormat): NodeError {
   return new NodeError(
     "statement_refused",
-    `Cannot run the statement: its answer is wanted in the format ${format}, which this member does not know; upgrade it`,
+    `Cannot run the statement: this node does not support the result format ${format}; upgrade it`,
   );
 }

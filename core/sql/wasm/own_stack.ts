@@ -42,7 +42,7 @@ export function exposeStackPointer(wasm: Uint8Array): Uint8Array<ArrayBuffer> {
       hasStackPointer = wasm[content] === I32 && wasm[content + 1] === MUTABLE;
     }
     if (id === EXPORT_SECTION) {
-      assert(hasStackPointer, "The first global of this build of SQLite is not a stack pointer");
+      assert(hasStackPointer, "The first global of this SQLite build is not a stack pointer");
       const count = readUnsigned(wasm, size.next);
       const name = new TextEncoder().encode(STACK_POINTER);
       const content = [...unsigned(count.value + 1), ...wasm.subarray(count.next, end)];
@@ -56,13 +56,13 @@ export function exposeStackPointer(wasm: Uint8Array): Uint8Array<ArrayBuffer> {
     }
     position = end;
   }
-  throw new Error("This build of SQLite exports nothing");
+  throw new Error("This SQLite build exports nothing");
 }
 
 /** Must be called before any other code runs in the instance. */
 export function moveStack(exports: WebAssembly.Exports, allocate: (bytes: number) => number): void {
   const bottom = allocate(STACK_BYTES);
-  assert(bottom !== 0, "There is no memory for the stack of SQLite");
+  assert(bottom !== 0, "Cannot allocate SQLite's stack: out of memory");
   const top = bottom + STACK_BYTES;
   (exports[STACK_POINTER] as WebAssembly.Global).value = top - top % STACK_ALIGNMENT;
 }

@@ -27,6 +27,6 @@ Deno.test("exposeStackPointer() rejects a module without a stack pointer", () =>
   for (let length = 0; length < withGlobal(1).length; length += 1) {
     const cut = (): WebAssembly.Module =>
       new WebAssembly.Module(exposeStackPointer(withGlobal(1).slice(0, length)));
-    assert.throws(cut, Error, `cut after ${length} bytes`);
+    assert.throws(cut, Error, `truncated to ${length} bytes`);
   }
 });

@@ -91,9 +91,9 @@ class SqliteWasmInstance implements SqliteInstance {
     moveStack(this.#exports, this.#c.malloc);
     // The WebAssembly memory's maximum enforces the limit, so SQLite's own accounting is unnecessary.
     let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
-    assert(code === ResultCode.ok, () => `Cannot switch off memory accounting: SQLite answers ${code}`);
+    assert(code === ResultCode.ok, () => `Cannot disable memory accounting: SQLite returned ${code}`);
     code = this.#c.sqlite3_initialize();
-    assert(code === ResultCode.ok, () => `Cannot initialize: SQLite answers ${code}`);
+    assert(code === ResultCode.ok, () => `Cannot initialize: SQLite returned ${code}`);
   }
 
   registerVfs(vfs: SqliteVfs): number {
@@ -107,7 +107,7 @@ class SqliteWasmInstance implements SqliteInstance {
 
   configure(db: number): void {
     const code = this.#withText(TEMPORARY_FILES, (sql) => this.#c.sqlite3_exec(db, sql, 0, 0, 0));
-    assert(code === ResultCode.ok, () => `Cannot configure the connection: SQLite answers ${code}`);
+    assert(code === ResultCode.ok, () => `Cannot configure the connection: SQLite returned ${code}`);
     for (const name of FORBIDDEN_MODULES) {
       // Registering a module without methods removes the existing module with that name.
       this.#withText(name, (pointer) => this.#c.sqlite3_create_module(db, pointer, 0, 0));
@@ -170,7 +170,7 @@ class SqliteWasmInstance implements SqliteInstance {
 
   #address(name: string): number {
     const address = this.#addresses.get(name);
-    assert(address !== undefined, () => `No C function is called ${name}`);
+    assert(address !== undefined, () => `Unknown C function ${name}`);
     return address;
   }
 

@@ -45,7 +45,7 @@ export class SqliteWasmMemory {
     for (let position = pointer;; position += 1) {
       const byte = bytes[position];
       if (byte === 0) return result;
-      if (byte === undefined) throw new Error(`SQLite gave address ${pointer}, where no text ends`);
+      if (byte === undefined) throw new Error(`SQLite returned an unterminated string at address ${pointer}`);
       if (byte > 0x7f) return UTF8.decode(bytes.subarray(pointer, bytes.indexOf(0, position)));
       result += String.fromCharCode(byte);
     }

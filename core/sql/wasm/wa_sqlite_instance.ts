@@ -106,7 +106,7 @@ class WaSqliteInstance implements SqliteInstance {
     module.HEAP32[values >> 2] = 1;
     const configured = module._sqlite3_config(CONFIG_MEMORY_STATUS, values);
     module._free(values);
-    assert(configured === 0, () => `Cannot switch on memory accounting: SQLite answers ${configured}`);
+    assert(configured === 0, () => `Cannot enable memory accounting: SQLite returned ${configured}`);
     module._main(0, 0);
     module._sqlite3_hard_heap_limit64(this.#heapBytesMax, 0);
   }

@@ -156,7 +156,7 @@ export class WasmConnection implements EngineConnection {
       }
     };
     const code = this.#instance.setAuthorizer(this.#db, callback);
-    assert(code === 0, () => `Cannot set the authorizer: SQLite answers ${code}`);
+    assert(code === 0, () => `Cannot set the authorizer: SQLite returned ${code}`);
   }
 
   setProgressHandler(operations: number, shouldStop: () => boolean): void {
@@ -177,7 +177,7 @@ export class WasmConnection implements EngineConnection {
 
   setOption(option: number, on: boolean): void {
     const code = this.#instance.setOption(this.#db, option, on);
-    assert(code === 0, () => `Cannot set option ${option}: SQLite answers ${code}`);
+    assert(code === 0, () => `Cannot set option ${option}: SQLite returned ${code}`);
   }
 
   watchRows(watcher: RowWatcher | undefined): boolean {
@@ -188,7 +188,7 @@ export class WasmConnection implements EngineConnection {
       try {
         watcher(ROW_CHANGES[operation]!, names.at(table));
       } catch (error) {
-        this.#authorizerFailure ??= error ?? new Error("Unknown failure in the watcher of rows");
+        this.#authorizerFailure ??= error ?? new Error("Unknown failure in the row watcher");
       }
     });
     instance.setRowHook(this.#db, hook);
@@ -200,7 +200,7 @@ export class WasmConnection implements EngineConnection {
       this.#db,
       addedFunction(this.#module, name, added, shouldStop),
     );
-    assert(code === 0, () => `Cannot add ${name}(): SQLite answers ${code}`);
+    assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
   }
 
   checkpointTruncate(): void {

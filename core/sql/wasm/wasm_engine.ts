@@ -29,7 +29,7 @@ export class WasmEngine implements SqlEngine {
     this.sqliteVersion = module.UTF8ToString(module._sqlite3_libversion());
     this.#bridge = new VfsBridge(module, host);
     const registered = instance.registerVfs(this.#bridge);
-    assert(registered === 0, () => `Cannot register the VFS: SQLite answers ${registered}`);
+    assert(registered === 0, () => `Cannot register the VFS: SQLite returned ${registered}`);
   }
 
   open(mode: "read_only" | "read_write"): EngineConnection {
@@ -53,7 +53,7 @@ export class WasmEngine implements SqlEngine {
     const connection = new WasmConnection(this.#instance, this.#bridge, db);
     for (const replacement of [linearInstr(module), connection.changesFunction()]) {
       const replaced = this.#instance.replaceFunction(db, replacement);
-      assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite answers ${replaced}`);
+      assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite returned ${replaced}`);
     }
     return connection;
   }

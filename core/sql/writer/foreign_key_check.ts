@@ -97,9 +97,9 @@ export class ForeignKeyCheck {
     if (counts.size === 0) return;
     const rows = [...counts].map(([table, count]) => `${table} (${count})`).join(" and ");
     const message = changed === undefined
-      ? `Cannot commit the batch: FOREIGN KEY constraint failed: rows of ${rows} refer to rows that it has removed or never had; ` +
-        'keep those, or change what refers to them; with foreign_keys "unchecked" nothing is looked at'
-      : `Cannot change the table ${changed}: FOREIGN KEY constraint failed: rows of ${rows} would refer to rows that are not there`;
+      ? `Cannot commit the batch: FOREIGN KEY constraint failed: rows of ${rows} refer to rows that were deleted or never existed; ` +
+        'keep the referenced rows, update the references, or skip this check with foreign_keys "unchecked"'
+      : `Cannot change the table ${changed}: FOREIGN KEY constraint failed: rows of ${rows} would refer to rows that do not exist`;
     throw new NodeError("constraint_failed", message, { sqlite_code: FOREIGN_KEY_FAILED });
   }
 
@@ -188,7 +188,7 @@ function tooMany(): NodeError {
   const limit = { name: "foreign_key_violations", value: LIMITS.foreignKeyViolationsMax };
   return new NodeError(
     "constraint_failed",
-    `Cannot tell which foreign keys the batch breaks: more than ${limit.value} refer to missing rows; ` +
+    `Cannot check the batch's foreign keys: more than ${limit.value} values refer to missing rows; ` +
       'repair them first (PRAGMA foreign_key_check lists them), or send the batch with foreign_keys "unchecked"',
     { limit, sqlite_code: FOREIGN_KEY_FAILED },
   );

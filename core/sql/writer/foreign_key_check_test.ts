@@ -29,7 +29,7 @@ const rebuild = (rows: string): string[] => [
 ];
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`a table is rebuilt without foreign keys, and the rows that refer to it stay (${engine})`, async () => {
+  Deno.test(`rebuilding a table with foreign keys off keeps the rows that reference it (${engine})`, async () => {
     const database = await openFamily(engine);
     database.batch(rebuild(""), checked);
     assert.deepEqual(await database.rows("SELECT id, parent_id FROM child"), [[1, 1], [2, 1], [3, 2], [
@@ -42,7 +42,7 @@ for (const engine of ENGINE_NAMES) {
     assert.deepEqual(await database.rows("SELECT id FROM child"), [[3], [9]]);
   });
 
-  Deno.test(`a batch that leaves rows without those they refer to is refused (${engine})`, async () => {
+  Deno.test(`a batch that leaves dangling references is rejected (${engine})`, async () => {
     const database = await openFamily(engine);
     const error = errorOf(() => database.batch(rebuild("WHERE id <> 2"), checked));
     assert.equal(error.code, "constraint_failed");
@@ -126,9 +126,9 @@ Deno.test("existing violations are still tolerated after a batch renames their t
   const columns = "(id INTEGER PRIMARY KEY, parent_id REFERENCES parent(id))";
   const taken: Record<string, string[]> = {
     "renamed alone": [rename],
-    "looked at under the old name": ["UPDATE parent SET name = 'c'", rename],
-    "looked at under the new name": [rename, "UPDATE parent SET name = 'c'", "UPDATE kid SET id = id + 100"],
-    "back again": [rename, "UPDATE parent SET name = 'c'", "ALTER TABLE kid RENAME TO child"],
+    "checked under the old name": ["UPDATE parent SET name = 'c'", rename],
+    "checked under the new name": [rename, "UPDATE parent SET name = 'c'", "UPDATE kid SET id = id + 100"],
+    "renamed back": [rename, "UPDATE parent SET name = 'c'", "ALTER TABLE kid RENAME TO child"],
     "names exchanged": [
       `CREATE TABLE other${columns}`,
       rename,

@@ -42,7 +42,7 @@ export class IdempotencyStore {
     if (length === 0 || length > LIMITS.idempotencyKeyLengthMax) {
       throw new NodeError(
         "bad_request",
-        `Cannot use an idempotency key of ${length} characters: 1 to ${LIMITS.idempotencyKeyLengthMax} are allowed`,
+        `Cannot use an idempotency key of ${length} characters: the length must be 1 to ${LIMITS.idempotencyKeyLengthMax}`,
         { field: "idempotency_key" },
       );
     }

@@ -149,7 +149,7 @@ function insertOnce(database: SqlDatabase, idempotencyKey: string, keyTable?: Ke
 }
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: the table of keys takes the name that all members know, with all that is in it`, async () => {
+  Deno.test(`${engine}: the key table is renamed to the name that all nodes support and keeps its contents`, async () => {
     const database = await openTable();
     await database.reopenWriter(engine);
     const steps = [
@@ -295,7 +295,7 @@ Deno.test("keys are kept for a day and expire soon after, across sessions", asyn
 });
 
 for (const step of [-25, 25, -24 * 365 * 30, 24 * 365 * 30]) {
-  Deno.test(`keys are known for a day when the clock is wrong by ${step} hours for a while (promise 5)`, async () => {
+  Deno.test(`keys are kept for a day when the clock is temporarily off by ${step} hours (promise 5)`, async () => {
     const days = new KeyedDays(await openTable());
     days.pass(12);
     for (const by of [step, -step]) {
@@ -308,7 +308,7 @@ for (const step of [-25, 25, -24 * 365 * 30, 24 * 365 * 30]) {
     assert.equal(days.hoursKnown, 24);
     days.pass(48);
     const { hoursKnown } = days;
-    assert.ok(hoursKnown >= 24 && hoursKnown <= 30, `${hoursKnown} hours are known`);
+    assert.ok(hoursKnown >= 24 && hoursKnown <= 30, `keys are stored for ${hoursKnown} hours`);
   });
 }
 

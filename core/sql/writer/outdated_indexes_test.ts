@@ -77,7 +77,7 @@ Deno.test("a transaction that hits an outdated index is rolled back, and REINDEX
 });
 
 for (const [engine, other] of [ENGINE_NAMES, ENGINE_NAMES.toReversed()]) {
-  Deno.test(`a small database that ${engine} has written is taken over by ${other} with its first write, once`, async () => {
+  Deno.test(`a small database written by ${engine} is reindexed once by ${other}, on the first write`, async () => {
     const database = await SqlDatabase.open({ engine: engine! });
     for (const sql of [...SCHEMA, "PRAGMA user_version = 7"]) database.execute(sql);
     await database.reopenWriter(other);

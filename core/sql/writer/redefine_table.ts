@@ -85,7 +85,7 @@ function makeDraft(session: SqlSession, table: string, definition: string): Stor
   while (session.examine(isThere, [name], () => true).length > 0) name += "~";
   session.use(`CREATE TABLE ${quoted(name)} ${definition}`, ({ engine }) => engine.step());
   const draft = storedTable(session, name);
-  if (draft === undefined) throw rejected("a table has columns in parentheses");
+  if (draft === undefined) throw rejected("a table definition must list its columns in parentheses");
   return draft;
 }
 
@@ -150,9 +150,13 @@ function checkRows(session: SqlSession, table: string): void {
   const [found = "ok"] = session.examine(`PRAGMA quick_check(${quoted(table)})`, [], text);
   if (found === "ok") return;
   const isNull = found.startsWith("NULL value");
-  throw new NodeError("constraint_failed", `Cannot change the table ${table}: its rows have a ${found}`, {
-    sqlite_code: isNull ? NOT_NULL_FAILED : CHECK_FAILED,
-  });
+  throw new NodeError(
+    "constraint_failed",
+    `Cannot change the table ${table}: existing rows violate the new definition (${found})`,
+    {
+      sqlite_code: isNull ? NOT_NULL_FAILED : CHECK_FAILED,
+    },
+  );
 }
 
 /**

@@ -72,7 +72,7 @@ const COLUMNS = "id INTEGER PRIMARY KEY AUTOINCREMENT, customer_id INT, note";
 const ALL = same("id", "customer_id", "note", "n");
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`a definition that stores rows as they are changes a text, and holds from then on (${engine})`, async () => {
+  Deno.test(`a storage-compatible definition changes only the schema and is then enforced (${engine})`, async () => {
     const database = await openShop(engine);
     const [schema, rows] = [await database.rows(SCHEMA), await database.rows(ROWS)];
     const pages = redefine(
@@ -99,7 +99,7 @@ for (const engine of ENGINE_NAMES) {
     );
   });
 
-  Deno.test(`a definition that stores rows differently copies them with all that belongs to them (${engine})`, async () => {
+  Deno.test(`a definition with different storage copies the rows and keeps indexes and triggers (${engine})`, async () => {
     const database = await openShop(engine);
     const schema = await database.rows(SCHEMA);
     const rows = await database.rows('SELECT id, CAST(n AS TEXT), note FROM "order" ORDER BY id');

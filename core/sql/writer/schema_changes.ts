@@ -39,7 +39,9 @@ function changeOf(sql: string, parameters: SqlParameters): Change {
     if (first === undefined || second === undefined) throw rejected(`${sql} needs two names`);
     return (session) => renameIndex(session, first, second);
   }
-  if (third === undefined) throw rejected(`${sql} needs a name, a definition, and where values come from`);
+  if (third === undefined) {
+    throw rejected(`${sql} needs a table name, a definition and a list of column sources`);
+  }
   const change = { table: first!, definition: second!, sources: sourcesOf(third) };
   return (session, foreignKeys) => {
     if (isReservedName(change.table)) throw rejected(`the name ${change.table} belongs to walraft`);

@@ -146,7 +146,7 @@ export class WalMemory implements EngineFile {
     const start = position % chunkBytes;
     assert(
       chunk !== undefined && start + length <= chunkBytes,
-      () => `SQLite used ${length} bytes of the WAL at ${offset}, which is not a frame`,
+      () => `SQLite accessed ${length} bytes of the WAL at offset ${offset}, which is not within a frame`,
     );
     return [chunk, start];
   }
@@ -202,7 +202,7 @@ export class WalMemory implements EngineFile {
 
   /** SQLite truncates the WAL only to zero, at the end of a checkpoint. */
   truncate(size: number): void {
-    assert(size === 0, () => `SQLite cuts the WAL to ${size} bytes, expected 0`);
+    assert(size === 0, () => `SQLite truncated the WAL to ${size} bytes, expected 0`);
     assert(
       this.#deliveredFrames === this.#committedFrames,
       "The WAL is emptied before its frames are delivered",

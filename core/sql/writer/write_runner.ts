@@ -190,7 +190,9 @@ export class WriteRunner {
     this.#note(compiled);
     // Rolling back to a savepoint may undo schema changes.
     this.#changedSchema ||= compiled.facts.savepoint === "ROLLBACK";
-    if (compiled.isVacuum) throw rejected("VACUUM is a transaction of its own; send it outside of one");
+    if (compiled.isVacuum) {
+      throw rejected("VACUUM cannot run inside a transaction; send it as a separate request");
+    }
     const run = () => this.#statement(compiled, parameters, target);
     const mayFailLate = !compiled.isReadOnly && (compiled.returnsRows || compiled.facts.altersTable);
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
@@ -372,7 +374,7 @@ export class WriteRunner {
       this.#note(compiled);
       this.foreignKeys.beforeChange(compiled.facts);
       if (compiled.isVacuum) {
-        throw rejected("VACUUM is a transaction of its own; send it with execute, without a key");
+        throw rejected("VACUUM cannot run inside a batch; send it with execute, without an idempotency key");
       }
       return this.#writeResult(compiled, parameters, target);
     });
@@ -444,7 +446,7 @@ export class WriteRunner {
     const { bytes, count } = job.kind === "batch"
       ? this.#batch(job, target)
       : this.#insideOwn(onlyStatement(job), target);
-    assert(this.#wal.commits === totalBefore, "A keyed request committed before its answer was stored");
+    assert(this.#wal.commits === totalBefore, "A keyed request committed before its response was stored");
     const response = new Uint8Array(bytes.length + 1);
     response[0] = MSGPACK_FIXED_MAP | count;
     response.set(bytes, 1);
@@ -463,8 +465,8 @@ export class WriteRunner {
       if (compiled.isVacuum) {
         throw rejected(
           this.#dryRun === undefined
-            ? "VACUUM cannot have an idempotency key; send it without one, and again if there is no answer"
-            : "VACUUM changes no rows, so that a dry run has nothing to tell",
+            ? "VACUUM cannot have an idempotency key; send it without one, and retry if there is no response"
+            : "VACUUM changes no rows, so a dry run has nothing to report",
         );
       }
       return this.#statement(compiled, parameters, target);
@@ -521,6 +523,6 @@ function onlyStatement(job: WriteJob): Statement {
 
 function declaredToRead(): NodeError {
   const message =
-    "Cannot run the statement: it writes, and its procedure is declared to read; take it out of reads()";
+    "Cannot run the statement: it writes, but its procedure is declared to read; remove the procedure from reads()";
   return new NodeError("read_only", message);
 }

@@ -122,7 +122,7 @@ class WriterDatabaseFile implements EngineFile {
     const length = Math.min(into.length, this.#pageSize - start);
     assert(
       length === into.length,
-      () => `SQLite reads ${into.length} bytes at ${offset}, over a page border`,
+      () => `SQLite read ${into.length} bytes at offset ${offset}, across a page boundary`,
     );
     this.#readPage(pageNumber, this.#scratch);
     into.set(this.#scratch.subarray(start, start + length));
@@ -140,7 +140,7 @@ class WriterDatabaseFile implements EngineFile {
   write(bytes: Uint8Array, offset: number): boolean {
     assert(
       offset % this.#pageSize === 0 && bytes.length === this.#pageSize,
-      () => `SQLite writes ${bytes.length} bytes at ${offset} of the database, expected a page`,
+      () => `SQLite wrote ${bytes.length} bytes at offset ${offset} of the database, expected a whole page`,
     );
     const pageNumber = offset / this.#pageSize + 1;
     this.overlay.put(pageNumber, bytes, this.#lastBatch);

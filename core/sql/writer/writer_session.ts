@@ -221,7 +221,7 @@ export class WriterSession {
   ): WriteBatch {
     const results: WriteResult[] = [];
     let responseBytes = 0;
-    assert(!this.hasTransaction, "A batch came while a transaction is open");
+    assert(!this.hasTransaction, "A batch arrived while a transaction was open");
     this.#checkpointWhenLarge();
     if (this.#stopsAtPages && this.#leavesIndexes()) {
       return { results, pages: [], pageCount: this.#files.wal.pageCount };
@@ -332,7 +332,7 @@ export class WriterSession {
     if (wal.undeliveredBytes > transactionBytesMax || responseBytes > resultBytesMax) {
       const error = new NodeError(
         "queue_full",
-        "Cannot run the request now: the writes before it were very large",
+        "Cannot run the request now: the writes ahead of it were very large; try again",
       );
       return { ok: false, error: toErrorRecord(error) };
     }
@@ -357,7 +357,7 @@ export class WriterSession {
   #died(jobs: readonly WriteJob[], diedAt: number, last: WriteResult | undefined): WriteBatch {
     const lost = new NodeError(
       "engine_failed",
-      "Cannot finish the request: the SQLite instance was lost by another one; nothing was changed",
+      "Cannot finish the request: another request crashed the SQLite instance; nothing was changed",
     );
     const culprit: WriteResult = last?.ok === false ? last : { ok: false, error: toErrorRecord(lost) };
     const results = jobs.map((_, index): WriteResult =>

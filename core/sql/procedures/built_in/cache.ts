@@ -63,7 +63,7 @@ export const CACHE: BuiltInModule = {
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
         throw wrong(
           "keys",
-          `is ${JSON.stringify(keys)}: it can be a key, the beginning of keys as in user:*, or *`,
+          `is ${JSON.stringify(keys)}, but must be a key, a prefix such as user:*, or *`,
         );
       }
       const isPattern = keys.endsWith("*");
@@ -142,13 +142,13 @@ function mustBeKey({ key }: Fields): string {
   if (typeof key === "string" && key !== "" && key.length <= LIMITS.cacheKeyLengthMax && !key.includes("*")) {
     return key;
   }
-  throw wrong("key", `must be a text of 1 to ${LIMITS.cacheKeyLengthMax} characters without *`);
+  throw wrong("key", `must be a string of 1 to ${LIMITS.cacheKeyLengthMax} characters without *`);
 }
 
 function mustFit(key: string, value: string): void {
   if (value.length <= LIMITS.cacheValueLengthMax) return;
   const limit = { name: "cache_value_length", value: LIMITS.cacheValueLengthMax };
   const message =
-    `Cannot cache ${key}: its value has ${value.length} characters as JSON, ${limit.value} are allowed`;
+    `Cannot cache ${key}: its value has ${value.length} characters as JSON; the limit is ${limit.value}`;
   throw new NodeError("bad_request", message, { limit });
 }

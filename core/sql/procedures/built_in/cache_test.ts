@@ -71,5 +71,5 @@ Deno.test("a full cache evicts the least recently used entries first", async () 
   cache.call("limit", { bytes: 1_500 });
   assert.deepEqual(cache.having("a", "b", "c", "d"), ["d"]);
   const sizes = await cache.database.rows("SELECT key, size FROM sqlite_walraft_cache ORDER BY key");
-  assert.equal(sizes[0]![1], sizes[1]![1], "the first row has the size of all others");
+  assert.equal(sizes[0]![1], sizes[1]![1], "the first row stores the total size of all entries");
 });

@@ -33,7 +33,7 @@ export function matchesById(tables: SystemTables, fields: Fields): boolean {
 
 function stateOf({ state = null }: Fields): string | null {
   if (state === null || state === "waiting" || state === "running" || state === "failed") return state;
-  throw wrong("state", `is ${JSON.stringify(state)}: it can be waiting, running or failed`);
+  throw wrong("state", `is ${JSON.stringify(state)}, but must be waiting, running or failed`);
 }
 
 export function listed(tables: SystemTables, fields: Fields): readonly OwnRow[] {

@@ -93,7 +93,7 @@ export function jobsOf(input: unknown, known: readonly string[], shared: readonl
   if (jobs.length <= LIMITS.jobsPerCallMax) return jobs.map((job, i) => fieldsOf(job, known, `jobs[${i}].`));
   const limit = { name: "jobs_per_call", value: LIMITS.jobsPerCallMax };
   const message =
-    `Cannot take ${jobs.length} jobs with one call: ${limit.value} are allowed; send several calls`;
+    `Cannot process ${jobs.length} jobs in one call: the limit is ${limit.value}; split them across several calls`;
   throw new NodeError("bad_request", message, { limit });
 }
 
@@ -101,20 +101,21 @@ export function jobsOf(input: unknown, known: readonly string[], shared: readonl
 function toNewJob(tables: SystemTables, fields: Fields): NewJob {
   const { name, data = null, unique } = fields;
   if (!isJobName(name)) {
-    const rule = `a name has 1 to ${LIMITS.jobNameLengthMax} characters, no * and no line breaks`;
+    const rule = `a name must have 1 to ${LIMITS.jobNameLengthMax} characters, with no * or line breaks`;
     throw wrong("name", `is ${JSON.stringify(name)}: ${rule}`);
   }
   const text = JSON.stringify(data);
   if (text.length > LIMITS.jobDataLengthMax) {
     const limit = { name: "job_data_length", value: LIMITS.jobDataLengthMax };
-    const message = `Cannot add the job ${name}: its data has ${text.length} characters as JSON, ` +
-      `${limit.value} are allowed; store it in a table, and its key in the job`;
+    const message =
+      `Cannot add the job ${name}: its data has ${text.length} characters as JSON, and the limit is ${limit.value}; ` +
+      "store the data in a table and put its key in the job";
     throw new NodeError("bad_request", message, { limit });
   }
   const delayMs = numberOf(fields, "delay_ms", 0, 0, TIME_MAX);
   const isUnique = typeof unique === "string" && unique !== "" && unique.length <= LIMITS.jobNameLengthMax;
   if (unique !== undefined && unique !== null && !isUnique) {
-    throw wrong("unique", `is no text of 1 to ${LIMITS.jobNameLengthMax} characters`);
+    throw wrong("unique", `must be a string of 1 to ${LIMITS.jobNameLengthMax} characters`);
   }
   return {
     name,

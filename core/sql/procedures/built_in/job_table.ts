@@ -141,8 +141,8 @@ export function scopeOf(pattern: unknown): JobScope {
     if (topic !== undefined) return { value: topic, queries: OF_TOPIC };
     if (isJobName(pattern)) return { value: pattern, queries: OF_NAME };
   }
-  const message = `Cannot look for jobs called ${JSON.stringify(pattern)}: ` +
-    "say a whole name, the first word of names as in mail.*, or * for all";
+  const message = `Cannot search for jobs named ${JSON.stringify(pattern)}: ` +
+    "use a full name, a first word followed by .* (as in mail.*), or * for all jobs";
   throw new NodeError("bad_request", message, { field: "names" });
 }
 

@@ -34,7 +34,7 @@ const PAUSE_MS_MAX = 3_600_000;
 const DELAY_MS_MAX = 100 * 365 * 24 * 3_600_000;
 const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
-const LOST_WORKER = "Its worker was lost: it has neither ended the job nor asked for more time";
+const LOST_WORKER = "Its worker was lost: the lease expired before the job was finished or extended";
 /** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
@@ -374,7 +374,7 @@ function mustBeRepeated(tables: SystemTables, job: HeldJob): void {
 
 function lostLease({ id }: HeldJob): NodeError {
   const message = `Cannot end the job ${id}: its lease has ended, and another worker may have run it; ` +
-    "renew leases in time with jobs.extend, or take jobs with a longer lease";
+    "renew leases with jobs.extend, or take jobs with a longer lease";
   return new NodeError("not_found", message);
 }
 
@@ -382,7 +382,7 @@ function lostLease({ id }: HeldJob): NodeError {
 function scopesOf({ names }: Fields): JobScope[] {
   if (!Array.isArray(names)) return [scopeOf(names)];
   if (names.length > 0 && names.length <= PATTERNS_MAX) return names.map(scopeOf);
-  throw wrong("names", `has ${names.length} patterns: 1 to ${PATTERNS_MAX} are allowed`);
+  throw wrong("names", `has ${names.length} patterns, but must have 1 to ${PATTERNS_MAX}`);
 }
 
 function countOf(fields: Fields): number {

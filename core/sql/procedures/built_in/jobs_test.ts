@@ -148,7 +148,11 @@ Deno.test("a failing job is retried with backoff, and is finally kept with its e
   assert.equal(again.attempt, 1);
   queue.call("fail", { ...again, final: true });
   assert.deepEqual(queue.call("remove", { id }), { count: 1, has_more: false });
-  await assert.rejects(queue.states(), /no such table/, "a node can go back to an older release");
+  await assert.rejects(
+    queue.states(),
+    /no such table/,
+    "the table is dropped so that the node can be downgraded",
+  );
 });
 
 Deno.test("returning a job to the queue does not count as an attempt", async () => {
@@ -224,7 +228,7 @@ Deno.test("the cost of taking a job does not grow with queue length or the numbe
   add(2_000, { delay_ms: 1_000, priority: 5 });
   costs.forEach(({ pattern, cost }, i) => {
     const now = cost();
-    assert.ok(now < 2 * before[i]!, `${pattern}: ${now} looks instead of ${before[i]}`);
+    assert.ok(now < 2 * before[i]!, `${pattern}: ${now} progress checks instead of ${before[i]}`);
   });
 });
 

@@ -24,8 +24,8 @@ export function parseFacts(module: string, text: string): ModuleFacts {
   if (typeof contract === "number" && contract > CONTRACT) {
     throw new NodeError(
       "bad_request",
-      `Cannot deploy ${module}: it was made by a newer walraft deploy (contract ${contract}, this node knows ${CONTRACT}); ` +
-        "upgrade the nodes, or deploy with the version that they have",
+      `Cannot deploy ${module}: it was built by a newer walraft deploy (contract ${contract}, this node supports ${CONTRACT}); ` +
+        "upgrade the nodes, or deploy with the version that they run",
     );
   }
   const problem = problemOf(facts) ?? unknownNameIn(facts, optionNames);
@@ -34,11 +34,11 @@ export function parseFacts(module: string, text: string): ModuleFacts {
 }
 
 function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts): string | undefined {
-  if (contract !== CONTRACT) return "walraft deploy did not make it";
+  if (contract !== CONTRACT) return "it was not built by walraft deploy";
   if (!isTexts(procedures) || procedures.length === 0) {
     return "it has no procedures; export default procedures({ … })";
   }
-  if (!isTexts(reads)) return "its list of procedures that read is none";
+  if (!isTexts(reads)) return "its list of read-only procedures is not a list of strings";
   const areIntact = Array.isArray(migrations) && migrations.every(isMigration);
   return areIntact ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }

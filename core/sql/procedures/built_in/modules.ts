@@ -133,22 +133,25 @@ function nameIn(input: unknown, action: string): string {
 }
 
 function notFound(name: string, action: string): NodeError {
-  const message = `Cannot ${action} the module ${name}: this database has none of that name`;
+  const message = `Cannot ${action} the module ${name}: this database has no module with that name`;
   return new NodeError("not_found", message);
 }
 
 function mustBeModule(input: unknown): Deployed {
   const { name, hash, code, map = null } = moduleFields(input, ["name", "hash", "code", "map"]);
   if (typeof name !== "string" || !NAME.test(name)) {
-    const rule = "letters, digits and _, at most 64, and no digit first";
-    throw new NodeError("bad_request", `Cannot call a module ${JSON.stringify(name)}: a name has ${rule}`);
+    const rule = "1 to 64 letters, digits or underscores, and must not start with a digit";
+    throw new NodeError(
+      "bad_request",
+      `Cannot name a module ${JSON.stringify(name)}: a name must have ${rule}`,
+    );
   }
   if (TAKEN.has(name.toLowerCase())) {
-    throw new NodeError("bad_request", `Cannot call a module ${name}: that name is walraft's own`);
+    throw new NodeError("bad_request", `Cannot name a module ${name}: that name is reserved by walraft`);
   }
   const isCode = typeof code === "string" || (code === undefined && HASH.test(String(hash)));
   if (typeof hash !== "string" || !isCode || (map !== null && typeof map !== "string")) {
-    throw new NodeError("bad_request", `Cannot deploy ${name}: its code or the hash of it is missing`);
+    throw new NodeError("bad_request", `Cannot deploy ${name}: its code or hash is missing`);
   }
   mustFit(name, "code", code?.length ?? 0, "module_length", LIMITS.moduleLengthMax);
   mustFit(name, "source map", map?.length ?? 0, "module_map_length", LIMITS.moduleMapLengthMax);
@@ -157,6 +160,6 @@ function mustBeModule(input: unknown): Deployed {
 
 function mustFit(module: string, what: string, length: number, limit: string, max: number): void {
   if (length <= max) return;
-  const message = `Cannot deploy ${module}: its ${what} has ${length} characters, ${max} are allowed`;
+  const message = `Cannot deploy ${module}: its ${what} has ${length} characters; the limit is ${max}`;
   throw new NodeError("bad_request", message, { limit: { name: limit, value: max } });
 }

@@ -59,7 +59,10 @@ export const TIMERS: BuiltInModule = {
         moment,
       );
       if (timer === undefined) {
-        throw new NodeError("not_found", `Moment ${moment} of the timer ${module}.${procedure} has gone`);
+        throw new NodeError(
+          "not_found",
+          `Run ${moment} of the timer ${module}.${procedure} is no longer pending`,
+        );
       }
       const { nowMs } = tables;
       const dueMs = nextRunTime(timer, nowMs);
@@ -136,7 +139,7 @@ function mustBeTimers(module: string, timers: readonly (readonly [string, { ever
   const { timersPerModuleMax, timerMsMin, timerMsMax } = LIMITS;
   if (timers.length > timersPerModuleMax) {
     const limit = { name: "timers_per_module", value: timersPerModuleMax };
-    const message = `Cannot deploy ${module}: it has ${timers.length} timers, ${limit.value} are allowed`;
+    const message = `Cannot deploy ${module}: it has ${timers.length} timers; the limit is ${limit.value}`;
     throw new NodeError("bad_request", message, { limit });
   }
   for (const [procedure, timer] of timers) {
@@ -146,10 +149,8 @@ function mustBeTimers(module: string, timers: readonly (readonly [string, { ever
     }
     throw new NodeError(
       "bad_request",
-      `Cannot deploy ${module}: its timer ${procedure} runs every ${
-        JSON.stringify(everyMs)
-      } ms, which has to be ` +
-        `from ${timerMsMin} to ${timerMsMax}`,
+      `Cannot deploy ${module}: its timer ${procedure} runs every ${JSON.stringify(everyMs)} ms, ` +
+        `but the interval must be from ${timerMsMin} to ${timerMsMax}`,
     );
   }
 }
@@ -161,6 +162,6 @@ function requireTimestamp(input: unknown): PointInTime {
   if (isTimestamp && (error === undefined || typeof error === "string")) return input as PointInTime;
   throw new NodeError(
     "bad_request",
-    "Cannot fire a timer without the names of its module and its procedure, and the number of the moment",
+    'Cannot fire a timer: the input needs "module", "procedure" and the run number in "moment"',
   );
 }

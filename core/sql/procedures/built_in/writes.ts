@@ -14,7 +14,7 @@ export const WRITES: BuiltInModule = {
     run(tables, input) {
       const { key } = fieldsOf(input, ["key"]);
       if (typeof key !== "string") {
-        throw new NodeError("bad_request", 'Cannot look for a write without its key: {"key": "…"}');
+        throw new NodeError("bad_request", 'Cannot look up a write without its key: {"key": "…"}');
       }
       for (const { name } of tables.all(KEY_TABLES)) {
         const [row] = tables.all(`SELECT answer FROM ${name} WHERE key = ?`, key);

@@ -38,7 +38,10 @@ Deno.test("a module is deployed to many databases, and what has failed is done b
   assert.match((await runCommand("modules", url, "customer-1", "orders")).out, /^stock +reads$/m);
   const removed = await runCommand("modules", url, "customer-1", "orders", "--remove");
   assert.equal(removed.out, "removed orders from customer-1\n");
-  assert.match((await runCommand("modules", url, "customer-1", "orders")).err, /has none of that name/);
+  assert.match(
+    (await runCommand("modules", url, "customer-1", "orders")).err,
+    /has no module with that name/,
+  );
   assert.deepEqual((await db.query("SELECT stock FROM item")).rows, [{ stock: 0 }]);
 });
 

@@ -45,7 +45,7 @@ Deno.test("a table that others refer to is rebuilt through any member, and no ro
     const lossy = statements.map((sql) => sql.replace("FROM `parent`", "FROM `parent` WHERE id = 1"));
     const isRejected = (error: unknown) => {
       ok(isWalraftError(error, "constraint_failed"), String(error));
-      match(error.message, /rows of child \(1\) refer to rows that it has removed/);
+      match(error.message, /rows of child \(1\) refer to rows that were deleted/);
       return true;
     };
     await rejects(db.batch(lossy, { foreignKeys: "off" }), isRejected);
@@ -250,7 +250,7 @@ Deno.test("a shell transaction without foreign keys is refused when it breaks so
   } COMMIT;`;
   const { code, stderr } = await walraft(["shell", scene.url, "family"], { input: lossy });
   strictEqual(code, 1);
-  match(stderr, /rows of child \(1\) refer to rows that it has removed/);
+  match(stderr, /rows of child \(1\) refer to rows that were deleted/);
   deepStrictEqual(await rowsOf(db, "SELECT count(*) FROM parent, child"), [[6]]);
 });
 

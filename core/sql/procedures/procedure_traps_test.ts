@@ -66,8 +66,8 @@ Deno.test("a module that fails to load reports why, leaks no memory and is not s
     ["require('node:fs')", /require/],
     ["1", /defines no function walraft/],
     ["async function walraft() { return '={}' }", /cannot be async/],
-    ["function walraft() { return '=[]' }", /does not say what it has/],
-    ["function walraft() { return '=x' }", /does not say what it has/],
+    ["function walraft() { return '=[]' }", /invalid description of itself/],
+    ["function walraft() { return '=x' }", /invalid description of itself/],
     ["function walraft() { return '!x' }", /neither =/],
   ];
   for (const [code, message] of cases) {

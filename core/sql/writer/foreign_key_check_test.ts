@@ -48,7 +48,7 @@ for (const engine of ENGINE_NAMES) {
     assert.equal(error.code, "constraint_failed");
     assert.match(
       error.message,
-      /^Cannot commit the batch: FOREIGN KEY constraint failed: rows of child \(1\) and odd "child \(1\) refer to rows that it has removed/,
+      /^Cannot commit the batch: FOREIGN KEY constraint failed: rows of child \(1\) and odd "child \(1\) refer to rows that were deleted/,
     );
     assert.equal(error.details.sqlite_code, 787);
     assert.deepEqual(await database.rows("SELECT id FROM parent"), [[1], [2]]);

@@ -141,9 +141,9 @@ Deno.test("modules.deploy rejects a module that could not be called", async () =
   const database = await open();
   const rejections: [object, RegExp][] = [
     [{ contract: 2 }, /newer walraft deploy \(contract 2, .* upgrade the nodes/],
-    [{ contract: undefined }, /walraft deploy did not make it/],
+    [{ contract: undefined }, /was not built by walraft deploy/],
     [{ procedures: [] }, /has no procedures/],
-    [{ reads: "buy" }, /list of procedures that read/],
+    [{ reads: "buy" }, /list of read-only procedures/],
     [{ migrations: [{ text: ITEM, statements: [ITEM] }] }, /a migration is not/],
   ];
   for (const [facts, message] of rejections) {
@@ -152,7 +152,7 @@ Deno.test("modules.deploy rejects a module that could not be called", async () =
   for (const name of [...Object.keys(BUILT_IN), "1a", ""]) {
     assert.match(
       errorOf(() => call(database, "deploy", moduleOf({}, name))).message,
-      /^Cannot call a module /,
+      /^Cannot name a module /,
     );
   }
   assert.deepEqual(await database.rows("SELECT name FROM sqlite_schema"), []);

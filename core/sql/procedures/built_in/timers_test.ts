@@ -47,7 +47,10 @@ Deno.test("a timer run commits once, together with its procedure's writes", asyn
   database.clock.advance(MINUTE_MS);
   assert.match(errorOf(() => fire(database, moment, "fail")).message, /Out of order/);
   fire(database, moment);
-  assert.match(errorOf(() => fire(database, moment)).message, /Moment 1 of the timer shop.tidy has gone/);
+  assert.match(
+    errorOf(() => fire(database, moment)).message,
+    /Run 1 of the timer shop.tidy is no longer pending/,
+  );
   assert.deepEqual(await database.rows("SELECT count(*) FROM ran"), [[1]]);
   assert.deepEqual(
     await database.rows("SELECT moment, due_ms, error FROM sqlite_walraft_timers"),

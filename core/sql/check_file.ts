@@ -5,8 +5,8 @@ import { LIMITS } from "../base/limits.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
 import type { EngineFor, EngineName } from "./engine.ts";
 import { fileSource } from "./page_source.ts";
-import { FOREIGN_SYSTEM_TABLES } from "./procedures/system_table_changes.ts";
-import { FOREIGN_KEY_TABLES } from "./writer/key_table.ts";
+import { INVALID_SYSTEM_TABLES } from "./procedures/system_table_changes.ts";
+import { INVALID_KEY_TABLES } from "./writer/key_table.ts";
 import { ReaderSession } from "./reader_session.ts";
 import type { SqlParameters } from "./values.ts";
 
@@ -86,7 +86,7 @@ class FileQueries {
 function checkContent(file: FileQueries, engine: EngineName): void {
   const problems = file.texts("integrity_check failed", "PRAGMA integrity_check(3)").join("; ");
   if (problems !== "ok") throw invalid(`integrity_check reported: ${problems}`);
-  for (const { sql, parameters } of [FOREIGN_KEY_TABLES, FOREIGN_SYSTEM_TABLES]) {
+  for (const { sql, parameters } of [INVALID_KEY_TABLES, INVALID_SYSTEM_TABLES]) {
     const [intruder] = file.texts("its schema cannot be read", sql, parameters);
     if (intruder === undefined) continue;
     throw invalid(

@@ -22,7 +22,7 @@ export class CompiledStatement {
   readonly mayFailHalfway: boolean;
   readonly returnsRows: boolean;
   /** Whether the statement runs or parses triggers and views that may contain double-quoted string literals. */
-  readonly meetsQuotedTexts: boolean;
+  readonly needsQuotedTexts: boolean;
   /** The number of successful runs. Only calls to `SqlSession.isUsedAgain` increment it. */
   runs = 0;
   /** Whether the statement is in use, in which case the cache must not finalize it or hand it out. */
@@ -35,13 +35,13 @@ export class CompiledStatement {
     sql: string,
     facts: StatementFacts,
     isKept: boolean,
-    meetsQuotedTexts: boolean,
+    needsQuotedTexts: boolean,
   ) {
     this.engine = engine;
     this.#sql = sql;
     this.facts = facts;
     // SQLite compiles the whole schema when it renames a table or column.
-    this.meetsQuotedTexts = meetsQuotedTexts || facts.altersTable;
+    this.needsQuotedTexts = needsQuotedTexts || facts.altersTable;
     // The output of a compiled EXPLAIN does not reflect later schema changes.
     this.isKept = isKept && !facts.isPragma && facts.savepoint === undefined && !engine.isExplain;
     this.mayFailHalfway = facts.hasInner || /fail/i.test(sql);
@@ -89,12 +89,12 @@ class CompiledColumn implements ResultColumn {
   readonly #column: number;
   #origin: ColumnOrigin | null | undefined;
 
-  /** @param ofExpression the type to report if the column has no declared type */
-  constructor(engine: EngineStatement, column: number, ofExpression: string | undefined) {
+  /** @param expressionType the type to report if the column has no declared type */
+  constructor(engine: EngineStatement, column: number, expressionType: string | undefined) {
     this.#engine = engine;
     this.#column = column;
     this.name = engine.columnName(column);
-    this.declaredType = engine.declaredType(column) ?? (ofExpression || undefined);
+    this.declaredType = engine.declaredType(column) ?? (expressionType || undefined);
   }
 
   /** The origin is looked up lazily because few protocols need it. */

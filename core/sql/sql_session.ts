@@ -163,7 +163,7 @@ export class SqlSession {
    */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const compiled = this.#compile(sql);
-    if (compiled.meetsQuotedTexts) this.#acceptQuotedTexts(true);
+    if (compiled.needsQuotedTexts) this.#acceptQuotedTexts(true);
     return finishing(() => work(compiled), () => this.#release(sql, compiled));
   }
 
@@ -275,7 +275,7 @@ export class SqlSession {
    * Clears the deadline on commit. SQLite polls the progress handler once more afterward, which could fail a
    * committed statement.
    */
-  cannotStopAnyMore(): void {
+  clearDeadline(): void {
     this.#deadlineMs = Infinity;
   }
 

@@ -84,7 +84,7 @@ const NO_TABLES: readonly string[] = [];
 const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
 
 /** The system tables that any client may read. Only built-in procedures write to them (`procedures/built_in/`). */
-const SHOWN_NAME = /^sqlite_walraft_(modules|jobs|timers|cache)$/i;
+const READABLE_NAME = /^sqlite_walraft_(modules|jobs|timers|cache)$/i;
 
 /** The accesses that the authorizer observed while one statement was compiled. */
 export interface StatementFacts {
@@ -132,7 +132,7 @@ export class StatementPolicy {
 
   readonly authorize: Authorizer = (action, first, second, database, inner): AuthorizerVerdict => {
     this.#hasAccess = true;
-    if (this.#mode === "internal" && !isOfUser(action, first, inner)) return "allow";
+    if (this.#mode === "internal" && !isUserTriggerAccess(action, first, inner)) return "allow";
     this.#adds ||= action === Action.insert || action === Action.update;
     this.#changesSchema ||= SCHEMA_CHANGES.has(action);
     this.#altersTable ||= action === Action.alterTable;
@@ -222,11 +222,11 @@ export class StatementPolicy {
  *
  * @param inner the trigger's name, or a reserved name if the access comes from part of the internal statement
  */
-function isOfUser(action: number, table: string, inner: string): boolean {
+function isUserTriggerAccess(action: number, table: string, inner: string): boolean {
   if (inner === "" || !NAMES_FIRST.has(action) || !isReservedName(table) || isReservedName(inner)) {
     return false;
   }
-  return action !== Action.read || !SHOWN_NAME.test(table);
+  return action !== Action.read || !READABLE_NAME.test(table);
 }
 
 export function isReservedName(name: string): boolean {
@@ -234,7 +234,7 @@ export function isReservedName(name: string): boolean {
 }
 
 function reject(action: number, first: string, second: string, database: string): string | undefined {
-  if (action === Action.read && SHOWN_NAME.test(first)) return undefined;
+  if (action === Action.read && READABLE_NAME.test(first)) return undefined;
   if (NAMES_FIRST.has(action) && action !== Action.alterTable && isReservedName(first)) {
     return reserved(first);
   }

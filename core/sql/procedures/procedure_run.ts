@@ -100,11 +100,11 @@ export class ProcedureRun implements ScriptHost {
   #failed(message: string, thrown: Thrown): NodeError {
     const [, missing] =
       MISSING.exec(message.replace(/^(ReferenceError|Unhandled promise rejection): /, "")) ?? [];
-    const wayOut = missing === undefined
+    const hint = missing === undefined
       ? ""
       : ": procedures cannot wait for I/O or timers; add a job and do this in a worker";
     const details = this.#details(thrown);
-    const text = `${this.#script.title} failed: ${message}${wayOut}${placeIn(details)}`;
+    const text = `${this.#script.title} failed: ${message}${hint}${placeIn(details)}`;
     return new NodeError("procedure_failed", text, details);
   }
 

@@ -17,7 +17,7 @@ import { CallCounts, type JobCount } from "./call_counts.ts";
 import { LoadedModules } from "./loaded_modules.ts";
 import { type ProcedureResponse, RESPONSE_LIMITS, type RunStatement, toParameters } from "./procedure_run.ts";
 import type { ScriptEngine } from "./script_engine.ts";
-import { type OnOwnWrite, SessionTables } from "./session_tables.ts";
+import { type OnSystemTableWrite, SessionTables } from "./session_tables.ts";
 import { SELECT_SHARED_MODULES, SharedCode, type SharedModule } from "./shared_code.ts";
 
 /** The services that a session provides to the procedures it runs. */
@@ -26,7 +26,7 @@ export interface ProcedureContext {
   /** Runs a batch inside the open transaction. Absent in contexts whose procedures never need it. */
   readonly runBatch?: (statements: readonly Statement[], target: ResponseTarget) => EncodedFields;
   /** Called before a system table is written. If absent, only read-only procedures may run. */
-  readonly onWrite?: OnOwnWrite;
+  readonly onWrite?: OnSystemTableWrite;
   /** The context for procedures declared read-only. Defaults to this context. */
   readonly reading?: ProcedureContext;
 }

@@ -49,10 +49,10 @@ interface Heap {
  * address 0.
  */
 async function loadHeap(options: object): Promise<Heap> {
-  const unresponsive = { print: () => {}, printErr: () => {} };
+  const quiet = { print: () => {}, printErr: () => {} };
   const heap = await (loadModule as unknown as (options: object) => Promise<Heap>)({
     ...options,
-    ...unresponsive,
+    ...quiet,
   });
   const allocate = heap._malloc;
   heap._malloc = (bytes) => {
@@ -212,7 +212,7 @@ class QuickJsScript implements Script {
   }
 
   load(code: string): void {
-    const context = this.#mustBeOpen();
+    const context = this.#openContext();
     this.#take(context.evalCode(code, SCRIPT_FILE_NAME)).dispose();
     // Loading cannot write, so a rejected or pending promise loses nothing.
     this.#runJobs();
@@ -223,7 +223,7 @@ class QuickJsScript implements Script {
   }
 
   run(name: string, input: string): string {
-    this.#mustBeOpen();
+    this.#openContext();
     this.#wasStopped = false;
     return this.#memory.use(() => {
       try {
@@ -242,7 +242,7 @@ class QuickJsScript implements Script {
   }
 
   #call(name: string, input: string): string {
-    const context = this.#mustBeOpen();
+    const context = this.#openContext();
     const given = [context.newString(name), context.newString(input)];
     const result = context.callFunction(this.#function!, context.undefined, ...given);
     for (const handle of given) handle.dispose();
@@ -262,7 +262,7 @@ class QuickJsScript implements Script {
   }
 
   #runJobs(): void {
-    const { runtime } = this.#mustBeOpen();
+    const { runtime } = this.#openContext();
     while (runtime.hasPendingJob() && !this.#shouldStop()) {
       const { error } = runtime.executePendingJobs(JOBS_PER_CHECK);
       if (error !== undefined) throw this.#toError(error);
@@ -286,7 +286,7 @@ class QuickJsScript implements Script {
     else this.#asyncWork?.reset();
   }
 
-  #mustBeOpen(): QuickJSContext {
+  #openContext(): QuickJSContext {
     if (this.#context === undefined) throw new ScriptError("The script memory is closed");
     return this.#context;
   }
@@ -297,7 +297,7 @@ class QuickJsScript implements Script {
   }
 
   #toError(handle: QuickJSHandle): Error {
-    const thrown = handle.consume((error) => this.#mustBeOpen().dump(error));
+    const thrown = handle.consume((error) => this.#openContext().dump(error));
     const { name = "Error", message = String(thrown), stack = "" } = thrown ?? {};
     if (this.#wasStopped) return new ScriptStopped("The script was stopped", String(stack));
     return new ScriptError(`${name}: ${message}`, String(stack));

@@ -14,20 +14,20 @@ const RENAME =
  * Called before a system table is written, or afterward for `rows_for_leader`. It may throw to reject the
  * write.
  */
-export type OnOwnWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
+export type OnSystemTableWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 
 /** Provides access to the system tables of a session's database. */
 export class SessionTables implements SystemTables {
   readonly #session: SqlSession;
   readonly #clock: Clock;
-  readonly #onWrite: OnOwnWrite;
+  readonly #onWrite: OnSystemTableWrite;
   readonly count: SystemTables["count"];
   readonly forbidOtherWrites: SystemTables["forbidOtherWrites"];
 
   constructor(
     session: SqlSession,
     clock: Clock,
-    onWrite: OnOwnWrite = () => {},
+    onWrite: OnSystemTableWrite = () => {},
     count: SystemTables["count"] = () => {},
     forbidOtherWrites: SystemTables["forbidOtherWrites"] = () => {},
   ) {

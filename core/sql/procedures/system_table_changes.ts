@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { SYSTEM_TABLES } from "./built_in/built_in.ts";
-import type { OnOwnWrite } from "./session_tables.ts";
+import type { OnSystemTableWrite } from "./session_tables.ts";
 import { SELECT_SHARED, type SharedModule } from "./shared_code.ts";
 
 const PREFIX = "sqlite_walraft_";
@@ -16,7 +16,7 @@ export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
  * upload could contain one, such as a trigger that alters what a procedure stores. System tables from newer
  * versions are accepted and ignored.
  */
-export const FOREIGN_SYSTEM_TABLES = {
+export const INVALID_SYSTEM_TABLES = {
   sql: `SELECT name FROM sqlite_schema
     WHERE (lower(name) IN (SELECT value FROM json_each(?1)) OR lower(tbl_name) IN (SELECT value FROM json_each(?1)))
       AND coalesce(sql, '') NOT IN (SELECT value FROM json_each(?2))`,
@@ -58,7 +58,7 @@ export class SystemTableChanges {
   }
 
   /** @throws NodeError */
-  onWrite: OnOwnWrite = (what) => {
+  onWrite: OnSystemTableWrite = (what) => {
     if (what === "new_table" && this.refusal !== undefined) {
       throw new NodeError("statement_refused", `Cannot store this: ${this.refusal}`);
     }

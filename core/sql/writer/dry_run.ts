@@ -13,7 +13,7 @@ const SCHEMA_TABLE = "sqlite_schema";
  * Tables whose reported changes are ignored. SQLite reports only some schema changes, under the name
  * sqlite_master, so the schema is compared separately.
  */
-const PASSED_OVER: ReadonlySet<string> = new Set([
+const IGNORED_TABLES: ReadonlySet<string> = new Set([
   "sqlite_master",
   ...Object.values(KEY_TABLES).map(({ name }) => name),
 ]);
@@ -70,7 +70,7 @@ export class DryRun {
     this.#reportedCount += count;
     let counts = this.#tables.get(table);
     if (counts === undefined) {
-      if (PASSED_OVER.has(table)) return;
+      if (IGNORED_TABLES.has(table)) return;
       this.#tables.set(table, counts = { added: 0, changed: 0, removed: 0 });
     }
     counts[change] += count;

@@ -68,16 +68,16 @@ export function newReservedName(session: SqlSession, before: string): string | u
 }
 
 const { plain, hidden } = KEY_TABLES;
-const isOfKeys = (column: string): string =>
+const namesKeyTable = (column: string): string =>
   `${column} COLLATE NOCASE IN ('${plain.name}', '${plain.index.name}', '${hidden.name}')`;
 
 /**
  * Finds objects that are named after or attached to a key table but were not created by walraft. An upload
  * could contain one, such as a trigger that lets one key write twice.
  */
-export const FOREIGN_KEY_TABLES = {
-  sql: `SELECT name FROM sqlite_schema WHERE (${isOfKeys("name")} OR ${
-    isOfKeys("tbl_name")
+export const INVALID_KEY_TABLES = {
+  sql: `SELECT name FROM sqlite_schema WHERE (${namesKeyTable("name")} OR ${
+    namesKeyTable("tbl_name")
   }) AND sql NOT IN (?, ?, ?)`,
   parameters: [plain.sql, plain.index.sql, hidden.sql],
 };

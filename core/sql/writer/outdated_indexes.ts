@@ -18,7 +18,7 @@ const COMPUTED = `SELECT json_group_array(DISTINCT i.name)
   WHERE t.type = 'table' AND (i.partial OR x.cid = -2 OR c.hidden IN (2, 3))`;
 
 /** Whether a statement failed because of an outdated index. */
-export function metOutdatedIndex(error: unknown): boolean {
+export function isOutdatedIndexError(error: unknown): boolean {
   if (error instanceof SqliteError) return error.resultCode === CORRUPT_INDEX;
   return error instanceof NodeError && error.details.sqlite_code === CORRUPT_INDEX;
 }
@@ -52,7 +52,7 @@ export function hasForeignIndexes(session: SqlSession, writtenBy: number): boole
  * Rebuilds the computed indexes if a different SQLite version last wrote page 1, then rewrites page 1 to
  * record this version.
  */
-export function takeOverIndexes(session: SqlSession, writtenBy: number): void {
+export function reindexIfOutdated(session: SqlSession, writtenBy: number): void {
   if (!hasForeignIndexes(session, writtenBy)) return;
   rebuildIndexes(session, (sql) => session.internal(sql));
   const version = session.internal("PRAGMA user_version", [], (row) => Number(row.columnInteger(0))) ?? 0;

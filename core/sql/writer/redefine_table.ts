@@ -30,7 +30,7 @@ const CONSTANT =
   /^(?:[-+]?(?:\d[\d.]*(?:e[-+]?\d+)?|\.\d+|0x[\da-f]+)|'(?:[^']|'')*'|x'[\da-f]*'|null|true|false)$/i;
 /** Matches an identifier, which SQLite treats as a string when it is used as a default. */
 const WORD = /^(?!(?:null|true|false|current_\w+)$)[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$|^["`[]/i;
-const SHORTENED = "walraft_redefinition";
+const SAVEPOINT_NAME = "walraft_redefinition";
 const COUNTS = /\bAUTOINCREMENT\b/i;
 const text = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
@@ -55,11 +55,11 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
     ? new ForeignKeyCheck(session)
     : undefined;
   check?.beforeChange([old.name], false);
-  run(`SAVEPOINT ${SHORTENED}`);
-  if (keepsRows && takeText(session, old, draft)) run(`RELEASE ${SHORTENED}`);
+  run(`SAVEPOINT ${SAVEPOINT_NAME}`);
+  if (keepsRows && takeText(session, old, draft)) run(`RELEASE ${SAVEPOINT_NAME}`);
   else {
-    run(`ROLLBACK TO ${SHORTENED}`);
-    run(`RELEASE ${SHORTENED}`);
+    run(`ROLLBACK TO ${SAVEPOINT_NAME}`);
+    run(`RELEASE ${SAVEPOINT_NAME}`);
     try {
       takeRows(session, old, draft, change.sources);
     } catch (error) {
@@ -106,7 +106,7 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
     const isEmpty = defaultText === null || /^null$/i.test(defaultText);
     return source === undefined && !column.isKey && (isEmpty ? !column.isFilled : CONSTANT.test(defaultText));
   };
-  return old.hasRowid === draft.hasRowid && old.hasOwnNumbers === draft.hasOwnNumbers &&
+  return old.hasRowid === draft.hasRowid && old.hasRowidAlias === draft.hasRowidAlias &&
     old.rules === draft.rules && old.columns.length <= draft.columns.length &&
     draft.columns.every(isAlike);
 }
@@ -137,7 +137,7 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
     [`CREATE TABLE ${quoted(old.name)}${body}`, old.name],
   );
   if (counts() !== before) return false;
-  if (!COUNTS.test(body) && lastNumber(session, old.name) !== undefined) setLastNumber(session, old.name);
+  if (!COUNTS.test(body) && lastSequence(session, old.name) !== undefined) setLastSequence(session, old.name);
   const fills = draft.columns.some(({ isFilled }, index) =>
     isFilled && old.columns[index]?.isFilled !== true
   );
@@ -178,20 +178,20 @@ function takeRows(
   const number = ["rowid", "_rowid_", "oid"].find((alias) =>
     ![...old.columns, ...draft.columns].some(({ name }) => isSame(name, alias))
   );
-  if (old.hasRowid && draft.hasRowid && !draft.hasOwnNumbers && number !== undefined) {
+  if (old.hasRowid && draft.hasRowid && !draft.hasRowidAlias && number !== undefined) {
     names.push(number);
     values.push(number);
   }
   if (names.length === 0) {
     // No columns are copied, so insert one row of default values for each old row.
     const column = draft.columns.find(({ isKey, isGenerated }) =>
-      draft.hasOwnNumbers ? isKey : !isGenerated
+      draft.hasRowidAlias ? isKey : !isGenerated
     )!;
     names.push(quoted(column.name));
-    values.push(draft.hasOwnNumbers ? "NULL" : defaultValue(column.defaultText));
+    values.push(draft.hasRowidAlias ? "NULL" : defaultValue(column.defaultText));
   }
   const [from, into] = [quoted(old.name), quoted(draft.name)];
-  const counter = lastNumber(session, old.name);
+  const counter = lastSequence(session, old.name);
   const belonging = session.examine(
     "SELECT sql FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE AND type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY rowid",
     [old.name],
@@ -208,8 +208,8 @@ function takeRows(
   }
   for (const sql of belonging) run(sql);
   if (counter !== undefined && COUNTS.test(draft.sql)) {
-    const present = lastNumber(session, old.name) ?? 0;
-    setLastNumber(session, old.name, present > counter ? present : counter);
+    const present = lastSequence(session, old.name) ?? 0;
+    setLastSequence(session, old.name, present > counter ? present : counter);
   }
 }
 
@@ -225,7 +225,7 @@ const literal = (value: string | number): string =>
   typeof value === "number" ? String(value) : `'${value.replaceAll("'", "''")}'`;
 
 /** Returns the table's last AUTOINCREMENT value. */
-function lastNumber(session: SqlSession, table: string): number | bigint | undefined {
+function lastSequence(session: SqlSession, table: string): number | bigint | undefined {
   const counts = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
   if (session.examine(counts, [], () => true).length === 0) return undefined;
   const sql = "SELECT seq FROM sqlite_sequence WHERE name = ?1";
@@ -233,7 +233,7 @@ function lastNumber(session: SqlSession, table: string): number | bigint | undef
 }
 
 /** @param last omit this for a table without AUTOINCREMENT */
-function setLastNumber(session: SqlSession, table: string, last?: number | bigint): void {
+function setLastSequence(session: SqlSession, table: string, last?: number | bigint): void {
   const run = (sql: string, values: SqlParameters): void =>
     void session.examine(sql, values, () => undefined);
   run("DELETE FROM sqlite_sequence WHERE name = ?1", [table]);
@@ -247,7 +247,7 @@ function setLastNumber(session: SqlSession, table: string, last?: number | bigin
 function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
   const run = (sql: string): void => void session.examine(sql, [], () => undefined);
   const column = quoted(columns[0]!.name);
-  run(`SAVEPOINT ${SHORTENED}`);
+  run(`SAVEPOINT ${SAVEPOINT_NAME}`);
   try {
     run(`ALTER TABLE ${quoted(name)} RENAME COLUMN ${column} TO ${column}`);
     return true;
@@ -255,7 +255,7 @@ function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, is
     if (!(error instanceof SqliteError) || isNeeded) throw error;
     return false;
   } finally {
-    run(`ROLLBACK TO ${SHORTENED}`);
-    run(`RELEASE ${SHORTENED}`);
+    run(`ROLLBACK TO ${SAVEPOINT_NAME}`);
+    run(`RELEASE ${SAVEPOINT_NAME}`);
   }
 }

@@ -19,7 +19,7 @@ export interface StoredTable {
   readonly sql: string;
   readonly hasRowid: boolean;
   /** Whether one of the columns is an alias for the rowid. */
-  readonly hasOwnNumbers: boolean;
+  readonly hasRowidAlias: boolean;
   readonly columns: readonly StoredColumn[];
   /** Encodes whether the table is STRICT, and the indexes created by its constraints. */
   readonly rules: string;
@@ -63,8 +63,8 @@ export function storedTable(session: SqlSession, table: string): StoredTable | u
   })).map((column) => ({ ...column, rules: `${column.rules} ${collationOf(session, name, column.name)}` }));
   const [keys = ""] = session.examine(KEYS, [name], (row) => text(row, 0));
   const [references = ""] = session.examine(REFERENCES, [name], (row) => text(row, 0));
-  const hasOwnNumbers = found.hasRowid && columns.some(({ isKey }) => isKey) && !keys.includes('["pk"');
-  return { ...found, columns, hasOwnNumbers, rules: `${isStrict} ${keys}`, references };
+  const hasRowidAlias = found.hasRowid && columns.some(({ isKey }) => isKey) && !keys.includes('["pk"');
+  return { ...found, columns, hasRowidAlias, rules: `${isStrict} ${keys}`, references };
 }
 
 /**

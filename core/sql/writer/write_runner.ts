@@ -12,7 +12,7 @@ import type { IdempotencyStore } from "./idempotency.ts";
 import { bindParameters } from "../parameters.ts";
 import { SystemTableChanges } from "../procedures/system_table_changes.ts";
 import { PROCEDURE_RESPONSE, type ProcedureContext, type Procedures } from "../procedures/procedures.ts";
-import { metOutdatedIndex, rebuildIndexes } from "./outdated_indexes.ts";
+import { isOutdatedIndexError, rebuildIndexes } from "./outdated_indexes.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
 import { hashRequest } from "./request_hash.ts";
 import { type SchemaChange, schemaChangeOf } from "./schema_changes.ts";
@@ -85,7 +85,7 @@ export class WriteRunner {
       this.#forgetOutdated();
       this.#isReadOnly = true;
       this.#wal.onlyDeletes = true;
-      this.#takeOn(job.client);
+      this.#loadClientState(job.client);
       return job.isDry === true ? this.#runDry(job) : this.#runJob(job);
     };
     const reindex = (sql: string) => this.#execute({ sql, parameters: [] }, this.#target(job));
@@ -131,14 +131,14 @@ export class WriteRunner {
     try {
       return run();
     } catch (error) {
-      if (!metOutdatedIndex(error) || this.#session.connection.failure !== undefined) throw error;
+      if (!isOutdatedIndexError(error) || this.#session.connection.failure !== undefined) throw error;
       rebuildIndexes(this.#session, reindex);
       return run();
     }
   }
 
   /** Loads the client's state into the connection, where it stays until the next request. */
-  #takeOn(client: ClientState | undefined): void {
+  #loadClientState(client: ClientState | undefined): void {
     const { connection } = this.#session;
     this.procedures.beginTransaction();
     this.foreignKeys.enforce(client?.foreignKeys ?? true);
@@ -150,7 +150,7 @@ export class WriteRunner {
   begin(client: ClientState | undefined): void {
     this.#forgetOutdated();
     this.#wal.onlyDeletes = true;
-    this.#takeOn(client);
+    this.#loadClientState(client);
     this.#session.internal("BEGIN IMMEDIATE");
   }
 
@@ -177,7 +177,7 @@ export class WriteRunner {
     } catch (error) {
       const { connection } = this.#session;
       // SQLite keeps the changes that the statement made before it hit the index.
-      if (metOutdatedIndex(error) && connection.failure === undefined) this.rollBack();
+      if (isOutdatedIndexError(error) && connection.failure === undefined) this.rollBack();
       // SQLite may have rolled back automatically, undoing schema changes too.
       if (isOrdinary(error) && connection.failure === undefined) {
         this.#changedSchema ||= connection.isAutocommit();
@@ -302,7 +302,7 @@ export class WriteRunner {
   #runOnce(job: WriteJob, target: ResponseTarget): EncodedFields {
     if (job.kind === "batch") return this.#inTransaction(() => this.#batch(job, target));
     const statement = onlyStatement(job);
-    if (this.#dryRun !== undefined) return this.#inTransaction(() => this.#insideOwn(statement, target));
+    if (this.#dryRun !== undefined) return this.#inTransaction(() => this.#runSingle(statement, target));
     return this.#execute(statement, target);
   }
 
@@ -445,7 +445,7 @@ export class WriteRunner {
     const totalBefore = this.#wal.commits;
     const { bytes, count } = job.kind === "batch"
       ? this.#batch(job, target)
-      : this.#insideOwn(onlyStatement(job), target);
+      : this.#runSingle(onlyStatement(job), target);
     assert(this.#wal.commits === totalBefore, "A keyed request committed before its response was stored");
     const response = new Uint8Array(bytes.length + 1);
     response[0] = MSGPACK_FIXED_MAP | count;
@@ -457,7 +457,7 @@ export class WriteRunner {
   }
 
   /** Runs a request's only statement inside an explicit transaction, as keyed requests and dry runs require. */
-  #insideOwn(statement: Statement, target: ResponseTarget): EncodedFields {
+  #runSingle(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);
     return this.#use(sql, (compiled) => {

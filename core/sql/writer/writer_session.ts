@@ -14,7 +14,7 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts
 import { isShortText } from "../policy/short_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
-import { hasForeignIndexes, takeOverIndexes } from "./outdated_indexes.ts";
+import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage } from "./wal_memory.ts";
 import { WriteRunner } from "./write_runner.ts";
 import { WriterFiles } from "./writer_files.ts";
@@ -144,7 +144,7 @@ export class WriterSession {
     const procedures = new Procedures(session, options);
     this.#runner = new WriteRunner(session, files.wal, keys, limits, clock, formats, procedures);
     session.exceededByWrite = () => this.#exceeded();
-    files.onCommit = () => session.cannotStopAnyMore();
+    files.onCommit = () => session.clearDeadline();
     if (stopsAtPages) files.shouldStop = () => !session.isStopped && session.shouldStop();
     session.guard(() => this.#setUp());
   }
@@ -226,7 +226,7 @@ export class WriterSession {
     if (this.#stopsAtPages && this.#leavesIndexes()) {
       return { results, pages: [], pageCount: this.#files.wal.pageCount };
     }
-    this.#takeOverIndexes();
+    this.#reindexIfOutdated();
     this.#foreignVersion = undefined;
     for (const job of jobs) {
       // An earlier request has exhausted the script memory.
@@ -255,11 +255,11 @@ export class WriterSession {
    *
    * @returns false if the rebuild failed
    */
-  #takeOverIndexes(): boolean {
+  #reindexIfOutdated(): boolean {
     const version = this.#foreignVersion;
     if (version === undefined || this.#session.isDead) return true;
     try {
-      this.#session.guard(() => takeOverIndexes(this.#session, version));
+      this.#session.guard(() => reindexIfOutdated(this.#session, version));
       return true;
     } catch {
       return false;
@@ -288,7 +288,7 @@ export class WriterSession {
     begin();
     // Rebuild inside the transaction, so that a rollback leaves no changes that are missing from the Raft
     // log.
-    if (this.#takeOverIndexes()) return;
+    if (this.#reindexIfOutdated()) return;
     this.#foreignVersion = undefined;
     this.rollBackTransaction();
     begin();

@@ -5,7 +5,7 @@ import { JOB_TABLE } from "./job_table.ts";
 import { CACHE, CACHE_TABLE } from "./cache.ts";
 import { JOBS } from "./jobs.ts";
 import { MODULE_TABLE, MODULES } from "./modules.ts";
-import { tidying } from "./cleanup.ts";
+import { cleanupProcedure } from "./cleanup.ts";
 import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
 
@@ -107,7 +107,7 @@ export const SYSTEM_TABLES: readonly SystemTable[] = [JOB_TABLE, MODULE_TABLE, T
 export const BUILT_IN: { readonly [module: string]: BuiltInModule } = {
   cache: CACHE,
   jobs: JOBS,
-  modules: { ...MODULES, tidy: tidying(SYSTEM_TABLES) },
+  modules: { ...MODULES, tidy: cleanupProcedure(SYSTEM_TABLES) },
   timers: TIMERS,
   writes: WRITES,
 };

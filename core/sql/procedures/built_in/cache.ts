@@ -27,7 +27,7 @@ export const CACHE: BuiltInModule = {
   get: {
     reads: true,
     run(tables, input) {
-      const key = mustBeKey(fieldsOf(input, ["key"]));
+      const key = parseKey(fieldsOf(input, ["key"]));
       const valid = `SELECT value FROM ${TABLE} WHERE key = ? AND (expires_ms IS NULL OR expires_ms > ?)`;
       const [entry] = tables.all(valid, key, tables.nowMs);
       return entry === undefined ? null : JSON.parse(entry.value as string);
@@ -36,10 +36,10 @@ export const CACHE: BuiltInModule = {
   set: {
     run(tables, input) {
       const fields = fieldsOf(input, ["key", "value", "ttl_ms"]);
-      const key = mustBeKey(fields);
+      const key = parseKey(fields);
       const value = JSON.stringify(fields.value ?? null);
       const size = key.length + value.length + ENTRY_SIZE;
-      mustFit(key, value);
+      checkLength(key, value);
       const hasEnd = (fields.ttl_ms ?? null) !== null;
       const expiresMs = hasEnd ? tables.nowMs + numberOf(fields, "ttl_ms", undefined, 1, TTL_MS_MAX) : null;
       tables.open(CACHE_TABLE);
@@ -138,14 +138,14 @@ function grow(tables: SystemTables, by: number): void {
   }
 }
 
-function mustBeKey({ key }: Fields): string {
+function parseKey({ key }: Fields): string {
   if (typeof key === "string" && key !== "" && key.length <= LIMITS.cacheKeyLengthMax && !key.includes("*")) {
     return key;
   }
   throw wrong("key", `must be a string of 1 to ${LIMITS.cacheKeyLengthMax} characters without *`);
 }
 
-function mustFit(key: string, value: string): void {
+function checkLength(key: string, value: string): void {
   if (value.length <= LIMITS.cacheValueLengthMax) return;
   const limit = { name: "cache_value_length", value: LIMITS.cacheValueLengthMax };
   const message =

@@ -5,7 +5,7 @@ import { fieldsOf } from "./job_input.ts";
  * Builds the procedure that drops empty system tables and returns the names of the remaining ones. The leader
  * calls it; see `core/group/system_tables`.
  */
-export function tidying(all: readonly SystemTable[]): BuiltInProcedure {
+export function cleanupProcedure(all: readonly SystemTable[]): BuiltInProcedure {
   return {
     run(tables, input) {
       fieldsOf(input, []);

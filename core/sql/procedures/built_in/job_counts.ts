@@ -5,14 +5,14 @@ import { fieldsOf } from "./job_input.ts";
 import { COUNT_JOBS, COUNT_RUNNING, prioritiesOf, scopeOf } from "./job_table.ts";
 
 /** Limits the scan for running jobs, which would otherwise be slow when there are many delayed jobs. */
-const RUNNING_SOUGHT_MAX = 10_000;
+const RUNNING_SCAN_MAX = 10_000;
 
 /** Counts jobs by name. A job whose lease has expired counts as waiting. */
 export function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
   fieldsOf(input, []);
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {
-    for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SOUGHT_MAX)) {
+    for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SCAN_MAX)) {
       const name = row.name as string;
       running.set(name, (running.get(name) ?? 0) + Number(row.running));
     }

@@ -1,7 +1,7 @@
 /** Selects the jobs that `jobs.list`, `jobs.retry` and `jobs.remove` apply to. */
 import { LIMITS } from "../../../base/limits.ts";
 import type { OwnRow, SystemTables } from "./built_in.ts";
-import { type Fields, mustBeId, numberOf, wrong } from "./job_input.ts";
+import { type Fields, numberOf, parseId, wrong } from "./job_input.ts";
 import { JOB_TABLE, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
@@ -15,7 +15,7 @@ const LISTED_DEFAULT = 100;
  */
 export function changeEach(tables: SystemTables, fields: Fields, change: (id: number) => number): unknown {
   if (fields.names === undefined || (fields.id ?? null) !== null) {
-    return { count: matchesById(tables, fields) ? change(mustBeId(fields)) : 0, has_more: false };
+    return { count: matchesById(tables, fields) ? change(parseId(fields)) : 0, has_more: false };
   }
   const ids = listed(tables, { ...fields, count: LIMITS.jobsPerCallMax }).map(({ id }) => Number(id));
   for (const id of ids) change(id);
@@ -24,7 +24,7 @@ export function changeEach(tables: SystemTables, fields: Fields, change: (id: nu
 
 /** Whether the job with the given `id` exists and also matches `names` and `state`. */
 export function matchesById(tables: SystemTables, fields: Fields): boolean {
-  const id = mustBeId(fields);
+  const id = parseId(fields);
   const { value } = scopeOf(fields.names ?? "*");
   const matches =
     `SELECT 1 FROM ${TABLE} WHERE id = ?1 AND ?2 IN ('*', name, topic) AND (?3 IS NULL OR state = ?3)`;

@@ -144,11 +144,11 @@ function timeOf(tables: SystemTables, fields: Fields, field: string): number {
 
 /** @throws NodeError */
 export function toHeldJob(fields: Fields): HeldJob {
-  return { id: mustBeId(fields), lease: numberOf(fields, "lease", undefined, 1) };
+  return { id: parseId(fields), lease: numberOf(fields, "lease", undefined, 1) };
 }
 
 /** @throws NodeError */
-export function mustBeId(fields: Fields): number {
+export function parseId(fields: Fields): number {
   return numberOf(fields, "id", undefined, 1);
 }
 

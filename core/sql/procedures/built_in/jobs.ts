@@ -11,10 +11,10 @@ import {
   HELD_JOB,
   type HeldJob,
   jobsOf,
-  mustBeId,
   type NewJob,
   newJobsOf,
   numberOf,
+  parseId,
   toHeldJob,
   wrong,
 } from "./job_input.ts";
@@ -28,9 +28,9 @@ const { name: TABLE } = JOB_TABLE;
 const LEASE_MS = 30_000;
 const LEASE_MS_MAX = 24 * 3_600_000;
 /** The backoff between attempts is 1 s, 4 s, 16 s and so on, up to one hour. */
-const FIRST_PAUSE_MS = 1_000;
-const PAUSE_GROWTH = 4;
-const PAUSE_MS_MAX = 3_600_000;
+const FIRST_BACKOFF_MS = 1_000;
+const BACKOFF_GROWTH = 4;
+const BACKOFF_MS_MAX = 3_600_000;
 const DELAY_MS_MAX = 100 * 365 * 24 * 3_600_000;
 const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
@@ -93,7 +93,7 @@ export const JOBS: BuiltInModule = {
       if (isHandedBack) {
         const job = toHeldJob(fields);
         const isHeld = changeHeld(tables, job, `${RELEASE}, attempt = attempt - 1`, dueMs);
-        if (!isHeld) mustBeRepeated(tables, job);
+        if (!isHeld) checkIsRetry(tables, job);
         return { count: 1, has_more: false };
       }
       const change = `UPDATE ${TABLE} SET is_new = 1, due_ms = ? WHERE id = ? AND taken_ms IS NULL`;
@@ -125,7 +125,7 @@ export const JOBS: BuiltInModule = {
       const fields = fieldsOf(input, [...FILTER, "count"]);
       if (fields.id === undefined) return listed(tables, fields);
       if (!matchesById(tables, fields)) return [];
-      return tables.all(`SELECT * FROM ${TABLE} WHERE id = ?`, mustBeId(fields))
+      return tables.all(`SELECT * FROM ${TABLE} WHERE id = ?`, parseId(fields))
         .map(({ topic: _, lease: __, is_new: ___, data, ...job }) => ({
           ...job,
           data: JSON.parse(data as string),
@@ -340,13 +340,13 @@ function failJob(tables: SystemTables, input: unknown): unknown {
   if (known === undefined) throw lostLease(job);
   const attempt = Number(known.attempt);
   const isLast = known.is_new === 0 && (final === true || attempt > Number(known.retries));
-  const pauseMs = Math.min(FIRST_PAUSE_MS * PAUSE_GROWTH ** (attempt - 1), PAUSE_MS_MAX);
+  const pauseMs = Math.min(FIRST_BACKOFF_MS * BACKOFF_GROWTH ** (attempt - 1), BACKOFF_MS_MAX);
   const delayMs = isLast ? null : numberOf(fields, "delay_ms", pauseMs, 0, DELAY_MS_MAX);
   const dueMs = delayMs === null ? null : tables.nowMs + delayMs;
   const values = [dueMs, text?.slice(0, ERROR_LENGTH_MAX) ?? null];
   const isHeld = changeHeld(tables, job, `${RELEASE}, error = ?`, ...values);
   if (isHeld) tables.count("failedJobs");
-  else mustBeRepeated(tables, job);
+  else checkIsRetry(tables, job);
   if (isHeld && isLast) tables.count("givenUpJobs");
   return { next_ms: delayMs === null ? null : Math.max(delayMs, Number(known.is_new) - tables.nowMs) };
 }
@@ -366,7 +366,7 @@ function changeHeld(
  * Accepts a retry of a call that already succeeded, provided that no worker has taken the job since. @throws
  * NodeError
  */
-function mustBeRepeated(tables: SystemTables, job: HeldJob): void {
+function checkIsRetry(tables: SystemTables, job: HeldJob): void {
   const same = `SELECT 1 FROM ${TABLE} WHERE id = ? AND lease = ? AND taken_ms IS NULL`;
   if (tables.all(same, job.id, job.lease).length === 0) throw lostLease(job);
   tables.forbidOtherWrites(lostLease(job));

@@ -39,8 +39,8 @@ function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts)
     return "it has no procedures; export default procedures({ … })";
   }
   if (!isTexts(reads)) return "its list of read-only procedures is not a list of strings";
-  const areIntact = Array.isArray(migrations) && migrations.every(isMigration);
-  return areIntact ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
+  const areValid = Array.isArray(migrations) && migrations.every(isMigration);
+  return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
 
 /** @param optionNames the keys of the module's options, which modules built by older versions do not report */

@@ -37,7 +37,7 @@ export const MODULES: BuiltInModule = {
   /** Test-loads the code, applies its migrations and stores it, all in one transaction. */
   deploy: {
     run(tables, input, host) {
-      const module = mustBeModule(input);
+      const module = parseModule(input);
       const { name, hash, map } = module;
       const code = module.code ?? host.find(hash, name);
       const packed = host.pack(code, name);
@@ -137,7 +137,7 @@ function notFound(name: string, action: string): NodeError {
   return new NodeError("not_found", message);
 }
 
-function mustBeModule(input: unknown): Deployed {
+function parseModule(input: unknown): Deployed {
   const { name, hash, code, map = null } = moduleFields(input, ["name", "hash", "code", "map"]);
   if (typeof name !== "string" || !NAME.test(name)) {
     const rule = "1 to 64 letters, digits or underscores, and must not start with a digit";
@@ -153,12 +153,12 @@ function mustBeModule(input: unknown): Deployed {
   if (typeof hash !== "string" || !isCode || (map !== null && typeof map !== "string")) {
     throw new NodeError("bad_request", `Cannot deploy ${name}: its code or hash is missing`);
   }
-  mustFit(name, "code", code?.length ?? 0, "module_length", LIMITS.moduleLengthMax);
-  mustFit(name, "source map", map?.length ?? 0, "module_map_length", LIMITS.moduleMapLengthMax);
+  checkLength(name, "code", code?.length ?? 0, "module_length", LIMITS.moduleLengthMax);
+  checkLength(name, "source map", map?.length ?? 0, "module_map_length", LIMITS.moduleMapLengthMax);
   return { name, hash, code, map };
 }
 
-function mustFit(module: string, what: string, length: number, limit: string, max: number): void {
+function checkLength(module: string, what: string, length: number, limit: string, max: number): void {
   if (length <= max) return;
   const message = `Cannot deploy ${module}: its ${what} has ${length} characters; the limit is ${max}`;
   throw new NodeError("bad_request", message, { limit: { name: limit, value: max } });

@@ -35,7 +35,7 @@ export interface ModuleTimers {
 }
 
 /** Identifies one run of a timer. */
-interface PointInTime {
+interface TimerRun {
   readonly module: string;
   readonly procedure: string;
   readonly moment: number;
@@ -50,7 +50,7 @@ export const TIMERS: BuiltInModule = {
    */
   fire: {
     run(tables, input) {
-      const { module, procedure, moment, error } = requireTimestamp(input);
+      const { module, procedure, moment, error } = parseTimerRun(input);
       const [timer] = find(
         tables,
         "WHERE module = ? AND procedure = ? AND moment = ?",
@@ -95,7 +95,7 @@ export const TIMERS: BuiltInModule = {
  */
 export function setTimers(tables: SystemTables, module: string, timers: ModuleTimers = {}): void {
   const wanted = Object.entries(timers);
-  mustBeTimers(module, wanted);
+  validateTimers(module, wanted);
   const had = find(tables, "WHERE module = ?", module);
   for (const { procedure } of had) {
     if (Object.hasOwn(timers, procedure)) continue;
@@ -135,7 +135,7 @@ export function nextRunTime(
   return lateMs < 0 ? nowMs + every_ms : due_ms + every_ms * (Math.floor(lateMs / every_ms) + 1);
 }
 
-function mustBeTimers(module: string, timers: readonly (readonly [string, { every_ms: unknown }])[]): void {
+function validateTimers(module: string, timers: readonly (readonly [string, { every_ms: unknown }])[]): void {
   const { timersPerModuleMax, timerMsMin, timerMsMax } = LIMITS;
   if (timers.length > timersPerModuleMax) {
     const limit = { name: "timers_per_module", value: timersPerModuleMax };
@@ -155,11 +155,11 @@ function mustBeTimers(module: string, timers: readonly (readonly [string, { ever
   }
 }
 
-function requireTimestamp(input: unknown): PointInTime {
+function parseTimerRun(input: unknown): TimerRun {
   const { module, procedure, moment, error } = fieldsOf(input, ["module", "procedure", "moment", "error"]);
-  const isTimestamp = typeof module === "string" && typeof procedure === "string" &&
+  const isRun = typeof module === "string" && typeof procedure === "string" &&
     Number.isSafeInteger(moment);
-  if (isTimestamp && (error === undefined || typeof error === "string")) return input as PointInTime;
+  if (isRun && (error === undefined || typeof error === "string")) return input as TimerRun;
   throw new NodeError(
     "bad_request",
     'Cannot fire a timer: the input needs "module", "procedure" and the run number in "moment"',

@@ -12,13 +12,14 @@ const COLUMNS: readonly ResultColumn[] = ["part", "name", "detail"].map((name) =
 const UTF8 = new TextEncoder();
 
 /**
- * What a statement takes and gives, as SQLite says, without running it. It is a result like any other, so that it travels like one:
+ * Describes a statement's parameters and columns without running it. The description is an ordinary result
+ * set, so it needs no special transport:
  *
  * | part | name | detail |
  * | --- | --- | --- |
- * | `statement` | 1: it changes nothing | 1: it is an EXPLAIN |
- * | `parameter` | with its prefix, NULL for `?` | NULL |
- * | `column` | | declared type, NULL without one |
+ * | `statement` | 1 if read-only | 1 if EXPLAIN |
+ * | `parameter` | name with prefix, or NULL for `?` | NULL |
+ * | `column` | column name | declared type, or NULL |
  */
 export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
   if (!isCall(sql)) return session.use(sql, (compiled) => describe(compiled, compiled.isReadOnly, target));

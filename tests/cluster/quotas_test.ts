@@ -33,7 +33,7 @@ function mustBeDone({ status, body }: JsonResponse): void {
 
 /** Size: the same words for everybody, whatever protocol and node. */
 async function mustBeFull(cluster: WireCluster, database: string, bytes: number): Promise<void> {
-  const words = new RegExp(`the database is full, its quota is ${bytes} bytes`);
+  const words = new RegExp(`the database is full \\(its quota is ${bytes} bytes`);
   for (const node of cluster.running) {
     const { status, body } = await execute(node, database, KIB_200);
     const { code, retry, limit, message } = body.error;

@@ -65,7 +65,7 @@ class OpenView implements View, LogHold {
     if (!this.isExpired) return;
     throw new NodeError(
       "view_expired",
-      `Cannot continue reading ${this.database.name} at index ${this.index}: the Raft log reached its size limit and ` +
+      `Cannot continue reading ${this.database.name} at index ${this.index}: the Raft log reached its limit and ` +
         "this state was discarded; retry the read, or raise --log-bytes",
     );
   }

@@ -1,14 +1,12 @@
 import type { ArchiveMemory } from "../archive/history/archive_memory.ts";
 import { foreignFiles, type IsForeign } from "../archive/history/foreign_files.ts";
-import type { Conflict } from "../archive/history/local_record.ts";
-import type { Epoch } from "../archive/history/own_history.ts";
-import type { Site } from "../archive/history/site.ts";
 import { readOwner, reclaimArchive, takeOverArchive } from "../archive/owners.ts";
 import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { ArchiveStatus } from "../service/cluster.ts";
 import { ArchiveRecord } from "./archive_record.ts";
+import type { ArchiveReport, ArchiveResponse, SharedHistory } from "./call_types.ts";
 import type { Driver } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import type { KnownMembers } from "./members/known_members.ts";
@@ -18,34 +16,6 @@ export interface ArchiveServiceDeps extends GroupOptions {
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "current">;
   readonly reads: Pick<ReadPath, "catchUp">;
-}
-
-/** The archive report that the leader sends to each node. */
-export interface ArchiveReport {
-  readonly status: ArchiveStatus;
-  /**
-   * The archive's progress note confirms that it is complete up to this index, so earlier change records can
-   * be dropped.
-   */
-  readonly notedIndex: LogIndex;
-  /** Older releases neither send nor read the remaining fields. */
-  readonly history?: SharedHistory;
-  readonly hasClaim?: boolean;
-  readonly conflict?: Conflict | undefined;
-}
-
-/**
- * The URL of a node's archive, or null if it has none. The object form is returned only for a report that
- * includes `history`.
- */
-export type ArchiveResponse = string | null | { readonly url: string; readonly history: SharedHistory };
-
-/** The data that nodes exchange so that each can recognize the cluster's own files and progress notes. */
-interface SharedHistory {
-  readonly site: Site | undefined;
-  readonly knownFrom: LogIndex;
-  /** Sent only if the two nodes know different ranges. */
-  readonly epochs?: readonly Epoch[] | undefined;
 }
 
 const REPORT_MS = 1_000;

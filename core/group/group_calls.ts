@@ -10,17 +10,18 @@ import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { DatabaseDescription, RestoreAsOfAnswer } from "../service/databases.ts";
 import type { QueryAnswer, QueryRequest, WriteRequest, WriteResponse } from "../service/sql.ts";
-import type { ArchiveReport, ArchiveResponse } from "./archive_service.ts";
-import type { CopyState } from "./branches/branch_copies.ts";
-import type { BranchRequest } from "./branches/branch_maker.ts";
-import type { LogMark } from "./health/fork_verdict.ts";
 import type {
+  ArchiveReport,
+  ArchiveResponse,
+  BranchRequest,
+  CopyState,
+  RollbackNames,
   SnapshotOffer,
   SnapshotPages,
   SnapshotPagesRequest,
   SnapshotRequest,
-} from "./storage/snapshot_source.ts";
-import type { RollbackNames } from "./writes/rollback_entries.ts";
+} from "./call_types.ts";
+import type { LogMark } from "./health/fork_verdict.ts";
 
 /** The request and response types of each method. Every call also carries its remaining timeout. */
 export interface GroupMethods {

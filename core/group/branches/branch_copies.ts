@@ -1,6 +1,7 @@
 import { isDiskFull, NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Database } from "../../pages/database.ts";
+import type { CopyState } from "../call_types.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
 import { orderBranch, placeBranch, removeDraft } from "./branch_files.ts";
@@ -12,9 +13,6 @@ export interface BranchCopiesDeps
   /** Wakes waiting reads and writes. */
   readonly onPublished: (index: LogIndex) => void;
 }
-
-/** The progress of one node's copy of a branch. */
-export type CopyState = "copying" | "copied" | "no_room";
 
 interface Failure {
   readonly error: NodeError;

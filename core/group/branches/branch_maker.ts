@@ -4,17 +4,12 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import type { RestoreAsOfAnswer } from "../../service/databases.ts";
+import type { BranchRequest, CopyState } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import type { BranchCopies, CopyState } from "./branch_copies.ts";
-
-export interface BranchRequest {
-  readonly from: string;
-  readonly name: string;
-  readonly idempotencyKey: string;
-}
+import type { BranchCopies } from "./branch_copies.ts";
 
 export interface BranchMakerDeps
   extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {

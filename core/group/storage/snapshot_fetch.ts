@@ -7,6 +7,7 @@ import { crc32 } from "../../codec/crc32.ts";
 import { pageDigests } from "../../codec/page_digest.ts";
 import { toCatalog } from "../../pages/catalog.ts";
 import { PageSumWriter } from "../../pages/page_sums.ts";
+import type { SnapshotDatabase } from "../call_types.ts";
 import {
   type Manifest,
   removeStaged,
@@ -16,7 +17,6 @@ import {
   stagedSums,
 } from "./snapshot_files.ts";
 import type { GroupMethods } from "../group_calls.ts";
-import type { SnapshotDatabase } from "./snapshot_views.ts";
 
 type SnapshotMethod = "snapshot_begin" | "snapshot_pages" | "snapshot_end";
 

@@ -8,13 +8,13 @@ import type { Database } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { SnapshotMetadata } from "../../raft/message.ts";
 import type { SqlPool } from "../../executor/pool.ts";
+import type { SnapshotDatabase } from "../call_types.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import type { Retention } from "./retention.ts";
 import { type OwnPages, SnapshotFetch } from "./snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, removeManifest, writeManifest } from "./snapshot_files.ts";
-import type { SnapshotDatabase } from "./snapshot_views.ts";
 
 export interface SnapshotInstallDeps {
   readonly nodeId: NodeId;

@@ -1,18 +1,12 @@
 import { mustHave } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
-import type { DatabaseId, LogIndex } from "../../base/ids.ts";
+import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { Catalog, CatalogDatabase } from "../../pages/catalog.ts";
+import type { Catalog } from "../../pages/catalog.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { PageStore } from "../../pages/page_store.ts";
-
-/** A database's state in a snapshot. */
-export interface SnapshotDatabase extends CatalogDatabase {
-  readonly pageCount: number;
-  /** The index of the database's last change. */
-  readonly index: LogIndex;
-}
+import type { SnapshotDatabase } from "../call_types.ts";
 
 interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
   readonly view?: View;

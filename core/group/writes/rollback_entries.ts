@@ -1,11 +1,12 @@
 import { NodeError } from "../../base/errors.ts";
-import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { isUndoneNameOf } from "../../base/undone_name.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodeRollback } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
+import type { RollbackNames } from "../call_types.ts";
 import { mustBeName } from "../database_name.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
@@ -24,18 +25,6 @@ export interface RollbackEntriesDeps {
   readonly quotas: Pick<Quotas, "mustFit">;
   readonly featureGate: Pick<FeatureGate, "mustBeReadByAll">;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
-}
-
-/** The database names involved in a rollback. */
-export interface RollbackNames {
-  /** The name that moves to another database. */
-  readonly name: string;
-  /** The new name for the database currently called `name`. It must be unused or equal to `to`. */
-  readonly keepAs: string;
-  /** The database that receives `name`. If omitted, a staged database receives it. */
-  readonly to?: string | undefined;
-  /** The database that must still have `name`. Older leaders ignore this field. */
-  readonly expectedId?: DatabaseId | undefined;
 }
 
 /**

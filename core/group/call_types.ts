@@ -1,0 +1,102 @@
+/** The request and response types of the calls in `group_calls.ts`. To avoid cycles, this file imports none of their handlers. */
+import type { Conflict } from "../archive/history/local_record.ts";
+import type { Epoch } from "../archive/history/own_history.ts";
+import type { Site } from "../archive/history/site.ts";
+import type { DatabaseId, LogIndex, NodeId, PageNumber } from "../base/ids.ts";
+import type { CatalogDatabase } from "../pages/catalog.ts";
+import type { SnapshotMetadata } from "../raft/message.ts";
+import type { ArchiveStatus } from "../service/cluster.ts";
+
+/** The archive report that the leader sends to each node. */
+export interface ArchiveReport {
+  readonly status: ArchiveStatus;
+  /**
+   * The archive's progress note confirms that it is complete up to this index, so earlier change records can
+   * be dropped.
+   */
+  readonly notedIndex: LogIndex;
+  /** Older releases neither send nor read the remaining fields. */
+  readonly history?: SharedHistory;
+  readonly hasClaim?: boolean;
+  readonly conflict?: Conflict | undefined;
+}
+
+/**
+ * The URL of a node's archive, or null if it has none. The object form is returned only for a report that
+ * includes `history`.
+ */
+export type ArchiveResponse = string | null | { readonly url: string; readonly history: SharedHistory };
+
+/** The data that nodes exchange so that each can recognize the cluster's own files and progress notes. */
+export interface SharedHistory {
+  readonly site: Site | undefined;
+  readonly knownFrom: LogIndex;
+  /** Sent only if the two nodes know different ranges. */
+  readonly epochs?: readonly Epoch[] | undefined;
+}
+
+export interface BranchRequest {
+  readonly from: string;
+  readonly name: string;
+  readonly idempotencyKey: string;
+}
+
+/** The progress of one node's copy of a branch. */
+export type CopyState = "copying" | "copied" | "no_room";
+
+/** The database names involved in a rollback. */
+export interface RollbackNames {
+  /** The name that moves to another database. */
+  readonly name: string;
+  /** The new name for the database currently called `name`. It must be unused or equal to `to`. */
+  readonly keepAs: string;
+  /** The database that receives `name`. If omitted, a staged database receives it. */
+  readonly to?: string | undefined;
+  /** The database that must still have `name`. Older leaders ignore this field. */
+  readonly expectedId?: DatabaseId | undefined;
+}
+
+/** A database's state in a snapshot. */
+export interface SnapshotDatabase extends CatalogDatabase {
+  readonly pageCount: number;
+  /** The index of the database's last change. */
+  readonly index: LogIndex;
+}
+
+export interface SnapshotRequest {
+  /** The requesting node. */
+  readonly member: NodeId;
+  readonly atLeast: LogIndex;
+  /**
+   * Whether the node lost acknowledged entries, in which case the snapshot must include everything committed
+   * anywhere.
+   */
+  readonly hasForgotten: boolean;
+}
+
+export interface SnapshotOffer {
+  readonly sessionId: number;
+  readonly metadata: SnapshotMetadata;
+  readonly databases: readonly SnapshotDatabase[];
+}
+
+/** Requests `count` consecutive pages starting at `first`. */
+export interface SnapshotPagesRequest {
+  readonly sessionId: number;
+  readonly databaseId: DatabaseId;
+  readonly first: PageNumber;
+  readonly count: number;
+  /** The digests of the requester's versions of these pages, `PAGE_DIGEST_BYTES` each. Empty if it has none. */
+  readonly digests: Uint8Array;
+}
+
+export interface SnapshotPages {
+  /**
+   * The zero-based offsets, within the requested range, of the returned pages. All other pages match their
+   * digests.
+   */
+  readonly positions: readonly number[];
+  readonly pages: Uint8Array;
+  /** CRC-32 of `pages`. */
+  readonly checksum: number;
+}

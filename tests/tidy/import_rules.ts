@@ -16,7 +16,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/log/": "core/codec/ type:core/raft/",
   "core/pages/": STORAGE,
   "core/sql/": STORAGE,
-  "core/archive/": `${STORAGE} type:core/service/ type:core/executor/`,
+  "core/archive/": `${STORAGE} type:core/service/`,
   "core/executor/": `${SQL} core/archive/files/ core/archive/ltx/`,
   "core/service/": "type:core/executor/ type:core/sql/ type:core/pages/ type:core/raft/",
   "core/group/": GROUP,

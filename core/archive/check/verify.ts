@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
-import type { SqlPool } from "../../executor/pool.ts";
 import type { PageStore } from "../../pages/page_store.ts";
+import type { ArchiveExecutors } from "../archive_executors.ts";
 import type { IsForeign } from "../history/foreign_files.ts";
 import { pagesPerChunk } from "../ltx/packed_pages.ts";
 import type { ObjectStore } from "../object_store.ts";
@@ -11,7 +11,7 @@ import type { ArchivedView, DatabaseArchive } from "../write/database_archive.ts
 export interface VerifyDeps {
   readonly store: ObjectStore;
   readonly pages: Pick<PageStore, "find" | "groupId">;
-  readonly pool: Pick<SqlPool, "comparePages" | "unpack">;
+  readonly pool: Pick<ArchiveExecutors, "comparePages" | "unpack">;
   readonly disk: Disk;
   readonly foreignFiles: () => Promise<IsForeign>;
   /** Returns a path for a temporary file. Any file still there is removed at the next startup. */

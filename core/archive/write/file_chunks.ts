@@ -1,14 +1,10 @@
 import type { View } from "../../pages/database.ts";
-import type { CrcState } from "../ltx/crc64.ts";
+import type { ArchiveExecutors } from "../archive_executors.ts";
 import type { LtxHeader } from "../ltx/header.ts";
-import { type PackedPages, pagesPerChunk } from "../ltx/packed_pages.ts";
+import { pagesPerChunk } from "../ltx/packed_pages.ts";
 import { LtxWriter } from "../ltx/writer.ts";
 import type { ObjectChunks } from "../object_store.ts";
 import type { PageSet } from "./page_set.ts";
-
-export interface PagePacker {
-  packPages(view: View, pages: Uint32Array, crc: CrcState): Promise<PackedPages>;
-}
 
 /** Files up to this size are built in memory, so that their upload pins neither a view nor the log. */
 const BYTES_IN_MEMORY = 1024 * 1024;
@@ -24,7 +20,7 @@ export interface FileChunks {
  * @param pages the pages to include, or "all" for every page of the view
  */
 export async function makeFile(
-  pool: PagePacker,
+  pool: Pick<ArchiveExecutors, "packPages">,
   view: View,
   header: LtxHeader,
   pages: PageSet | "all",
@@ -49,7 +45,7 @@ async function* joined(
 }
 
 async function* packAll(
-  pool: PagePacker,
+  pool: Pick<ArchiveExecutors, "packPages">,
   view: View,
   header: LtxHeader,
   pages: PageSet | "all",

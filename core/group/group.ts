@@ -56,30 +56,34 @@ export class Group implements DriverListener {
 
   constructor(options: GroupOptions) {
     this.options = options;
+    // The group's data is passed by name, so that each call shows which of it the component uses.
+    const { disk, log, store, ...shared } = options;
     const versions = this.versions = new MemberVersions(options.beganWithFirstRelease);
-    const known = this.known = new KnownMembers(options, versions);
-    const featureGate = this.featureGate = new FeatureGate({ ...options, versions });
+    const known = this.known = new KnownMembers(shared, versions);
+    const featureGate = this.featureGate = new FeatureGate({ ...shared, log, store, versions });
     const send = (message: Message) => featureGate.holdsBack(message) || options.transport.send(message);
-    const driver = this.driver = new Driver({ ...options, transport: { send }, listener: this });
-    const all = { ...options, driver, known, versions, featureGate };
+    const driver = this.driver = new Driver({ ...shared, log, store, transport: { send }, listener: this });
+    const all = { ...shared, driver, known, versions, featureGate };
     this.quorum = new QuorumContact(all);
-    const quotas = this.quotas = new Quotas(options);
+    const quotas = this.quotas = new Quotas({ ...shared, store });
     const systemTables = this.systemTables = new SystemTableList({
-      ...options,
+      ...shared,
+      store,
       versions,
       writeSettings: (...change) => this.writes.changeSettings(...change),
       tidy: (database, deadlineMs) => this.writes.run(database, [TIDY], deadlineMs),
     });
     const gate = this.gate = new ReadGate(all, options.firstNumber);
-    const storage = this.storage = new Storage({ ...all, onPublished: (index) => this.onPublished(index) });
-    const reads = this.reads = new ReadPath({ ...options, gate, install: storage.install });
-    const writes = this.writes = new WritePath({ ...all, reads, quotas, systemTables });
-    this.branches = new BranchMaker({ ...all, writes, copies: storage.branches });
-    const timers = this.timers = new TimerRunner({ ...options, reads, writes });
+    const onPublished = (index: LogIndex): void => this.onPublished(index);
+    const storage = this.storage = new Storage({ ...all, disk, log, store, onPublished });
+    const reads = this.reads = new ReadPath({ ...shared, log, store, gate, install: storage.install });
+    const writes = this.writes = new WritePath({ ...all, log, store, reads, quotas, systemTables });
+    this.branches = new BranchMaker({ ...all, log, store, writes, copies: storage.branches });
+    const timers = this.timers = new TimerRunner({ ...shared, store, reads, writes });
     systemTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
-    this.archive = new ArchiveService({ ...all, reads });
+    this.archive = new ArchiveService({ ...all, disk, log, store, reads });
     const admin = this.admin = new MemberAdmin({ ...all, writes });
-    this.forks = new ForkJudge(options);
+    this.forks = new ForkJudge({ ...shared, disk, log, store });
     this.#removal = new RemovalCheck(all);
     this.#leaderLost = new LeaderLost(all);
     this.#relief = new DiskRelief({ ...all, admin });

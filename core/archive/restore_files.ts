@@ -8,7 +8,7 @@ export interface StoredFile extends ArchiveFile, ObjectInfo {}
  * The number of names that one list request returns. Most databases have fewer files and so need no listing
  * per level.
  */
-const CONCURRENT_LISTINGS_MAX = 1_000;
+const NAMES_PER_LISTING_MAX = 1_000;
 
 /** The archive files of one database, excluding those found to be corrupt or missing. */
 export class StoredFiles {
@@ -100,7 +100,7 @@ export class StoredFiles {
   async #listAll(): Promise<ObjectInfo[] | undefined> {
     const all: ObjectInfo[] = [];
     for await (const object of this.store.list(`${this.database}/`)) {
-      if (all.push(object) === CONCURRENT_LISTINGS_MAX) return undefined;
+      if (all.push(object) === NAMES_PER_LISTING_MAX) return undefined;
     }
     return all;
   }

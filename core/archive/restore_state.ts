@@ -87,8 +87,8 @@ export class StateSearch {
       state = await this.#choose(all, asOf, false);
       if (state === undefined) throw await this.#nothingAt(asOf, all);
     }
-    this.#mustBeOfThisCluster(state.header, asOf);
-    await this.#mustNotBeDropped(state.header, asOf);
+    this.#checkSameCluster(state.header, asOf);
+    await this.#checkNotDropped(state.header, asOf);
     return state;
   }
 
@@ -161,7 +161,7 @@ export class StateSearch {
   }
 
   /** Rejects a lookup by index that lands on a previous cluster's file, whose log indexes are unrelated. */
-  #mustBeOfThisCluster(state: LtxHeader, asOf: AsOf | undefined): void {
+  #checkSameCluster(state: LtxHeader, asOf: AsOf | undefined): void {
     const { store, database } = this.#files;
     if (asOf === undefined || "wallMs" in asOf || state.clusterHash === this.#clusterHash) return;
     throw new NoState(
@@ -174,7 +174,7 @@ export class StateSearch {
     );
   }
 
-  async #mustNotBeDropped(state: LtxHeader, asOf: AsOf | undefined): Promise<void> {
+  async #checkNotDropped(state: LtxHeader, asOf: AsOf | undefined): Promise<void> {
     const { store, database } = this.#files;
     const note = await this.#dropAfter(state);
     if (note === undefined) return;

@@ -88,7 +88,7 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
   });
   const { log, store, checkpoints, changed, membership, commitIndex } = opened;
   if (disk.exists(MANIFEST_PATH)) await removeManifest(disk);
-  mustHoldCheckpoints(log.lastIndex(), commitIndex);
+  checkLogCoversCheckpoints(log.lastIndex(), commitIndex);
   store.publish(commitIndex);
   removeOrphans(disk, checkpoints.filter(({ databaseId }) => store.get(databaseId) !== undefined));
   await settleFileNames(disk, store);
@@ -151,7 +151,7 @@ export function segmentBytesFor(logBytesMax: number): number {
  * Checkpoints contain only committed entries, so a log that ends before a checkpoint has lost acknowledged
  * data.
  */
-function mustHoldCheckpoints(lastIndex: LogIndex, commitIndex: LogIndex): void {
+function checkLogCoversCheckpoints(lastIndex: LogIndex, commitIndex: LogIndex): void {
   if (lastIndex >= commitIndex) return;
   throw new NodeError(
     "internal",

@@ -94,13 +94,13 @@ function readHandlers(
   { driver, reads, options: { clock, store } }: Group,
 ): Pick<GroupHandlers, "query" | "list_databases" | "describe_database"> {
   const reach = async (timeoutMs: Milliseconds): Promise<void> => {
-    mustLeadToRead(driver);
+    requireLeaderForRead(driver);
     await reads.catchUp(clock.nowMs() + timeoutMs);
   };
   return {
     query: (request, timeoutMs) =>
       Promise.try(async () => {
-        mustLeadToRead(driver);
+        requireLeaderForRead(driver);
         return await reads.query({ ...request, timeoutMs });
       }),
     list_databases: async (range, timeoutMs) => {
@@ -115,7 +115,7 @@ function readHandlers(
 }
 
 /** The error omits the leader's address because the caller finds the leader itself. */
-function mustLeadToRead(driver: Driver): void {
+function requireLeaderForRead(driver: Driver): void {
   if (driver.role === "leader") return;
   throw new NodeError("not_leader", "Cannot read for a spare: this node is not the leader; try again");
 }
@@ -127,11 +127,11 @@ function snapshotHandlers(
     snapshot_begin: async ({ member, atLeast, hasForgotten }, timeoutMs, { version }) => {
       const begin = (index: LogIndex) =>
         snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
-      if (hasForgotten) mustKnow(driver, member);
+      if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
         // An election may be impossible without the caller. It can safely resume from any published state
         // that covers its lost log.
-        mustHavePublished(store, atLeast);
+        requirePublished(store, atLeast);
         return begin(atLeast);
       }
       mustLead(driver, "send a snapshot");
@@ -157,7 +157,7 @@ function snapshotHandlers(
  * Checks membership by id, which is never reused. A node that lost its log is not participating yet, and its
  * connection does not identify its cluster.
  */
-function mustKnow({ raft: { membership } }: Driver, member: NodeId): void {
+function requireMember({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;
   throw new NodeError(
     "member_not_found",
@@ -166,7 +166,7 @@ function mustKnow({ raft: { membership } }: Driver, member: NodeId): void {
   );
 }
 
-function mustHavePublished({ publishedIndex }: PageStore, index: LogIndex): void {
+function requirePublished({ publishedIndex }: PageStore, index: LogIndex): void {
   if (publishedIndex >= index) return;
   throw new NodeError(
     "no_leader",

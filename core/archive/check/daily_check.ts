@@ -26,7 +26,7 @@ import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
 export interface DailyCheckDeps extends VerifyDeps {
   readonly pages: PageStore;
-  readonly claim: Pick<ArchiveLease, "storeMs" | "doubt" | "mustHold">;
+  readonly lease: Pick<ArchiveLease, "storeMs" | "doubt" | "requireValid">;
   readonly archiveOf: (name: string) => DatabaseArchive;
   readonly periods: ArchivePeriods;
   readonly keepMs: Milliseconds;
@@ -90,11 +90,11 @@ export class DailyCheck {
 
   /** Starts or resumes the check that is due. */
   work(): void {
-    const { clock, claim } = this.#deps;
+    const { clock, lease } = this.#deps;
     if (this.#isWorking || !this.#backoff.isOver(clock.nowMs())) return;
     this.#isWorking = true;
     this.#run().catch((error) => {
-      if (isOfStore(error)) claim.doubt();
+      if (isStoreFailure(error)) lease.doubt();
       this.#backoff.failed(clock.nowMs(), error);
     }).finally(() => this.#isWorking = false);
   }
@@ -150,7 +150,7 @@ export class DailyCheck {
    */
   async #attempt(name: string, work: () => Promise<void>): Promise<boolean> {
     await this.#deps.store.whenFree();
-    this.#deps.claim.mustHold();
+    this.#deps.lease.requireValid();
     try {
       await work();
       if (this.#failureCounts.delete(name)) this.#backoff.succeeded();
@@ -158,7 +158,7 @@ export class DailyCheck {
     } catch (error) {
       const count = (this.#failureCounts.get(name) ?? 0) + 1;
       this.#failureCounts.set(name, count);
-      if (count < (isOfStore(error) ? STORE_ATTEMPTS_MAX : ATTEMPTS_MAX)) throw error;
+      if (count < (isStoreFailure(error) ? STORE_ATTEMPTS_MAX : ATTEMPTS_MAX)) throw error;
       this.#found(name, `could not be checked: ${error instanceof Error ? error.message : error}`);
       this.#backoff.succeeded();
       return false;
@@ -179,9 +179,9 @@ export class DailyCheck {
   }
 
   #found(database: string, what: string): void {
-    const { clock, events, claim } = this.#deps;
+    const { clock, events, lease } = this.#deps;
     // A deposed leader's findings are not reliable.
-    claim.mustHold();
+    lease.requireValid();
     events.event("archive_flaw", { database, problem: what });
     this.#advance({ flaw: `at ${timeText(clock.wallMs())} database ${database} ${what}` });
   }
@@ -224,9 +224,9 @@ export class DailyCheck {
    * store shares the leader's clock, so the previous check's start serves as the third.
    */
   get #keeping(): Keeping {
-    const { clock, claim, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;
+    const { clock, lease, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;
     const { lastMs = 0 } = this.#running;
-    return { nowMs: Math.min(clock.wallMs(), claim.storeMs, lastMs + 2 * checkMs), keepMs, mergedKeepMs };
+    return { nowMs: Math.min(clock.wallMs(), lease.storeMs, lastMs + 2 * checkMs), keepMs, mergedKeepMs };
   }
 
   async #list(name: string): Promise<Directory> {
@@ -240,6 +240,6 @@ export class DailyCheck {
   }
 }
 
-function isOfStore(error: unknown): boolean {
+function isStoreFailure(error: unknown): boolean {
   return error instanceof NodeError && error.code === "archive_failed";
 }

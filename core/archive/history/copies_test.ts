@@ -29,7 +29,7 @@ async function compact(cluster: CopiedCluster, database = "main"): Promise<void>
   }
 }
 
-async function mustConflict(cluster: CopiedCluster, reason: RegExp): Promise<void> {
+async function expectConflict(cluster: CopiedCluster, reason: RegExp): Promise<void> {
   await cluster.until(() => cluster.status.hasConflict === true);
   await cluster.wait(1_100);
   match(cluster.status.problem ?? "", reason);
@@ -59,12 +59,12 @@ for (const size of [1, 3]) {
     const { original, copy, wallMs } = await overtaken(size);
     const before = original.objectNames(true);
     await original.start();
-    await mustConflict(original, /changes up to index \d+ that this cluster never made/);
+    await expectConflict(original, /changes up to index \d+ that this cluster never made/);
     await original.write(insert("original"));
     await compact(original);
     original.kill();
     await original.start();
-    await mustConflict(original, /never made/);
+    await expectConflict(original, /never made/);
     deepStrictEqual(original.objectNames(true), before);
     const restoredFrom = await fingerprintOf(original.store);
     strictEqual(
@@ -85,7 +85,7 @@ for (const size of [1, 3]) {
     strictEqual(original.status.flaw, undefined);
 
     await copy.write(insert("late"));
-    await mustConflict(copy, /never made/);
+    await expectConflict(copy, /never made/);
     await original.mustEqual();
   });
 }
@@ -110,7 +110,7 @@ Deno.test("copies: equal terms and indexes are not mistaken for equal histories,
   deepStrictEqual([copy.files().at(-1)?.index, metric(copy.leader, "raft_term")], [index, term]);
   await copy.stop();
   await original.start();
-  await mustConflict(original, /never made/);
+  await expectConflict(original, /never made/);
   await original.takeArchive();
   await original.mustEqual();
 });
@@ -124,7 +124,7 @@ Deno.test("copies: a file from another history is never extended, even if the pr
   const before = original.objectNames();
   await original.start();
   for (let row = 0; row < 5; row++) await original.write(insert("original"));
-  await mustConflict(original, /changes to (main|staging) up to index/);
+  await expectConflict(original, /changes to (main|staging) up to index/);
   deepStrictEqual(original.objectNames(), before);
 });
 
@@ -137,7 +137,7 @@ for (const size of [1, 3]) {
     await copy.start();
     await copy.write(insert("copy"));
     await copy.runWith(original, 8_000);
-    await mustConflict(copy, /on original-\d was writing to it while this cluster ran/);
+    await expectConflict(copy, /on original-\d was writing to it while this cluster ran/);
     await original.stop();
     copy.kill();
     await copy.start();
@@ -188,7 +188,7 @@ Deno.test("copies: a copy that runs briefly without archiving a change does not 
 
   const before = original.objectNames(true);
   await older.start();
-  await mustConflict(older, /never made/);
+  await expectConflict(older, /never made/);
   await older.stop();
   deepStrictEqual(original.objectNames(true), before);
   await original.start();
@@ -210,7 +210,7 @@ Deno.test("copies: the fork flag that an older release sets stops the older copy
     writtenMs: 0,
   });
   await older.start();
-  await mustConflict(older, /never made/);
+  await expectConflict(older, /never made/);
   await original.start();
   await original.write(insert("again"));
   await original.mustEqual();
@@ -227,7 +227,7 @@ Deno.test("copies: a drop in the other history does not affect this cluster's hi
   original.syncClock(copy);
   const { wallMs } = original;
   await original.start();
-  await mustConflict(original, /never made/);
+  await expectConflict(original, /never made/);
   await original.takeArchive();
   await original.mustEqual();
   await compact(original);
@@ -238,7 +238,7 @@ Deno.test("copies: a node that joins by snapshot learns which files are the clus
   const { original, copy, wallMs } = await overtaken(1);
   await copy.stop();
   await original.start();
-  await mustConflict(original, /never made/);
+  await expectConflict(original, /never made/);
   await original.takeArchive();
   await original.write(insert("original"));
   await compact(original);
@@ -267,7 +267,7 @@ Deno.test("copies: a recovered copy leaves the archive to the cluster that is st
   const copy = await recovered(original);
   const before = original.objectNames();
   await copy.runWith(original, 8_000);
-  await mustConflict(copy, /was writing to it while this cluster ran/);
+  await expectConflict(copy, /was writing to it while this cluster ran/);
   deepStrictEqual(original.objectNames(), before);
   strictEqual(original.status.problem, undefined);
 });
@@ -282,7 +282,7 @@ Deno.test("copies: a cluster takes its archive back from a recovered copy, and n
   original.syncClock(copy);
   const { wallMs } = original;
   await original.start();
-  await mustConflict(original, /took it over from this cluster/);
+  await expectConflict(original, /took it over from this cluster/);
   await original.write(insert("original"));
   await compact(original);
   await original.takeArchive();
@@ -290,7 +290,7 @@ Deno.test("copies: a cluster takes its archive back from a recovered copy, and n
   deepStrictEqual(await original.namesAsOf({ wallMs }), ["both"]);
   await rejects(original.restored("staging"), /it was dropped/);
 
-  await mustConflict(copy, /took it over from this cluster/);
+  await expectConflict(copy, /took it over from this cluster/);
   mustBeSame(await original.restored(), await original.live());
 });
 

@@ -106,7 +106,7 @@ export class Admission {
     let wasAbandoned = false;
     if (found !== undefined && seen !== undefined && (isOwner || isSuccessor(clusterId, seen.clusterId))) {
       if (isOwner) progress = await this.#verified(seen, found);
-      wasAbandoned = this.#mustBeVacant(seen, found, notes.at(-1)) && isOwner;
+      wasAbandoned = this.#checkLastWriter(seen, found, notes.at(-1)) && isOwner;
     }
     this.#watched = undefined;
     const owner = await acquireArchive(store, seen, clusterId, clock.wallMs());
@@ -159,7 +159,7 @@ export class Admission {
   }
 
   /** @returns whether the last writer was an unknown node that stopped without releasing the archive */
-  #mustBeVacant(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
+  #checkLastWriter(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
     const { store, clusterId, nodeId, clock, leaseRenewalMs, memory, sites } = this.#deps;
     if (writer?.site === undefined || sites === undefined || memory.isMemberSite(writer.site)) return false;
     const where =

@@ -69,17 +69,17 @@ export class ArchiveLease {
   /** @throws NodeError `archive_failed` if the cluster must not write to the archive or the store fails */
   static async take(deps: ArchiveLeaseDeps): Promise<ArchiveLease> {
     const admitted = await deps.admission.admit();
-    const claim = new ArchiveLease(deps, admitted);
-    if (admitted.wasAbandoned) await claim.#inspect();
+    const lease = new ArchiveLease(deps, admitted);
+    if (admitted.wasAbandoned) await lease.#inspect();
     const wallMs = deps.clock.wallMs();
     const text = `at ${
       timeText(wallMs)
     } the archive was found empty; all databases are archived again, and earlier states are lost`;
-    const work = claim.wasEmptied ? { ...claim.progress, loss: { wallMs, text } } : claim.progress;
+    const work = lease.wasEmptied ? { ...lease.progress, loss: { wallMs, text } } : lease.progress;
     // This note also signals to the previous leader that its lease is over.
-    await claim.#note(work, admitted.notes);
-    if (!claim.hasEnded) deps.memory.conflict = undefined;
-    return claim;
+    await lease.#note(work, admitted.notes);
+    if (!lease.hasEnded) deps.memory.conflict = undefined;
+    return lease;
   }
 
   constructor(deps: ArchiveLeaseDeps, { owner, notes, progress }: Admitted) {
@@ -140,7 +140,7 @@ export class ArchiveLease {
   }
 
   /** Throws unless the lease is valid. Call immediately before every write or delete. */
-  mustHold(): void {
+  requireValid(): void {
     if (!this.#hasEnded && this.#age < VALID) return;
     const { name } = this.#deps.store;
     throw new NodeError(
@@ -158,13 +158,13 @@ export class ArchiveLease {
     const { number, takeover } = this.owner;
     const isOfCluster = header.clusterHash === clusterHashOf(clusterId);
     if (!isOfCluster || (header.stamp?.owner ?? (takeover === undefined ? number : 0)) !== number) {
-      await this.#mustSucceed(header);
+      await this.#checkPreviousOwner(header);
       if (takeover !== undefined) return "replaced";
       if (!isOfCluster) return "inherited";
     }
     const verdict = await admission.judge(markOf(header));
     if (verdict !== "foreign") return verdict === "own" ? "own" : "unverified";
-    this.mustHold();
+    this.requireValid();
     this.end();
     throw admission.stop(this.owner, foreignChanges(`changes to ${database} up to index ${header.index}`));
   }
@@ -173,11 +173,11 @@ export class ArchiveLease {
    * Given a file from another owner, checks that this cluster took the archive over from that owner and not
    * the other way around.
    */
-  async #mustSucceed({ clusterHash, stamp }: LtxHeader): Promise<void> {
+  async #checkPreviousOwner({ clusterHash, stamp }: LtxHeader): Promise<void> {
     const key = `${clusterHash}-${stamp?.owner}`;
     if (this.#predecessors.get(key) === true) return;
     if ((await readOwner(this.#deps.store))?.key !== this.owner.key) this.end();
-    this.mustHold();
+    this.requireValid();
     this.#predecessors.set(key, true);
   }
 

@@ -25,7 +25,7 @@ import type { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store" | "sites">> {
   readonly store: RequestBudget;
-  readonly claim: ArchiveLease;
+  readonly lease: ArchiveLease;
   readonly clusterId: string;
   readonly memory: ArchiveMemory;
   readonly pages: PageStore;
@@ -48,7 +48,7 @@ const PATROL_PERIODS = 2;
  * waits for it.
  */
 export class ArchiveWriter {
-  readonly claim: ArchiveLease;
+  readonly lease: ArchiveLease;
   readonly backlog: Backlog;
   readonly check: DailyCheck;
   readonly #deps: ArchiveWriterDeps;
@@ -61,15 +61,15 @@ export class ArchiveWriter {
   /** @param completeMs the last time at which the archive was known to be complete */
   constructor(deps: ArchiveWriterDeps, completeMs: Milliseconds) {
     this.#deps = deps;
-    const { store, claim, changed, clock, events, periods } = deps;
-    this.claim = claim;
+    const { store, lease, changed, clock, events, periods } = deps;
+    this.lease = lease;
     this.#lastStates = new LastStates(clock);
-    const mayBegin = (): boolean => claim.isFresh && store.isFree;
+    const mayBegin = (): boolean => lease.isFresh && store.isFree;
     const write = (name: string): Promise<void> =>
       store.begin(() => this.#write(name)).catch((error) => this.#onFailure(error));
-    const { index, check, loss } = claim.progress;
+    const { index, check, loss } = lease.progress;
     this.#loss = loss;
-    if (claim.wasEmptied && loss !== undefined) events.event("archive_lost", { problem: loss.text });
+    if (lease.wasEmptied && loss !== undefined) events.event("archive_lost", { problem: loss.text });
     this.backlog = new Backlog({ ...deps, mayBegin, write }, { index, nowMs: completeMs });
     const archiveOf = (name: string): DatabaseArchive => this.#archiveOf(name);
     this.check = new DailyCheck({ ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() }, check);
@@ -82,24 +82,24 @@ export class ArchiveWriter {
       },
     });
     // Databases may have been dropped without this node's knowledge.
-    if (index < changed.dropsFrom || (index === 0 && claim.owner.takeover !== undefined)) {
+    if (index < changed.dropsFrom || (index === 0 && lease.owner.takeover !== undefined)) {
       this.backlog.add(UNKNOWN_DROPS);
     }
   }
 
   sweep(): void {
-    const { clock, claim } = this.#deps;
+    const { clock, lease } = this.#deps;
     this.#lastStates.sweep(clock.nowMs());
     this.backlog.sweep();
-    if (claim.isFresh && this.#isCheckDue) this.check.work();
-    if (claim.isFresh && this.#patrol.isDue) this.#patrol.run().catch(() => claim.doubt());
+    if (lease.isFresh && this.#isCheckDue) this.check.work();
+    if (lease.isFresh && this.#patrol.isDue) this.#patrol.run().catch(() => lease.doubt());
   }
 
   /** The first check waits until there is something to check. */
   get #isCheckDue(): boolean {
-    const { check, backlog, claim } = this;
+    const { check, backlog, lease } = this;
     return check.isDue &&
-      (check.progress.beganMs > 0 || (backlog.count === 0 && backlog.doneCount + claim.progress.index > 0));
+      (check.progress.beganMs > 0 || (backlog.count === 0 && backlog.doneCount + lease.progress.index > 0));
   }
 
   get work(): Work {
@@ -118,10 +118,10 @@ export class ArchiveWriter {
   }
 
   async #onLoss(database: string): Promise<void> {
-    const { claim, clock, events } = this.#deps;
+    const { lease, clock, events } = this.#deps;
     // If the whole archive was emptied, this ends the lease, and the next lease reports that instead.
-    await claim.renew();
-    claim.mustHold();
+    await lease.renew();
+    lease.requireValid();
     const wallMs = clock.wallMs();
     const text =
       `at ${timeText(wallMs)} files of database ${database} were found missing; it is archived again, ` +
@@ -129,7 +129,7 @@ export class ArchiveWriter {
     this.#loss = { wallMs, text };
     events.event("archive_lost", { database, problem: text });
     // Force another renewal, so that the next leader also reports the loss.
-    claim.doubt();
+    lease.doubt();
   }
 
   /** The result is cached because the owner notes do not change during a lease. */
@@ -143,14 +143,14 @@ export class ArchiveWriter {
     const isWorthKeeping = database.visibleFrom !== undefined && database.pageCount > 0;
     // A branch that this node has not copied yet cannot be read.
     if (
-      !isWorthKeeping || database.origin !== undefined || changeIndexOf(database) <= this.claim.progress.index
+      !isWorthKeeping || database.origin !== undefined || changeIndexOf(database) <= this.lease.progress.index
     ) return;
     this.#lastStates.hold(database);
     this.backlog.add(database.name);
   }
 
   end(): void {
-    this.claim.end();
+    this.lease.end();
     this.#lastStates.sweep(Infinity);
   }
 
@@ -169,12 +169,12 @@ export class ArchiveWriter {
     for await (const name of goneNames(store, pages)) {
       await this.#archiveOf(name).noteUnknownDrop();
       await store.whenFree();
-      this.claim.mustHold();
+      this.lease.requireValid();
     }
   }
 
   #onFailure(error: unknown): never {
-    if (error instanceof NodeError && error.code === "archive_failed") this.claim.doubt();
+    if (error instanceof NodeError && error.code === "archive_failed") this.lease.doubt();
     throw error;
   }
 
@@ -187,7 +187,7 @@ export class ArchiveWriter {
       windowsMs,
       history,
       clusterHash: clusterHashOf(clusterId),
-      archivedIndex: () => this.claim.progress.index,
+      archivedIndex: () => this.lease.progress.index,
       hasSpareRequests: () => this.backlog.hasSpareRequests,
       foreignFiles: () => this.#foreignFiles(),
       onLoss: (database) => this.#onLoss(database),

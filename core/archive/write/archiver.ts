@@ -8,7 +8,7 @@ import { ArchiveLease } from "./archive_lease.ts";
 import { RequestBudget } from "./request_budget.ts";
 
 export interface ArchiverDeps
-  extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "claim">, Pick<AdmissionDeps, "catchUp" | "nodeId"> {
+  extends Omit<ArchiveWriterDeps, keyof ArchiveOptions | "lease">, Pick<AdmissionDeps, "catchUp" | "nodeId"> {
   readonly archive: ArchiveOptions;
 }
 
@@ -25,7 +25,7 @@ const LOCKED_OUT_PERIODS = 1 / 4;
  * store failures.
  */
 export class Archiver {
-  readonly #deps: Omit<ArchiveWriterDeps, "claim"> & AdmissionDeps;
+  readonly #deps: Omit<ArchiveWriterDeps, "lease"> & AdmissionDeps;
   readonly #admission: Admission;
   /** The store, wrapped to count requests. */
   readonly requests: RequestBudget;
@@ -59,11 +59,11 @@ export class Archiver {
   /** Call on every tick while this node is responsible for archiving. */
   sweep(): void {
     const backoff = this.#backoff ??= new Backoff();
-    if (this.#writer?.claim.hasEnded === true) this.#endWriter();
+    if (this.#writer?.lease.hasEnded === true) this.#endWriter();
     const writer = this.#writer;
     writer?.sweep();
     if (this.#isAcquiring || !backoff.isOver(this.#deps.clock.nowMs())) return;
-    if (writer === undefined || writer.claim.isDue) void this.#claim(backoff);
+    if (writer === undefined || writer.lease.isDue) void this.#acquireOrRenew(backoff);
   }
 
   /** Stops archiving until the next `sweep`. */
@@ -74,11 +74,11 @@ export class Archiver {
 
   /** Marks the archive as released if this node wrote the last progress note. */
   async release(): Promise<void> {
-    await this.#lastWriter?.claim.release(this.#lastWriter.work);
+    await this.#lastWriter?.lease.release(this.#lastWriter.work);
   }
 
   get hasClaim(): boolean {
-    return this.#writer?.claim.hasEnded === false;
+    return this.#writer?.lease.hasEnded === false;
   }
 
   /**
@@ -97,7 +97,7 @@ export class Archiver {
 
   /** The index up to which the last progress note confirms that the archive is complete. */
   get notedIndex(): number {
-    return this.#writer?.claim.progress.index ?? 0;
+    return this.#writer?.lease.progress.index ?? 0;
   }
 
   get status(): ArchiveStatus {
@@ -139,20 +139,20 @@ export class Archiver {
     else events.event("archive_failed", { archive: store.name, problem });
   }
 
-  async #claim(backoff: Backoff): Promise<void> {
+  async #acquireOrRenew(backoff: Backoff): Promise<void> {
     const { clock, periods: { leaseRenewalMs } } = this.#deps;
     this.#isAcquiring = true;
     try {
-      if (this.#writer !== undefined) await this.#writer.claim.renew(this.#writer.work);
+      if (this.#writer !== undefined) await this.#writer.lease.renew(this.#writer.work);
       else {
-        const claim = await ArchiveLease.take({ ...this.#deps, admission: this.#admission });
-        if (backoff === this.#backoff && !claim.hasEnded) {
-          this.#writer = this.#lastWriter = new ArchiveWriter({ ...this.#deps, claim }, this.completeMs);
+        const lease = await ArchiveLease.take({ ...this.#deps, admission: this.#admission });
+        if (backoff === this.#backoff && !lease.hasEnded) {
+          this.#writer = this.#lastWriter = new ArchiveWriter({ ...this.#deps, lease }, this.completeMs);
         }
       }
       backoff.succeeded();
     } catch (error) {
-      this.#writer?.claim.doubt();
+      this.#writer?.lease.doubt();
       backoff.failed(
         clock.nowMs(),
         error,

@@ -20,7 +20,7 @@ import type { PageSet } from "./page_set.ts";
 
 export interface DatabaseArchiveDeps {
   readonly store: ObjectStore;
-  readonly claim: Pick<ArchiveLease, "mustHold" | "standingOf" | "announce" | "owner">;
+  readonly lease: Pick<ArchiveLease, "requireValid" | "standingOf" | "announce" | "owner">;
   readonly history: Pick<OwnHistory, "markAt">;
   readonly pages: Pick<PageStore, "publishedIndex" | "times" | "find">;
   readonly pool: Pick<ArchiveExecutors, "packPages">;
@@ -122,7 +122,7 @@ export class DatabaseArchive {
   /** Checks that the newest files are still as expected. @returns false if the database must be written again */
   inspect(find: FindDatabase): Promise<boolean> {
     return this.#inTurn(async () => {
-      this.#deps.claim.mustHold();
+      this.#deps.lease.requireValid();
       const { isIntact, standing } = this.#newest = await this.#look(find);
       return isIntact && standing !== "replaced";
     });
@@ -169,12 +169,12 @@ export class DatabaseArchive {
   }
 
   async #noteDrop(newest: Newest, { index, timeMs }: Omit<Drop, "name">): Promise<void> {
-    const { store, claim, clusterHash, history } = this.#deps;
+    const { store, lease, clusterHash, history } = this.#deps;
     const { header } = newest;
     if (header === undefined || (sharesIndexes(newest) && header.index > index)) return;
     const mark = history.markAt(index);
-    await claim.announce(mark);
-    claim.mustHold();
+    await lease.announce(mark);
+    lease.requireValid();
     await writeDropNote(store, this.#name, {
       index,
       timeMs: this.#plausible(timeMs, header.timeMs),
@@ -182,7 +182,7 @@ export class DatabaseArchive {
       origin: {
         clusterHash,
         index,
-        stamp: { owner: claim.owner.number, epoch: mark.epoch, hash: mark.hash },
+        stamp: { owner: lease.owner.number, epoch: mark.epoch, hash: mark.hash },
       },
     });
   }
@@ -196,7 +196,7 @@ export class DatabaseArchive {
     return this.#inTurn(async () => {
       if (isLast) this.#newest = undefined;
       for (const objects of steps) {
-        this.#deps.claim.mustHold();
+        this.#deps.lease.requireValid();
         await this.#deps.store.remove(objects.map(({ name }) => name));
       }
     });
@@ -216,7 +216,7 @@ export class DatabaseArchive {
   async #update(find: FindDatabase, onState: (database: Database) => void): Promise<LtxHeader | undefined> {
     for (let attempt = 0; attempt < LOST_NAMES_MAX; attempt++) {
       const newest = this.#newest = await this.#confirmed(find) ?? await this.#look(find);
-      this.#deps.claim.mustHold();
+      this.#deps.lease.requireValid();
       const database = find();
       if (database === undefined) return undefined;
       onState(database);
@@ -240,7 +240,7 @@ export class DatabaseArchive {
 
   /** Finds the newest file in the store and compares it with the cached one. */
   async #look(find?: FindDatabase): Promise<Newest> {
-    const { store, claim, archivedIndex, onLoss } = this.#deps;
+    const { store, lease, archivedIndex, onLoss } = this.#deps;
     const known = this.#newest;
     const isExpected = (find?.()?.namedAt() ?? Infinity) <= archivedIndex();
     const found = await findNewest(store, this.#name);
@@ -251,7 +251,7 @@ export class DatabaseArchive {
       if (found.isIntact) return known;
     }
     this.#windows = undefined;
-    const standing = header && await claim.standingOf(this.#name, header);
+    const standing = header && await lease.standingOf(this.#name, header);
     const isLost = known?.isIntact === true
       ? found.isLost || found.number < known.number
       : found.isLost && isExpected;
@@ -263,7 +263,7 @@ export class DatabaseArchive {
 
   /** @returns the header of the newest file, or undefined if another writer took the next number */
   async #writeNext(newest: Newest, view: View): Promise<LtxHeader | undefined> {
-    const { pool, changed, claim } = this.#deps;
+    const { pool, changed, lease } = this.#deps;
     const { id } = view.database;
     const { header: before } = newest;
     const header = this.#nextHeader(newest, view);
@@ -283,7 +283,7 @@ export class DatabaseArchive {
       files.push({ ...file, ...await makeFile(pool, view, { ...header, first: file.first, stamp }, pages) });
     }
     if (files.every(({ isComplete }) => isComplete)) view.close();
-    await claim.announce(markOf(header));
+    await lease.announce(markOf(header));
     for (const file of files) {
       // Only the first file's name is contested.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
@@ -295,7 +295,7 @@ export class DatabaseArchive {
   }
 
   #nextHeader(newest: Newest, view: View): StampedHeader {
-    const { changed, pages, clock, clusterHash, history, claim } = this.#deps;
+    const { changed, pages, clock, clusterHash, history, lease } = this.#deps;
     const { number, header: before } = newest;
     const { id, pageSize } = view.database;
     const { index, pageCount } = fileShapeOf(view);
@@ -321,7 +321,7 @@ export class DatabaseArchive {
       clusterHash,
       databaseId: id % 2 ** 32,
       ...(view.database.isUndone ? { isUndone: true } : {}),
-      stamp: { owner: claim.owner.number, epoch, hash, base: 0, hasSnapshot: false },
+      stamp: { owner: lease.owner.number, epoch, hash, base: 0, hasSnapshot: false },
     };
   }
 
@@ -373,7 +373,7 @@ export class DatabaseArchive {
   }
 
   #put(file: ArchiveFile, { chunks }: FileChunks, timeMs: Milliseconds): Promise<boolean> {
-    this.#deps.claim.mustHold();
+    this.#deps.lease.requireValid();
     return this.#deps.store.put(fileName(this.#name, file), chunks, timeMs);
   }
 

@@ -43,12 +43,12 @@ export class Patrol {
     );
     try {
       if (names.length === 0) return;
-      const quarantine = new Set(names);
-      for await (const name of store.listDirectories("")) quarantine.delete(name);
+      const toInspect = new Set(names);
+      for await (const name of store.listDirectories("")) toInspect.delete(name);
       for (let count = 0; count < INSPECTED_PER_PERIOD; count++) {
-        quarantine.add(names[this.#turn++ % names.length] as string);
+        toInspect.add(names[this.#turn++ % names.length] as string);
       }
-      for (const name of quarantine) {
+      for (const name of toInspect) {
         await store.whenFree();
         await inspect(name);
       }

@@ -32,7 +32,7 @@ async function withSlowMember(tuning: NodeTuning = {}): Promise<BranchCluster> {
 }
 
 /** Crashes all nodes and corrupts one log entry on node 3. */
-function corruptionEntry(bench: BranchCluster, index: number): void {
+function corruptEntry(bench: BranchCluster, index: number): void {
   const { log, disk } = bench.cluster.node(3).member.group.options;
   const position = log.positionOf(index);
   const { list } = log.segments();
@@ -297,7 +297,7 @@ Deno.test("recover abandons a branch if its source has a corrupt log entry befor
   bench.holdCopies(3);
   await bench.branch("main", "test");
   await cluster.advance(1_000);
-  corruptionEntry(bench, index);
+  corruptEntry(bench, index);
   const { disk } = cluster.member(3);
   const remains = await readRemains(disk);
   deepStrictEqual(remains.plan.databases.map(({ name, state }) => [name, state]), [["main", "cut"], [
@@ -321,7 +321,7 @@ Deno.test("recover abandons a branch whose entry is corrupt even if the catalog 
   await cluster.advance(1_000);
   const { disk } = cluster.member(3);
   ok(readCatalog(disk)?.databases.some(({ name }) => name === "test"));
-  corruptionEntry(bench, index);
+  corruptEntry(bench, index);
   const { plan } = await readRemains(disk);
   strictEqual(plan.databases.find(({ name }) => name === "test")?.state, "lost");
 });

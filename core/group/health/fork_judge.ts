@@ -62,7 +62,7 @@ export class ForkJudge {
   }
 
   async #compare(leader: NodeId, index: LogIndex, ours: LogMark): Promise<void> {
-    const theirs = await this.#deps.calls.to(leader, "log_mark", { index }).catch(nullIfRejected);
+    const theirs = await this.#deps.calls.to(leader, "log_mark", { index }).catch(nullOnNodeError);
     if (theirs === null) return;
     if (isSame(theirs, ours)) this.#unchecked = undefined;
     else if (contradicts(ours, theirs)) await this.#judge(index, "compared_after_start", leader);
@@ -132,7 +132,7 @@ export class ForkJudge {
     const theirs: Record<NodeId, LogMark | null> = {};
     await Promise.all(others.map(async (id) => {
       // An unreachable node does not count toward either side.
-      theirs[id] = await calls.to(id, "log_mark", { index }).catch(nullIfRejected);
+      theirs[id] = await calls.to(id, "log_mark", { index }).catch(nullOnNodeError);
     }));
     return theirs;
   }
@@ -141,7 +141,7 @@ export class ForkJudge {
   async #report(member: NodeId, index: LogIndex, isOwn = false): Promise<void> {
     const { nodeId, calls } = this.#deps;
     const news = isOwn ? { index, isOwn } : { index };
-    if (member !== nodeId) await calls.to(member, "fork_suspected", news).catch(nullIfRejected);
+    if (member !== nodeId) await calls.to(member, "fork_suspected", news).catch(nullOnNodeError);
   }
 
   async #stop(found: Pick<ForkReport, "index" | "reason" | "ours" | "theirs">): Promise<void> {
@@ -158,7 +158,7 @@ export class ForkJudge {
   }
 }
 
-function nullIfRejected(error: unknown): null {
+function nullOnNodeError(error: unknown): null {
   if (error instanceof NodeError) return null;
   throw error;
 }

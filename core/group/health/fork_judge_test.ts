@@ -237,7 +237,7 @@ const SIXTH = "SELECT a FROM t WHERE rowid = 6";
  * Asserts that the corrupt node stopped with a report and that the other nodes keep their data and accept
  * writes.
  */
-async function othersGoOn(cluster: NodeCluster, wrong: number): Promise<void> {
+async function expectOthersContinue(cluster: NodeCluster, wrong: number): Promise<void> {
   const { fatal, disk } = cluster.member(wrong);
   match(fatal[0]!.message, /This node is in the minority/);
   const report = readForkReport(disk);
@@ -267,7 +267,7 @@ Deno.test("a follower with a diverged log stops with a report and does not resta
     "the log looks valid in isolation",
   );
   await cluster.until(() => fatal.length > 0);
-  await othersGoOn(cluster, 3);
+  await expectOthersContinue(cluster, 3);
   deepStrictEqual(await troubleOf(cluster, 1, [3]), [
     "trouble: member 3 (127.0.0.1:8003) stopped because its Raft log conflicts with the majority's; keep its data directory for " +
     "analysis, and restart it with an empty one and --join",
@@ -302,7 +302,7 @@ Deno.test("a leader with a diverged log stops as soon as a majority contradicts 
     publishedBefore,
     "nothing was committed in the meantime",
   );
-  await othersGoOn(cluster, 1);
+  await expectOthersContinue(cluster, 1);
 });
 
 Deno.test("a node whose log lost acknowledged entries exits without polling other nodes (promise 1)", async () => {

@@ -46,7 +46,7 @@ export class FeatureGate {
    * @param attempt the start of the error message, such as "Cannot roll back shop"
    * @throws NodeError naming a node that might be too old to read the entry
    */
-  mustBeReadByAll(attempt: string): void {
+  requireSupportOnAllNodes(attempt: string): void {
     const rejection = this.#deps.versions.featureGateRejection(this.areInLog);
     if (rejection !== undefined) throw new NodeError("statement_refused", `${attempt}: ${rejection}`);
   }

@@ -10,7 +10,7 @@ import type { FeatureGate } from "./feature_gate.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { GroupOptions } from "../group_options.ts";
 import type { KnownMembers } from "./known_members.ts";
-import { earlierLives, newLife, planMemberChange, traitChange } from "./member_plan.ts";
+import { planAddMember, planMemberChange, replacedMembers, traitChange } from "./member_plan.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../../service/cluster.ts";
 import { LeadershipReturn } from "./leadership_return.ts";
 import { choosePreferred, chooseSuccessor, type Successor } from "./succession.ts";
@@ -63,7 +63,7 @@ export class MemberAdmin {
   async add(asked: NewMember, deadlineMs: Milliseconds): Promise<{ id: NodeId; membership: Membership }> {
     const member = this.#readable(asked);
     await this.#untilUnresponsive(member, deadlineMs);
-    const added = await this.#change((membership) => [newLife(membership, member)], deadlineMs);
+    const added = await this.#change((membership) => [planAddMember(membership, member)], deadlineMs);
     const id = added[0] as NodeId;
     this.#deps.events.event("member_added", { id, ...facts(member) });
     return { id, membership: this.#deps.driver.raft.membership };
@@ -76,7 +76,7 @@ export class MemberAdmin {
   async #untilUnresponsive(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
     const responses = (): boolean =>
-      earlierLives(driver.raft.membership, member).some(({ id }) => {
+      replacedMembers(driver.raft.membership, member).some(({ id }) => {
         const follower = driver.raft.status().progress.find((each) => each.id === id);
         return follower === undefined
           ? id === driver.leader
@@ -158,7 +158,7 @@ export class MemberAdmin {
     const { driver } = this.#deps;
     if (driver.role !== "leader" || driver.leader !== id) return;
     if (driver.raft.membership.voters.length === 1) return;
-    await this.#mustLeaveMajority(id, deadlineMs);
+    await this.#requireQuorumWithout(id, deadlineMs);
     await this.transfer(undefined, deadlineMs);
     throw new NodeError(
       "not_leader",
@@ -171,7 +171,7 @@ export class MemberAdmin {
    * writes nor change its membership. Waits for fresh responses from a majority of them, because a node may
    * have failed since its last response. Also returns if this node loses leadership.
    */
-  async #mustLeaveMajority(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
+  async #requireQuorumWithout(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
     const what = `Cannot remove the vote of node ${id}`;
     const before = new Map(driver.raft.status().progress.map((each) => [each.id, each.responseCount]));
@@ -353,7 +353,7 @@ export class MemberAdmin {
     const { driver, clock, writes } = this.#deps;
     for (;;) {
       // Check before each attempt, because the change that just finished may also have removed a voter.
-      if (losesVote !== undefined) await this.#mustLeaveMajority(losesVote, deadlineMs);
+      if (losesVote !== undefined) await this.#requireQuorumWithout(losesVote, deadlineMs);
       if (driver.role !== "leader") {
         throw new NodeError(
           "not_leader",

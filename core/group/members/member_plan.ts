@@ -12,7 +12,10 @@ import type { AssignableRole, MembershipChange } from "../../raft/plan_change.ts
 import type { MemberChange, NewMember, WantedRole } from "../../service/cluster.ts";
 
 /** Returns the members that are the same machine as the new node, judging by address or certificate. */
-export function earlierLives({ members }: Membership, { raftAddress, certificateName }: NewMember): Member[] {
+export function replacedMembers(
+  { members }: Membership,
+  { raftAddress, certificateName }: NewMember,
+): Member[] {
   return members.filter((other) =>
     other.raftAddress === raftAddress ||
     (certificateName !== undefined && other.certificateName === certificateName)
@@ -23,8 +26,8 @@ export function earlierLives({ members }: Membership, { raftAddress, certificate
  * Returns the change that adds a node, replaces earlier members of the same machine, and inherits their
  * settings.
  */
-export function newLife(membership: Membership, member: NewMember): MembershipChange {
-  const replaced = earlierLives(membership, member);
+export function planAddMember(membership: Membership, member: NewMember): MembershipChange {
+  const replaced = replacedMembers(membership, member);
   const last = replaced.at(-1);
   const earlier = last === undefined ? undefined : roleOf(membership, last.id);
   const inherited = earlier === "stand_by" || earlier === "spare" ? earlier : "learner";

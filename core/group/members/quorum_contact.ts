@@ -74,7 +74,7 @@ export class QuorumContact {
       const lostAt = this.#unreachable.get(id);
       if (lostAt === undefined) {
         const since = Math.max(this.#lastContactAt(id), this.#expectedSince.get(id) ?? this.#tick);
-        if (this.#tick - since <= this.#patience) continue;
+        if (this.#tick - since <= this.#timeoutTicks) continue;
         this.#unreachable.set(id, since);
         events.event("node_unreachable", { id, raft, http, noResponseMs: elapsedMs(since) });
       } else if (this.#lastContactAt(id) > lostAt) {
@@ -91,7 +91,7 @@ export class QuorumContact {
       ? this.#lastContactAt(leader)
       : quorumValue(known.current, (id) => this.#lastContactAt(id));
     this.#responded = Math.max(this.#responded, Math.min(responded, this.#tick));
-    return this.#tick - this.#responded > this.#patience;
+    return this.#tick - this.#responded > this.#timeoutTicks;
   }
 
   /** Time since the last message from a leader, or 0 on the leader itself. */
@@ -114,7 +114,7 @@ export class QuorumContact {
    * The number of ticks without contact that counts as a loss. Nonvoters do not campaign, so they wait long
    * enough for an election to succeed on its second attempt.
    */
-  get #patience(): number {
+  get #timeoutTicks(): number {
     const { tickMs, electionTimeoutMs, known, nodeId } = this.#deps;
     const silenceMs = Math.max(SILENCE_MS_MIN, ELECTION_TIMEOUTS * electionTimeoutMs);
     return (isVoter(known.current, nodeId) ? 1 : 2) * silenceMs / tickMs;
@@ -124,7 +124,7 @@ export class QuorumContact {
     const { voters, votersOutgoing, members } = this.#deps.known.current;
     const unresponsive = members.filter(({ id }) =>
       (voters.includes(id) || votersOutgoing.includes(id)) &&
-      this.#tick - this.#lastContactAt(id) > this.#patience
+      this.#tick - this.#lastContactAt(id) > this.#timeoutTicks
     );
     return unresponsive.map(({ id, httpAddress }) => `node ${id} (${httpAddress})`).join(", ");
   }

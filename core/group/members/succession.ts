@@ -19,7 +19,7 @@ const SPREAD_MS = 10;
 const LAG_MAX = 256;
 
 /** A voter. The weight defaults to 0. */
-export interface Heir extends Pick<MemberTraits, "weight"> {
+export interface Voter extends Pick<MemberTraits, "weight"> {
   readonly id: NodeId;
 }
 
@@ -32,7 +32,7 @@ export interface Heir extends Pick<MemberTraits, "weight"> {
  * @param random a number in [0, 1)
  */
 export function campaignPauseMs(
-  voters: readonly Heir[],
+  voters: readonly Voter[],
   { lost, self, term }: { readonly lost: NodeId; readonly self: NodeId; readonly term: Term },
   random: number,
 ): Milliseconds {
@@ -42,14 +42,14 @@ export function campaignPauseMs(
   return turn * STEP_MS + random * SPREAD_MS;
 }
 
-function turnOf(own: Heir, heirs: readonly Heir[], term: Term): number {
+function turnOf(own: Voter, heirs: readonly Voter[], term: Term): number {
   const weight = weightOf(own);
   const lighter = heirs.filter((heir) => weightOf(heir) < weight).length;
   const equals = heirs.filter((heir) => weightOf(heir) === weight);
   return lighter + (equals.indexOf(own) + term) % equals.length;
 }
 
-function weightOf({ weight }: Heir): Unsigned64 {
+function weightOf({ weight }: Voter): Unsigned64 {
   return weight ?? 0;
 }
 

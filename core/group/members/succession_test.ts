@@ -4,14 +4,14 @@ import {
   campaignPauseMs,
   choosePreferred,
   chooseSuccessor,
-  type Heir,
   type Successor,
+  type Voter,
 } from "./succession.ts";
 
-const VOTERS: readonly Heir[] = [1, 3, 4, 7, 9].map((id) => ({ id }));
+const VOTERS: readonly Voter[] = [1, 3, 4, 7, 9].map((id) => ({ id }));
 
 /** Returns the ids in campaign order, and whether the jitter always leaves time for an election between turns. */
-function order(voters: readonly Heir[], lost: number, term: number): { ids: number[]; isApart: boolean } {
+function order(voters: readonly Voter[], lost: number, term: number): { ids: number[]; isApart: boolean } {
   // Assume the worst jitter: earlier turns start late and later turns start early.
   const turns = voters.map(({ id }) => id).filter((id) => id !== lost).map((self) => ({
     self,

@@ -21,9 +21,9 @@ interface Waiter {
 /** Delay before a rejected round is retried. An election lasts several of these. */
 const RETRY_MS = 25;
 /** Initial timeout of a round. After it, the round's messages are assumed to be lost and the round is retried. */
-const PATIENCE_MS_MIN = 500;
+const ROUND_TIMEOUT_MS_MIN = 500;
 /** The messages may merely be slow, so each consecutive timeout doubles the next one, up to this limit. */
-const PATIENCE_MS_MAX = 8_000;
+const ROUND_TIMEOUT_MS_MAX = 8_000;
 
 /**
  * Finds the index at which a linearizable read may be served (ReadIndex). Reads that arrive before a round
@@ -39,7 +39,7 @@ export class ReadGate {
   #closed: NodeError | undefined;
   readonly #rounds = new Map<number, { waiters: Waiter[]; startedMs: Milliseconds }>();
   #nextContext: number;
-  #patienceMs = PATIENCE_MS_MIN;
+  #roundTimeoutMs = ROUND_TIMEOUT_MS_MIN;
 
   /**
    * @param firstContext random, so that rounds from a previous run of this process are not mistaken for new
@@ -88,7 +88,7 @@ export class ReadGate {
     const round = this.#rounds.get(state.context);
     if (round === undefined) return;
     this.#rounds.delete(state.context);
-    this.#patienceMs = PATIENCE_MS_MIN;
+    this.#roundTimeoutMs = ROUND_TIMEOUT_MS_MIN;
     if (state.rejected) this.#askAgain(round.waiters);
     else for (const waiter of round.waiters) waiter.resolve(state.index);
   }
@@ -96,13 +96,13 @@ export class ReadGate {
   /** Call at least once per tick. @param loss the error with which to reject all waiters if the quorum is lost */
   sweep(loss?: NodeError): void {
     const nowMs = this.#deps.clock.nowMs();
-    const patienceMs = this.#patienceMs;
+    const roundTimeoutMs = this.#roundTimeoutMs;
     for (const [context, round] of this.#rounds) {
       round.waiters = this.#expire(round.waiters, nowMs, loss);
-      if (round.waiters.length > 0 && nowMs - round.startedMs < patienceMs) continue;
+      if (round.waiters.length > 0 && nowMs - round.startedMs < roundTimeoutMs) continue;
       this.#rounds.delete(context);
       if (round.waiters.length === 0) continue;
-      this.#patienceMs = Math.min(2 * patienceMs, PATIENCE_MS_MAX);
+      this.#roundTimeoutMs = Math.min(2 * roundTimeoutMs, ROUND_TIMEOUT_MS_MAX);
       this.#askAgain(round.waiters);
     }
     this.#gathering = this.#expire(this.#gathering, nowMs, loss);

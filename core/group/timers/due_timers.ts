@@ -27,11 +27,11 @@ export interface Look {
   /** Whether a timer has run since that index. */
   readonly hasRun: boolean;
   /** The next timer that is due, or undefined if the database has none. */
-  readonly next: (Beat & { readonly waitMs: Milliseconds }) | undefined;
+  readonly next: (Schedule & { readonly waitMs: Milliseconds }) | undefined;
 }
 
 /** A timer's next wall-clock due time and its interval. */
-export type Beat = Pick<TimerRow, "due_ms" | "every_ms">;
+export type Schedule = Pick<TimerRow, "due_ms" | "every_ms">;
 
 /** A timer that runs at least this late is reported in the server log. */
 const LATE_MS = 10_000;
@@ -57,17 +57,17 @@ export class DueTimers {
     const { clock } = this.#deps;
     const { timers, index } = await this.#timersOf(database);
     let hasRun = false;
-    let next: Beat | undefined;
+    let next: Schedule | undefined;
     let nextMs = Infinity;
     for (const timer of timers) {
-      let beat: Beat = timer;
-      if (waitOf(beat, clock.wallMs()) === 0) {
+      let schedule: Schedule = timer;
+      if (waitOf(schedule, clock.wallMs()) === 0) {
         await this.#runOne(database, timer);
         hasRun = true;
-        beat = { ...timer, due_ms: nextRunTime(timer, clock.wallMs()) };
+        schedule = { ...timer, due_ms: nextRunTime(timer, clock.wallMs()) };
       }
-      const atMs = clock.nowMs() + waitOf(beat, clock.wallMs());
-      if (atMs < nextMs) [next, nextMs] = [beat, atMs];
+      const atMs = clock.nowMs() + waitOf(schedule, clock.wallMs());
+      if (atMs < nextMs) [next, nextMs] = [schedule, atMs];
     }
     return { index, hasRun, next: next && { ...next, waitMs: Math.max(0, nextMs - clock.nowMs()) } };
   }
@@ -150,7 +150,7 @@ function hasGone({ code, details }: NodeError): boolean {
  * Returns how long the timer must wait. The due time may come from another leader's clock, or the clock may
  * have been reset, so a due time more than two intervals ahead counts as missed.
  */
-export function waitOf({ due_ms, every_ms }: Beat, wallMs: Milliseconds): Milliseconds {
+export function waitOf({ due_ms, every_ms }: Schedule, wallMs: Milliseconds): Milliseconds {
   const waitMs = due_ms - wallMs;
   return waitMs > 2 * every_ms ? 0 : Math.min(Math.max(0, waitMs), every_ms);
 }

@@ -4,7 +4,7 @@ import type { Clock } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import type { Beat } from "./due_timers.ts";
+import type { Schedule } from "./due_timers.ts";
 
 export interface ScheduledRunsDeps {
   readonly clock: Clock;
@@ -13,7 +13,7 @@ export interface ScheduledRunsDeps {
 }
 
 /** A database's next timer as of an index. It is valid until the database changes again. */
-export interface ScheduledRun extends Beat {
+export interface ScheduledRun extends Schedule {
   readonly index: LogIndex;
 }
 

@@ -12,7 +12,7 @@ export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
 }
 
 /** A database with timers. */
-interface Timed {
+interface TimerState {
   readonly name: string;
   /** When the next timer is due, on the monotonic clock. */
   dueMs: Milliseconds;
@@ -41,7 +41,7 @@ export class TimerRunner {
   readonly #deps: TimerRunnerDeps;
   readonly due: DueTimers;
   readonly #noted: ScheduledRuns;
-  #databases = new Map<string, Timed>();
+  #databases = new Map<string, TimerState>();
   /** The earliest time at which there is any work. */
   #nextMs: Milliseconds = Infinity;
   /** When to read the list of databases. Infinity if it has been read or this node is not the leader. */
@@ -84,7 +84,7 @@ export class TimerRunner {
     const nowMs = this.#deps.clock.nowMs();
     if (nowMs < this.#nextMs) return;
     if (nowMs >= this.#listMs) void this.#readList();
-    const due: Timed[] = [];
+    const due: TimerState[] = [];
     let [nextMs, runningCount, slowCount] = [this.#listMs, 0, 0];
     for (const timed of this.#databases.values()) {
       const { beganMs, tryMs } = timed;
@@ -144,7 +144,7 @@ export class TimerRunner {
     else this.onChanged(name);
   }
 
-  #add(name: string): Timed {
+  #add(name: string): TimerState {
     const timed = {
       name,
       dueMs: Infinity,
@@ -157,13 +157,13 @@ export class TimerRunner {
     return timed;
   }
 
-  #wake(timed: Timed, tryMs: Milliseconds, dueMs = tryMs): void {
+  #wake(timed: TimerState, tryMs: Milliseconds, dueMs = tryMs): void {
     timed.dueMs = dueMs;
     timed.tryMs = tryMs;
     this.#nextMs = Math.min(this.#nextMs, tryMs);
   }
 
-  async #run(timed: Timed, nowMs: Milliseconds): Promise<void> {
+  async #run(timed: TimerState, nowMs: Milliseconds): Promise<void> {
     const { clock, store } = this.#deps;
     const databases = this.#databases;
     timed.beganMs = nowMs;

@@ -204,7 +204,7 @@ export class CatalogChanges {
   }
 
   /** @throws NodeError if the upload is no longer open */
-  mustBeOpen(upload: Database): void {
+  requireOpen(upload: Database): void {
     this.stagedOrThrow(upload.id);
   }
 
@@ -217,7 +217,7 @@ export class CatalogChanges {
   ): Promise<LogIndex> {
     const { store, writers, clock, systemTables } = this.#deps;
     const { name } = this.stagedOrThrow(databaseId);
-    if (since !== undefined) this.#mustBeUnchanged(name, since);
+    if (since !== undefined) this.#requireUnchanged(name, since);
     const replaced = store.findAtTip(name);
     const activated = this.#log.propose(encodeActivate({ databaseId, isUndone, wallMs: clock.wallMs() }));
     this.#log.appendProposed();
@@ -230,7 +230,7 @@ export class CatalogChanges {
     return await committed;
   }
 
-  #mustBeUnchanged(name: string, since: LogIndex): void {
+  #requireUnchanged(name: string, since: LogIndex): void {
     // Append first so that the check sees concurrent writes.
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;

@@ -75,7 +75,7 @@ export class DeferredTransaction implements Transaction {
 
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     if (this.#writer !== undefined) return await this.#writer.run(statement, options);
-    this.#mustBeFree();
+    this.#requireIdle();
     this.#isBusy = true;
     try {
       if (options.needsWriter !== true) return await this.#read(statement, options);
@@ -87,7 +87,7 @@ export class DeferredTransaction implements Transaction {
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     if (this.#writer !== undefined) return await this.#writer.commit(timeoutMs);
-    this.#mustBeFree();
+    this.#requireIdle();
     this.#end();
     return { index: this.#pointInTime?.index ?? 0 };
   }
@@ -102,7 +102,7 @@ export class DeferredTransaction implements Transaction {
     this.#letViewGo();
   }
 
-  #mustBeFree(): void {
+  #requireIdle(): void {
     if (this.#isOver) throw notOpen();
     if (!this.#isBusy) return;
     throw new NodeError(
@@ -163,13 +163,13 @@ export class DeferredTransaction implements Transaction {
     if (this.isReadOnly) throw mayNotWrite();
     const { writes, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    this.#mustBeFree();
+    this.#requireIdle();
     this.#isBusy = true;
     try {
       const options = { ...this.#options, access: "write", signal } as const;
       const writer = await writes.beginTransaction(this.#name, options, deadlineMs);
       try {
-        if (this.#pointInTime !== undefined) await this.#mustStillHold(this.#pointInTime, deadlineMs);
+        if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);
         if (this.#isOver) throw notOpen();
       } catch (error) {
         await writer.rollback();
@@ -186,7 +186,7 @@ export class DeferredTransaction implements Transaction {
    * Checks that the earlier reads are still valid. The caller holds the write lock, so the database cannot
    * change.
    */
-  async #mustStillHold({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
+  async #revalidateReads({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
     // Wait until everything that the writer sees is published. If that is in doubt, this transaction still
     // has written nothing.

@@ -46,10 +46,10 @@ export class LeaderLog {
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
-    const makesSpace = this.isFull && !makesLarger(bodies, pageCount);
+    const freesSpace = this.isFull && !makesLarger(bodies, pageCount);
     const bytes = bodies.reduce((sum, body) => sum + body.length, 0);
-    if ((makesSpace || bodies.length > 1) && !this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
-    return this.#add(bodies, makesSpace);
+    if ((freesSpace || bodies.length > 1) && !this.#driver.hasSpaceFor(bytes)) throw noSpaceFor(bytes);
+    return this.#add(bodies, freesSpace);
   }
 
   /** Proposes an entry that frees space. It is accepted even on a full disk. */
@@ -65,9 +65,9 @@ export class LeaderLog {
     return this.#add(bodies, false);
   }
 
-  #add(bodies: readonly Uint8Array[], makesSpace: boolean): EntryAt {
+  #add(bodies: readonly Uint8Array[], freesSpace: boolean): EntryAt {
     const driver = this.#driver;
-    if (this.isFull && !makesSpace && driver.role === "leader") throw diskFull();
+    if (this.isFull && !freesSpace && driver.role === "leader") throw diskFull();
     const proposed = driver.raft.propose(...bodies);
     driver.schedule();
     if ("index" in proposed) return proposed;

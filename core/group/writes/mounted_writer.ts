@@ -93,7 +93,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     timeoutMs: Milliseconds,
   ): PageCommit {
     const { database, deps: { clock, quotas } } = this.#writer;
-    this.#mustStandOn(base);
+    this.#checkBase(base);
     if (pages.length === 0) return { index: base, term: this.term, committed: Promise.resolve() };
     assert(this.#first !== undefined, "A mount committed before it began");
     quotas.countWrite(database);
@@ -134,7 +134,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     this.#sinceMs = this.#writer.deps.clock.nowMs();
   }
 
-  #mustStandOn(base: LogIndex): void {
+  #checkBase(base: LogIndex): void {
     if (this.#end !== undefined) throw this.#end;
     const { name } = this.#writer.database;
     if (this.#isCommitting) {

@@ -112,7 +112,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   async #call<T>(timeoutMs: Milliseconds, work: (deadlineMs: Milliseconds) => Promise<T>): Promise<T> {
-    this.#mustBeFree();
+    this.#requireIdle();
     this.#isBusy = true;
     this.#sinceMs = this.#writer.deps.clock.nowMs();
     try {
@@ -123,7 +123,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     }
   }
 
-  #mustBeFree(): void {
+  #requireIdle(): void {
     if (this.#end !== undefined) throw again(this.#end);
     if (!this.#isBusy) return;
     throw new NodeError(

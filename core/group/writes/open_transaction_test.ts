@@ -63,13 +63,13 @@ Deno.test("OpenTransaction holds the write lock exclusively, in queue order", as
 
 Deno.test("OpenTransaction returns nothing, not even errors, until its starting state is confirmed (promises 1, 2)", async () => {
   const { bench, transaction } = await opened();
-  let isResponded = false;
-  const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (isResponded = true));
+  let hasResponded = false;
+  const failed = transaction.run(STATEMENT, OPTIONS).finally(() => (hasResponded = true));
   failed.catch(() => {});
   const error = { code: "constraint_failed", message: "UNIQUE", details: {} } as const;
   await bench.respondToStep({ responses: packResponses([{ ok: false, error }]) });
   await settle();
-  deepStrictEqual([isResponded, bench.confirmedCount], [false, 1]);
+  deepStrictEqual([hasResponded, bench.confirmedCount], [false, 1]);
   bench.commit();
   await rejects(failed, { code: "constraint_failed" });
   strictEqual(transaction.isOpen, true);

@@ -43,9 +43,9 @@ export function checkOutsidePages(
     frames.set(pageNumber, bytes);
   }
   const changed = frames.get(1);
-  if (changed !== undefined) mustContinue(first, changed);
+  if (changed !== undefined) checkHeaderUnchanged(first, changed);
   const pageCount = changed === undefined ? Math.max(1, tipPageCount) : readUint32(changed, Header.pageCount);
-  mustFit(frames.size, pageCount - tipPageCount, pageSize);
+  checkTransactionSize(frames.size, pageCount - tipPageCount, pageSize);
   // A database's first write must store page 1, which clients have already seen, even if SQLite did not
   // change it.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
@@ -65,7 +65,7 @@ export function checkOutsidePages(
 }
 
 /** Checks the header fields that SQLite never changes in a nonempty database. */
-function mustContinue(before: Uint8Array, after: Uint8Array): void {
+function checkHeaderUnchanged(before: Uint8Array, after: Uint8Array): void {
   if (pageSizeOf(after) === undefined) throw rejected("page 1 does not begin with a SQLite header");
   const isSame = (from: number, to: number): boolean =>
     before.subarray(from, to).every((byte, i) => byte === after[from + i]);
@@ -95,7 +95,7 @@ function storedFirstPage(page: Uint8Array): Uint8Array {
   return stored;
 }
 
-function mustFit(count: number, addedCount: number, pageSize: number): void {
+function checkTransactionSize(count: number, addedCount: number, pageSize: number): void {
   const value = LIMITS.transactionBytesMax;
   if (Math.max(count, addedCount) * pageSize <= value) return;
   throw new NodeError(

@@ -23,7 +23,7 @@ export interface RollbackEntriesDeps {
   readonly events: EventSink;
   readonly reads: Pick<ReadPath, "copied">;
   readonly quotas: Pick<Quotas, "mustFit">;
-  readonly featureGate: Pick<FeatureGate, "mustBeReadByAll">;
+  readonly featureGate: Pick<FeatureGate, "requireSupportOnAllNodes">;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
 }
 
@@ -115,13 +115,13 @@ export class RollbackEntries {
         `database ${keepAs} already exists; choose another name for the current state`,
       );
     }
-    featureGate.mustBeReadByAll(`Cannot roll back ${name}`);
+    featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
     // The default name is exempt, so that the default quota cannot block the rollback of a larger database.
-    if (!isUndoneNameOf(name, keepAs)) this.#mustFitAs(undone, keepAs);
+    if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }
 
-  #mustFitAs({ name, tipPageCount, pageSize }: Database, keepAs: string): void {
+  #checkQuotaAs({ name, tipPageCount, pageSize }: Database, keepAs: string): void {
     try {
       this.#deps.quotas.mustFit(keepAs, tipPageCount * pageSize);
     } catch (error) {

@@ -186,7 +186,7 @@ export class WritePath {
     const database = SETTINGS_DATABASE;
     if (upload !== undefined) {
       this.#log.mustLead();
-      this.catalog.mustBeOpen(upload);
+      this.catalog.requireOpen(upload);
       const queuedMs = clock.nowMs();
       const request = {
         database,

@@ -12,7 +12,7 @@ import { MEMBER } from "./admin/member.ts";
 
 const SECRET = "s".repeat(32);
 
-Deno.test('"parseCommandLine() applies the serve defaults, so a single node needs only --data"', () => {
+Deno.test("parseCommandLine() applies the serve defaults, so a single node needs only --data", () => {
   assert.deepEqual(options(SERVE, "serve --data d"), {
     dataDirectory: "d",
     http: { host: "127.0.0.1", port: 4001 },
@@ -58,7 +58,7 @@ Deno.test('"parseCommandLine() applies the serve defaults, so a single node need
   mustReject(/Missing option --data DIR \(or WALRAFT_DATA, or "data" in the config file\)/, "serve");
 });
 
-Deno.test('"parseCommandLine() parses the serve flags"', () => {
+Deno.test("parseCommandLine() parses the serve flags", () => {
   const all = options(
     SERVE,
     "serve --data d --http [::1]:0 --raft localhost:7000 --advertise-http a:1 --advertise-raft b:2 --join x:1 y:2 --join z:3,w:4 " +
@@ -81,14 +81,14 @@ Deno.test('"parseCommandLine() parses the serve flags"', () => {
   mustReject(/--bootstrap with --join/, "serve --data d --bootstrap --join a:1");
 });
 
-Deno.test('"parseCommandLine() bootstraps by default only for a standalone node"', () => {
+Deno.test("parseCommandLine() bootstraps by default only for a standalone node", () => {
   const { join, bootstrap } = options(SERVE, `serve --data d --cluster-secret ${SECRET}`);
   assert.deepEqual([join, bootstrap], [[], false]);
   assert.equal(options(SERVE, `serve --data d --cluster-secret ${SECRET} --bootstrap`).bootstrap, true);
   assert.equal(options(SERVE, "serve --data d --join a:1").bootstrap, false);
 });
 
-Deno.test('"parseCommandLine() rejects unprotected listeners unless --insecure allows them"', () => {
+Deno.test("parseCommandLine() rejects unprotected listeners unless --insecure allows them", () => {
   const listeners = (line: string) => options(SERVE, `serve --data d ${line}`).listeners;
   const dqlite = { protocol: "dqlite", host: "127.0.0.1", port: 9001, advertised: "127.0.0.1:9001" };
   const other = { protocol: "other", host: "::1", port: 9002, advertised: "[::1]:9002" };
@@ -127,7 +127,7 @@ Deno.test('"parseCommandLine() rejects unprotected listeners unless --insecure a
   for (const [message, line] of rejected) mustReject(message, `serve --data d ${line}`);
 });
 
-Deno.test('"parseCommandLine() checks the --listen port range of a development cluster"', () => {
+Deno.test("parseCommandLine() checks the --listen port range of a development cluster", () => {
   assert.deepEqual(
     [...options(CLUSTER, "cluster --data d --listen dqlite=127.0.0.1:9001").listen],
     [["dqlite", { host: "127.0.0.1", port: 9001 }]],
@@ -163,7 +163,7 @@ Deno.test("parseCommandLine() prefers flag, then environment, then file, then de
   assert.equal(options(CLUSTER, "cluster", environment, files).nodes, 5);
 });
 
-Deno.test('"parseCommandLine() reports errors in the config file"', () => {
+Deno.test("parseCommandLine() reports errors in the config file", () => {
   const files = {
     "unknown.json": '{"dta":"d"}',
     "snake.json": '{"http_port":1}',
@@ -189,7 +189,7 @@ Deno.test('"parseCommandLine() reports errors in the config file"', () => {
   );
 });
 
-Deno.test('"parseCommandLine() reads secrets from files and never echoes them"', () => {
+Deno.test("parseCommandLine() reads secrets from files and never echoes them", () => {
   const files = { t: "from-file\n", empty: "\n", spaced: "two words", "c.json": '{"token":"from-config"}' };
   assert.equal(options(SERVE, "serve --data d --token-file t", {}, files).token, "from-file");
   assert.equal(options(SERVE, "serve --data d", { WALRAFT_TOKEN_FILE: "t" }, files).token, "from-file");
@@ -221,7 +221,7 @@ Deno.test('"parseCommandLine() reads secrets from files and never echoes them"',
   );
 });
 
-Deno.test('"parseCommandLine() accepts several cluster secrets during rotation"', () => {
+Deno.test("parseCommandLine() accepts several cluster secrets during rotation", () => {
   const [next, old] = [SECRET, "short"];
   const files = { s: `${next}\n${old}\n`, wrong: `${old}\n${next}\n` };
   const secrets = (line: string, environment = {}) =>
@@ -232,7 +232,7 @@ Deno.test('"parseCommandLine() accepts several cluster secrets during rotation"'
   mustReject(/without spaces/, "serve --data d --token-file s", {}, files);
 });
 
-Deno.test('"parseCommandLine() rejects a public address without a secret or an advertised address"', () => {
+Deno.test("parseCommandLine() rejects a public address without a secret or an advertised address", () => {
   mustReject(/Cannot listen on 0.0.0.0:4001 without --token/, "serve --data d --http 0.0.0.0:4001");
   mustReject(
     /Cannot listen on 10.0.0.1:7001 without --cluster-secret/,
@@ -257,7 +257,7 @@ Deno.test('"parseCommandLine() rejects a public address without a secret or an a
   assert.equal(options(SERVE, `${open} --insecure http`).advertiseHttp, "db1:4001");
 });
 
-Deno.test('"parseCommandLine() allows public listeners with TLS and authentication"', () => {
+Deno.test("parseCommandLine() allows public listeners with TLS and authentication", () => {
   const files = "--tls-cert c --tls-key k";
   const open = `serve --data d --http 10.0.0.1:4001 --token t --listen dqlite=10.0.0.1:9001 ${files}`;
   const tls = { certificate: "c", key: "k", authority: "a" };
@@ -271,7 +271,7 @@ Deno.test('"parseCommandLine() allows public listeners with TLS and authenticati
   mustReject(/both --tls-cert and --tls-key/, "serve --data d --tls-cert c");
 });
 
-Deno.test('"parseCommandLine() rejects a short cluster secret and explains how to generate one"', () => {
+Deno.test("parseCommandLine() rejects a short cluster secret and explains how to generate one", () => {
   for (const command of ["serve", "cluster"]) {
     mustReject(
       /secret of 31 characters: .*openssl rand -hex 32.* above the old one/,
@@ -280,7 +280,7 @@ Deno.test('"parseCommandLine() rejects a short cluster secret and explains how t
   }
 });
 
-Deno.test('"parseCommandLine() accepts origins only in the form that browsers send"', () => {
+Deno.test("parseCommandLine() accepts origins only in the form that browsers send", () => {
   const line = "--data d --cors-origin https://app.example --cors-origin http://localhost:5173";
   const origins = ["https://app.example", "http://localhost:5173"];
   assert.deepEqual(options(SERVE, `serve ${line}`).corsOrigin, origins);
@@ -292,7 +292,7 @@ Deno.test('"parseCommandLine() accepts origins only in the form that browsers se
   }
 });
 
-Deno.test('"parseCommandLine() validates option values"', () => {
+Deno.test("parseCommandLine() validates option values", () => {
   mustReject(/"4001" for --http: it must be HOST:PORT/, "serve --data d --http 4001");
   mustReject(/"a:70000"/, "serve --data d --join a:70000");
   mustReject(/"x" for --readers: it must be a whole number from 1 to 256/, "serve --data d --readers x");
@@ -310,7 +310,7 @@ Deno.test('"parseCommandLine() validates option values"', () => {
   mustReject(/need ports up to 65537/, "cluster --data d --http-port 65535");
 });
 
-Deno.test('"parseCommandLine() reads durations and sizes from flags, variables and the config file"', () => {
+Deno.test("parseCommandLine() reads durations and sizes from flags, variables and the config file", () => {
   const files = { "c.json": '{"retain":"7d","log-bytes":134217728}', "bare.json": '{"retain":24}' };
   const found = options(
     CLUSTER,
@@ -340,7 +340,7 @@ Deno.test('"parseCommandLine() reads durations and sizes from flags, variables a
   mustReject(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
 });
 
-Deno.test('"parseCommandLine() parses cluster, shell, status, load and demo"', () => {
+Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () => {
   const cluster = options(CLUSTER, "cluster --data d --nodes 5 --http-port 5001 --restart --token t");
   assert.deepEqual(
     [cluster.nodes, cluster.httpPort, cluster.raftPort, cluster.restart, cluster.token],
@@ -385,7 +385,7 @@ Deno.test('"parseCommandLine() parses cluster, shell, status, load and demo"', (
 });
 
 /** The type checker cannot catch this, because `command()` infers the option types from the literals. */
-Deno.test('"option specs have no misspelled fields"', () => {
+Deno.test("option specs have no misspelled fields", () => {
   const fields = "kind name value help default defaultText choices short min max isHidden".split(" ");
   for (const option of COMMANDS.flatMap(({ options }) => options)) {
     assert.deepEqual(Object.keys(option).filter((field) => !fields.includes(field)), [], option.name);
@@ -408,7 +408,7 @@ Deno.test("parseCommandLine() prints help and version", () => {
   assert.match(print("serve --help"), /--heartbeat-ms <MS>\s+.*\(default 100\)/);
 });
 
-Deno.test('"parseCommandLine() explains usage errors"', () => {
+Deno.test("parseCommandLine() explains usage errors", () => {
   mustReject(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
   mustReject(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
   mustReject(/missing required argument 'file': walraft load \[url\] <database> <file>$/, "load a:1 b");
@@ -419,7 +419,7 @@ Deno.test('"parseCommandLine() explains usage errors"', () => {
   mustReject(/option '--data <DIR>' argument missing/, "serve --data");
 });
 
-Deno.test('"parseCommandLine() accepts serve --role only with --join"', () => {
+Deno.test("parseCommandLine() accepts serve --role only with --join", () => {
   const line = "serve --data d --join h:1 --role spare --weight 7 --failure-domain 2";
   const { role, weight, failureDomain } = options(SERVE, line);
   assert.deepEqual([role, weight, failureDomain], ["spare", 7, 2]);
@@ -430,7 +430,7 @@ Deno.test('"parseCommandLine() accepts serve --role only with --join"', () => {
   mustReject(/--weight/, "serve --data d --weight -1");
 });
 
-Deno.test('"parseCommandLine() reads the URL from an argument, --url or WALRAFT_URL"', () => {
+Deno.test("parseCommandLine() reads the URL from an argument, --url or WALRAFT_URL", () => {
   const commands = ["member 3 --remove", "token list", "quota shop", "activity shop", "load shop x.sql"];
   for (const line of [...commands, "backup shop x.db", "backup --all x", "restore shop x.db"]) {
     const [name = "", ...rest] = line.split(" ");
@@ -446,7 +446,7 @@ Deno.test('"parseCommandLine() reads the URL from an argument, --url or WALRAFT_
   }
 });
 
-Deno.test('"parseCommandLine() requires an ID and a change for member"', () => {
+Deno.test("parseCommandLine() requires an ID and a change for member", () => {
   assert.deepEqual(options(MEMBER, "member http://a:1,http://b:2 3 --role stand_by --timeout-ms 5"), {
     memberId: 3,
     urls: ["http://a:1", "http://b:2"],

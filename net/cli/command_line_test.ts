@@ -11,13 +11,13 @@ async function run(line: string, context: CapturedContext = capturedContext()) {
   return { code, out: context.output.out, err: context.output.err };
 }
 
-Deno.test('"runCommandLine() returns 0 and prints to standard output"', async () => {
+Deno.test("runCommandLine() returns 0 and prints to standard output", async () => {
   assert.deepEqual(await run("--version"), { code: 0, out: "walraft 0.0.1\n", err: "" });
   assert.match((await run("help serve")).out, /^Usage: walraft serve/);
   assert.match((await run("alerts")).out, /^groups:/m);
 });
 
-Deno.test('"runCommandLine() returns 2 for a usage error"', async () => {
+Deno.test("runCommandLine() returns 2 for a usage error", async () => {
   assert.deepEqual(await run("serve"), {
     code: 2,
     out: "",
@@ -25,14 +25,14 @@ Deno.test('"runCommandLine() returns 2 for a usage error"', async () => {
   });
 });
 
-Deno.test('"runCommandLine() returns 1 for a failure and names the command"', async () => {
+Deno.test("runCommandLine() returns 1 for a failure and names the command", async () => {
   await using node = new SqliteNode();
   const { code, err } = await run(`load ${node.url} main /nowhere.sql`);
   assert.equal(code, 1);
   assert.match(err, /^walraft load: Cannot load \/nowhere\.sql: /);
 });
 
-Deno.test('"runCommandLine() returns 130 when a signal interrupts the command"', async () => {
+Deno.test("runCommandLine() returns 130 when a signal interrupts the command", async () => {
   await using node = new SqliteNode();
   node.script = silence;
   const context = capturedContext();
@@ -43,7 +43,7 @@ Deno.test('"runCommandLine() returns 130 when a signal interrupts the command"',
   assert.deepEqual(await running, { code: 130, out: "", err: "" });
 });
 
-Deno.test('"the Deno tasks and selfCommand() use the same limited permissions"', () => {
+Deno.test("the Deno tasks and selfCommand() use the same limited permissions", () => {
   const { walraft, demo, cluster, dev } = denoJson.tasks;
   const command = selfCommand({}, "deno", "main.ts").join(" ");
   assert.doesNotMatch(command, / (-A|--allow-all) /);
@@ -55,7 +55,7 @@ Deno.test('"the Deno tasks and selfCommand() use the same limited permissions"',
   ]);
 });
 
-Deno.test('"selfCommand() runs the source unless WALRAFT_SELF_COMMAND is set"', () => {
+Deno.test("selfCommand() runs the source unless WALRAFT_SELF_COMMAND is set", () => {
   const fromSource = selfCommand({}, "/bin/deno", "file:///a%20b/main.ts");
   assert.deepEqual([fromSource[0], fromSource.at(-1)], ["/bin/deno", "/a b/main.ts"]);
   assert.deepEqual(selfCommand({ WALRAFT_SELF_COMMAND: '["a","b"]' }, "/bin/deno", "file:///x"), [

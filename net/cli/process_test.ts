@@ -53,7 +53,7 @@ async function feed(
   return { code, out, err, bytes: stdout };
 }
 
-Deno.test('"databases can be piped in and out under the program\'s normal permissions"', async () => {
+Deno.test("databases can be piped in and out under the program's normal permissions", async () => {
   await using node = new SqliteNode();
   await withProgram(async (start) => {
     const script = "CREATE TABLE t (a);\nINSERT INTO t VALUES (zeroblob(300000))";
@@ -84,7 +84,7 @@ Deno.test('"databases can be piped in and out under the program\'s normal permis
   });
 });
 
-Deno.test('"the shell reads a pipe to the end and returns exit codes"', async () => {
+Deno.test("the shell reads a pipe to the end and returns exit codes", async () => {
   await using node = new SqliteNode();
   await withProgram(async (start) => {
     const good = await feed(
@@ -101,7 +101,7 @@ Deno.test('"the shell reads a pipe to the end and returns exit codes"', async ()
   });
 });
 
-Deno.test('"Ctrl-C stops the shell while it waits for standard input"', async () => {
+Deno.test("Ctrl-C stops the shell while it waits for standard input", async () => {
   await using node = new SqliteNode();
   node.databases.set("main", new DatabaseSync(":memory:"));
   await withProgram(async (start) => {
@@ -133,7 +133,7 @@ async function untilReady(process: Deno.ChildProcess): Promise<void> {
   await reader.cancel();
 }
 
-Deno.test('"SIGTERM stops a cluster with exit code 0, and SIGKILL also stops its nodes"', async () => {
+Deno.test("SIGTERM stops a cluster with exit code 0, and SIGKILL also stops its nodes", async () => {
   await withProgram(async (start) => {
     const httpPort = freePorts(4);
     const data = await Deno.makeTempDir();

@@ -233,7 +233,7 @@ Deno.test("a statement may have more than 4 MiB, and a dump more than a request"
   for await (const { way, db, code, printed } of scene.ways(sql)) {
     // A transaction for a database with tables is one request.
     if (/^(?:standard input|\.read), full/.test(way)) {
-      deepStrictEqual([code, /because d\w+ has tables: .*use walraft load/.test(printed)], [1, true], way);
+      deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
       continue;
     }
     strictEqual(code, 0, way);

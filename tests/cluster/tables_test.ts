@@ -48,7 +48,7 @@ Deno.test("CSV comes in from files and pipes, into new and old databases, all of
     input: "d,n\n01/02/2024,1\n",
   });
   strictEqual(unclear.code, 1);
-  match(unclear.stderr, /line 2 has "01\/02\/2024".*say --dates dmy \(day, month, year\) or --dates mdy/);
+  match(unclear.stderr, /line 2 has "01\/02\/2024".*use --dates dmy \(day, month, year\) or --dates mdy/);
   const wrong = await walraft(["load", scene.url, "shop", "-", "--table", "people"], {
     input: "id,name\nx,1\n",
   });

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { formatActivity } from "./activity.ts";
 
-Deno.test('"formatActivity() shows blocked statements and unreachable nodes"', () => {
+Deno.test("formatActivity() shows blocked statements and unreachable nodes", () => {
   const entries = [
     {
       id: "1-7",

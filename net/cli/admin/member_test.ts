@@ -7,7 +7,7 @@ import { MEMBER } from "./member.ts";
 
 const read = (url: string, what: string) => options(MEMBER, `member ${url} 3 ${what}`);
 
-Deno.test('"member sends only the changed fields and reports the result"', async () => {
+Deno.test("member sends only the changed fields and reports the result", async () => {
   const sent: string[] = [];
   await using node = new ScriptedNode((request) => {
     if (request.method === "GET") return failure("no_leader");
@@ -30,7 +30,7 @@ Deno.test('"member sends only the changed fields and reports the result"', async
   );
 });
 
-Deno.test('"member fails with the cluster\'s error"', async () => {
+Deno.test("member fails with the cluster's error", async () => {
   await using node = new ScriptedNode(() => failure("membership_change_refused"));
   await assert.rejects(
     MEMBER.run(read(node.url, "--role spare"), capturedContext()),

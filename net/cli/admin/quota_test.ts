@@ -11,7 +11,7 @@ const parse = (...words: string[]) => options(QUOTA, ["quota", ...words].join(" 
 /** Converts a value to its JSON form, which omits undefined fields. */
 const toJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-Deno.test('"quota parses limits with and without units"', () => {
+Deno.test("quota parses limits with and without units", () => {
   const table: [words: string[], database: string | undefined, change: QuotaChange | undefined][] = [
     [[], undefined, undefined],
     [["shop"], "shop", undefined],
@@ -27,7 +27,7 @@ Deno.test('"quota parses limits with and without units"', () => {
   }
 });
 
-Deno.test('"quota rejects an invalid limit and shows the expected format"', () => {
+Deno.test("quota rejects an invalid limit and shows the expected format", () => {
   for (
     const words of [["--size", "much"], ["--size", "0"], ["--size", "5"], ["--writes", "9/m"], [
       "--share",
@@ -45,7 +45,7 @@ Deno.test('"quota rejects an invalid limit and shows the expected format"', () =
   assert.throws(() => parse("http://127.0.0.1:1", "shop", "--remove", "--size", "1GiB"), UsageError);
 });
 
-Deno.test('"quota sends only the changed limits and lists the effective ones"', async () => {
+Deno.test("quota sends only the changed limits and lists the effective ones", async () => {
   const sent: unknown[] = [];
   await using node = new ScriptedNode((request) => {
     if (!request.path.startsWith("/v1/quotas")) return failure("no_leader");

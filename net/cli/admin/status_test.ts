@@ -39,7 +39,7 @@ Deno.test("status shows members and databases", async () => {
   );
 });
 
-Deno.test('"status exits with 1 and lists no databases when there is no leader"', async () => {
+Deno.test("status exits with 1 and lists no databases when there is no leader", async () => {
   await using node = new ScriptedNode((request, self) =>
     request.path === "/v1/cluster" ? clusterResponse([self], undefined) : failure("no_leader")
   );
@@ -48,7 +48,7 @@ Deno.test('"status exits with 1 and lists no databases when there is no leader"'
   assert.match(context.output.out, /leader none[\s\S]*databases unknown: no leader is known\n$/);
 });
 
-Deno.test('"status fails with advice when no node responds"', async () => {
+Deno.test("status fails with advice when no node responds", async () => {
   const url = await deadUrl();
   await assert.rejects(
     runStatus(options(url, 10_000), capturedContext()),
@@ -56,7 +56,7 @@ Deno.test('"status fails with advice when no node responds"', async () => {
   );
 });
 
-Deno.test('"status requests one page of databases, and pages locally for an older node"', async () => {
+Deno.test("status requests one page of databases, and pages locally for an older node", async () => {
   const names = Array.from({ length: 1_200 }, (_, i) => `tenant-${i}`).sort();
   const sizes = { id: 2, page_size: 4_096, pages: 1, bytes: 4_096, index: 3, tip: 3, checkpoint_index: 0 };
   const asked: string[] = [];

@@ -4,7 +4,7 @@ import { options } from "../../../tests/support/parsed_line.ts";
 import { answer, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { TOKEN } from "./token.ts";
 
-Deno.test('"token create warns if the cluster accepts requests without a token"', async () => {
+Deno.test("token create warns if the cluster accepts requests without a token", async () => {
   await using node = new ScriptedNode((request) =>
     request.path.startsWith("/v1/tokens") ? answer({ id: "5e43", token: "wr_5e43_x" }) : failure("no_leader")
   );

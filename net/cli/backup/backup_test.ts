@@ -59,7 +59,7 @@ function valueIn(path: string): unknown {
   return db.prepare("SELECT a FROM t").get()?.a;
 }
 
-Deno.test('"backup saves one or all databases and overwrites only with --replace"', async () => {
+Deno.test("backup saves one or all databases and overwrites only with --replace", async () => {
   await withScene(async ({ node, folder, run, files }) => {
     assert.equal((await run("backup URL main DIR/a.db")).out, "main: saved as DIR/a.db, 8.0 KiB\n");
     assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "only the owner can read the file");
@@ -104,7 +104,7 @@ Deno.test("backup - writes the database and nothing else to standard output", as
   });
 });
 
-Deno.test('"backup follows symlinks, and rejects non-files and paths with a leftover WAL"', async () => {
+Deno.test("backup follows symlinks, and rejects non-files and paths with a leftover WAL", async () => {
   await withScene(async ({ node, folder, run, files }) => {
     await run("backup URL stock DIR/a.db");
     await Deno.symlink("a.db", `${folder}/link.db`);
@@ -138,7 +138,7 @@ Deno.test('"backup follows symlinks, and rejects non-files and paths with a left
   });
 });
 
-Deno.test('"backup --as-of saves an earlier state of one or all databases"', async () => {
+Deno.test("backup --as-of saves an earlier state of one or all databases", async () => {
   await withScene(async ({ node, run }) => {
     const time = "2026-11-21T10:00:00+01:00";
     assert.equal(
@@ -155,7 +155,7 @@ Deno.test('"backup --as-of saves an earlier state of one or all databases"', asy
   });
 });
 
-Deno.test('"backup continues after a failure, reports it, and leaves no partial file"', async () => {
+Deno.test("backup continues after a failure, reports it, and leaves no partial file", async () => {
   await withScene(async ({ node, folder, run, files }) => {
     await run("backup URL --all DIR");
     const before = await Deno.readFile(`${folder}/main.db`);
@@ -176,7 +176,7 @@ Deno.test('"backup continues after a failure, reports it, and leaves no partial 
   });
 });
 
-Deno.test('"backup rejects unsafe database names and fails if there is nothing to save"', async () => {
+Deno.test("backup rejects unsafe database names and fails if there is nothing to save", async () => {
   await withScene(async ({ node, run, files }) => {
     const whole = node.script;
     const databases = ["../up", "/up", "stock"].map((name) => ({ name }));
@@ -198,7 +198,7 @@ Deno.test('"backup rejects unsafe database names and fails if there is nothing t
   });
 });
 
-Deno.test('"restore overwrites a database only with --replace and reports what it replaced"', async () => {
+Deno.test("restore overwrites a database only with --replace and reports what it replaced", async () => {
   await withScene(async ({ node, run }) => {
     await run("backup URL --all DIR");
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
@@ -225,7 +225,7 @@ Deno.test('"restore overwrites a database only with --replace and reports what i
   });
 });
 
-Deno.test('"restore uploads only SQLite databases"', async () => {
+Deno.test("restore uploads only SQLite databases", async () => {
   await withScene(async ({ node, folder, run }) => {
     await Deno.mkdir(`${folder}/none`);
     await Deno.writeTextFile(`${folder}/dump.sql`, "CREATE TABLE t (a);".repeat(9));
@@ -242,7 +242,7 @@ Deno.test('"restore uploads only SQLite databases"', async () => {
   });
 });
 
-Deno.test('"backup and restore require a database and a file, or --all"', async () => {
+Deno.test("backup and restore require a database and a file, or --all", async () => {
   await withScene(async ({ run }) => {
     for (
       const line of ["backup URL", "backup URL main", "restore URL main --all DIR", "restore URL main a b"]
@@ -252,7 +252,7 @@ Deno.test('"backup and restore require a database and a file, or --all"', async 
   });
 });
 
-Deno.test('"the crontab line in the backup help parses"', async () => {
+Deno.test("the crontab line in the backup help parses", async () => {
   await withScene(async ({ run }) => {
     const { out } = await run("backup --help");
     const [, line = ""] = /^ +15 3 \* \* \* +\S+walraft (.*) >\/dev\/null$/m.exec(out) ?? [];

@@ -60,7 +60,7 @@ function makeDatabase(path: string, sql: string): void {
   db.close();
 }
 
-Deno.test('"load uploads a database file unchanged"', async () => {
+Deno.test("load uploads a database file unchanged", async () => {
   await withScene(async ({ node, folder, load }) => {
     makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES ('x'), (zeroblob(300000))");
     const out = await load("a.db", undefined);
@@ -97,7 +97,7 @@ Deno.test("load shows a progress bar on a terminal and clears it", async () => {
   );
 });
 
-Deno.test('"load rejects invalid database files before uploading"', async () => {
+Deno.test("load rejects invalid database files before uploading", async () => {
   await withScene(async ({ node, folder, load }) => {
     makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a)");
     const bytes = await Deno.readFile(`${folder}/a.db`);
@@ -118,7 +118,7 @@ Deno.test('"load rejects invalid database files before uploading"', async () => 
   });
 });
 
-Deno.test('"load finds the WAL of a file that has symlinks or hard links"', async () => {
+Deno.test("load finds the WAL of a file that has symlinks or hard links", async () => {
   await withScene(async ({ node, folder, load }) => {
     const path = (name: string) => `${folder}/${name}`;
     await Deno.mkdir(path("real"));
@@ -158,7 +158,7 @@ Deno.test('"load finds the WAL of a file that has symlinks or hard links"', asyn
   });
 });
 
-Deno.test('"load explains how to unpack compressed files and archives"', async () => {
+Deno.test("load explains how to unpack compressed files and archives", async () => {
   await withScene(async ({ node, folder, load }) => {
     await Deno.writeTextFile(`${folder}/dump.sql`, "CREATE TABLE t (a)");
     await new Deno.Command("gzip", { args: [`${folder}/dump.sql`] }).output();
@@ -172,7 +172,7 @@ Deno.test('"load explains how to unpack compressed files and archives"', async (
   });
 });
 
-Deno.test('"load rejects a hot journal but accepts a persisted one"', async () => {
+Deno.test("load rejects a hot journal but accepts a persisted one", async () => {
   await withScene(async ({ folder, load }) => {
     const program = new DatabaseSync(`${folder}/a.db`);
     program.exec("PRAGMA journal_mode = PERSIST; CREATE TABLE t (a); PRAGMA cache_size = 5");
@@ -188,7 +188,7 @@ Deno.test('"load rejects a hot journal but accepts a persisted one"', async () =
   });
 });
 
-Deno.test('"load changes nothing if the file is modified during the upload"', async () => {
+Deno.test("load changes nothing if the file is modified during the upload", async () => {
   await withScene(async ({ node, folder, load }) => {
     makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES (zeroblob(3000000))");
     const context = capturedContext();
@@ -211,7 +211,7 @@ Deno.test('"load changes nothing if the file is modified during the upload"', as
   });
 });
 
-Deno.test('"load replaces tables only with --replace, and suggests commands to replace or append"', async () => {
+Deno.test("load replaces tables only with --replace, and suggests commands to replace or append", async () => {
   await withScene(async ({ node, folder, load }) => {
     makeDatabase(`${folder}/a b.db`, "CREATE TABLE price (a)");
     node.databases.set("main", new DatabaseSync(":memory:"));
@@ -235,7 +235,7 @@ Deno.test('"load replaces tables only with --replace, and suggests commands to r
   });
 });
 
-Deno.test('"load does not replace tables that another client creates while the script runs"', async () => {
+Deno.test("load does not replace tables that another client creates while the script runs", async () => {
   await using node = new SqliteNode();
   const context = capturedContext();
   async function* script() {
@@ -300,7 +300,7 @@ CREATE TRIGGER guard BEFORE DELETE ON parent BEGIN SELECT RAISE(ABORT, 'no;'); E
 COMMIT;
 PRAGMA user_version = 7`;
 
-Deno.test('"load runs a script for a new database locally and uploads the result atomically"', async () => {
+Deno.test("load runs a script for a new database locally and uploads the result atomically", async () => {
   await withScene(async ({ node, load }) => {
     const out = await load("dump.sql", DUMP);
     assert.match(out, /dump\.sql loaded into main: 9 statements, \d+ pages, /);
@@ -343,7 +343,7 @@ Deno.test("load sends a script to a database with tables in atomic batches", asy
   });
 });
 
-Deno.test('"load preserves last_insert_rowid() across batches"', async () => {
+Deno.test("load preserves last_insert_rowid() across batches", async () => {
   await withScene(async ({ node, load }) => {
     await load("schema.sql", "CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a_id)");
     const pair = (id: number) => `INSERT INTO a VALUES (${id}); INSERT INTO b VALUES (last_insert_rowid());`;
@@ -352,7 +352,7 @@ Deno.test('"load preserves last_insert_rowid() across batches"', async () => {
   });
 });
 
-Deno.test('"load reports the failing line and how much was loaded"', async () => {
+Deno.test("load reports the failing line and how much was loaded", async () => {
   await withScene(async ({ node, load }) => {
     await assert.rejects(
       load("bad.sql", "CREATE TABLE t (a);\n\nINSERT INTO nope VALUES (1);"),
@@ -379,7 +379,7 @@ Deno.test('"load reports the failing line and how much was loaded"', async () =>
   });
 });
 
-Deno.test('"load reports a split statement that was partly loaded"', async () => {
+Deno.test("load reports a split statement that was partly loaded", async () => {
   await withScene(async ({ node, load }) => {
     await load("good.sql", "CREATE TABLE t (a PRIMARY KEY, b);");
     const rows = (first: number) =>
@@ -396,7 +396,7 @@ Deno.test('"load reports a split statement that was partly loaded"', async () =>
   });
 });
 
-Deno.test('"load suggests disabling foreign keys when rows precede their parents"', async () => {
+Deno.test("load suggests disabling foreign keys when rows precede their parents", async () => {
   await withScene(async ({ load }) => {
     await load("good.sql", "CREATE TABLE t (a);");
     // This is the order in which Python's iterdump writes tables.
@@ -406,7 +406,7 @@ Deno.test('"load suggests disabling foreign keys when rows precede their parents
   });
 });
 
-Deno.test('"load rejects scripts that are not SQLite SQL, with advice, and skips no lines"', async () => {
+Deno.test("load rejects scripts that are not SQLite SQL, with advice, and skips no lines", async () => {
   await withScene(async ({ node, load }) => {
     const rejected: [string, RegExp][] = [
       [".headers on\nSELECT 1;", /:1: "\.headers on" is a shell command.*remove the line/],
@@ -436,7 +436,7 @@ Deno.test('"load rejects scripts that are not SQLite SQL, with advice, and skips
   });
 });
 
-Deno.test('"load rejects scripts that access other files or are truncated"', async () => {
+Deno.test("load rejects scripts that access other files or are truncated", async () => {
   await withScene(async ({ node, load }) => {
     // The message omits the statement, which may be megabytes long.
     await assert.rejects(
@@ -463,7 +463,7 @@ Deno.test('"load rejects scripts that access other files or are truncated"', asy
   });
 });
 
-Deno.test('"load does not overwrite concurrent writes without --replace"', async () => {
+Deno.test("load does not overwrite concurrent writes without --replace", async () => {
   await withScene(async ({ node, folder, load }) => {
     makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a)");
     await load("a.db", undefined);

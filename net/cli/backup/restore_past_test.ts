@@ -28,7 +28,7 @@ async function run(words: readonly string[], corruptFiles: readonly string[] = [
   return { code, asked, out: context.output.out, err: context.output.err };
 }
 
-Deno.test('"restore --as-of needs no file and reports the state it found"', async () => {
+Deno.test("restore --as-of needs no file and reports the state it found", async () => {
   const { code, asked, out, err } = await run(["shop", "--as-of", "2025-12-20T10:00Z", "--replace"]);
   assert.deepEqual([code, err], [0, ""]);
   assert.equal(
@@ -41,7 +41,7 @@ Deno.test('"restore --as-of needs no file and reports the state it found"', asyn
   }]);
 });
 
-Deno.test('"restore --as-of overwrites only with --replace, and suggests an alternative"', async () => {
+Deno.test("restore --as-of overwrites only with --replace, and suggests an alternative", async () => {
   const rejected = await run(["shop", "--as-of", "7"]);
   assert.equal(rejected.code, 1);
   assert.match(

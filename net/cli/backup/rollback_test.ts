@@ -20,7 +20,7 @@ async function run(command: string, line: string) {
   return { code, asked, out: context.output.out.replaceAll(node.url, "URL") };
 }
 
-Deno.test('"rollback reports the result and how to compare, undo and discard"', async () => {
+Deno.test("rollback reports the result and how to compare, undo and discard", async () => {
   assert.deepEqual(await run("rollback", "shop --as-of 2025-12-20T10:00Z"), {
     code: 0,
     asked: [{ as_of: "2025-12-20T10:00:00.000Z", timeout_ms: 600_000 }],
@@ -48,7 +48,7 @@ Deno.test("rollback needs a time or a database, not both", async () => {
   }
 });
 
-Deno.test('"a future time is rejected, because nodes would treat it as the present"', async () => {
+Deno.test("a future time is rejected, because nodes would treat it as the present", async () => {
   const inAnHour = new Date(Date.now() + 3_600_000).toISOString();
   for (
     const [command, line] of [["rollback", `shop --as-of ${inAnHour}`], ["diff", `shop@${inAnHour}`]] as const

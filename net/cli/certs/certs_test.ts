@@ -17,7 +17,7 @@ async function withDirectory(run: (folder: string) => Promise<void>): Promise<vo
 const CONTEXT = { ...capturedContext(), readFile: Deno.readTextFileSync };
 const parsed = (path: string) => new X509Certificate(Deno.readTextFileSync(path));
 
-Deno.test('"certs creates the CA once and a certificate on every run"', async () => {
+Deno.test("certs creates the CA once and a certificate on every run", async () => {
   await withDirectory(async (folder) => {
     await CERTS.run({ folder, name: "node-1", hosts: ["10.0.0.1", "one.example"], days: 10 }, CONTEXT);
     const authority = Deno.readTextFileSync(`${folder}/ca.pem`);
@@ -38,7 +38,7 @@ Deno.test('"certs creates the CA once and a certificate on every run"', async ()
   });
 });
 
-Deno.test('"certs renews a node certificate for the same hosts unless others are given"', async () => {
+Deno.test("certs renews a node certificate for the same hosts unless others are given", async () => {
   await withDirectory(async (folder) => {
     const hostsAfter = async (name: string, ...hosts: string[]): Promise<string | undefined> => {
       await CERTS.run({ folder, name, hosts, days: 10 }, CONTEXT);
@@ -56,7 +56,7 @@ Deno.test('"certs renews a node certificate for the same hosts unless others are
   });
 });
 
-Deno.test('"certs never replaces a CA that is missing one of its files"', async () => {
+Deno.test("certs never replaces a CA that is missing one of its files", async () => {
   await withDirectory(async (folder) => {
     const options = { folder, name: "node-1", hosts: ["localhost"], days: 10 };
     await CERTS.run(options, CONTEXT);

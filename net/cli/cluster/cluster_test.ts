@@ -22,7 +22,7 @@ function options(fields: Partial<ClusterOptions> = {}): ClusterOptions {
   };
 }
 
-Deno.test('"planNodes() assigns consecutive ports and forwards every setting except secrets"', () => {
+Deno.test("planNodes() assigns consecutive ports and forwards every setting except secrets", () => {
   const line =
     "cluster --data d --token hidden --cluster-secret hidden-for-good-and-hidden-for-all --readers 2 " +
     "--create-databases false --retain 90m --cors-origin http://a http://b --insecure http";
@@ -52,7 +52,7 @@ Deno.test("planNodes() gives each node a port of its own for each protocol", () 
   );
 });
 
-Deno.test('"nodeEnvironment() passes secrets to nodes and removes this command\'s variables"', () => {
+Deno.test("nodeEnvironment() passes secrets to nodes and removes this command's variables", () => {
   const environment = {
     PATH: "/bin",
     WALRAFT_JOIN: "x:1",
@@ -68,7 +68,7 @@ Deno.test('"nodeEnvironment() passes secrets to nodes and removes this command\'
   });
 });
 
-Deno.test('"planNodes() gives every node the same --join list, so a wiped node cannot bootstrap a second cluster"', () => {
+Deno.test("planNodes() gives every node the same --join list, so a wiped node cannot bootstrap a second cluster", () => {
   const starts = (nodes: number): string[] =>
     planNodes(options({ nodes })).map(({ serveArgs }) =>
       serveArgs.join(" ").replace(/.* (?=--(join|bootstrap))/, "")
@@ -128,7 +128,7 @@ function pidOf(context: CapturedContext, name: string): number {
   return Number(new RegExp(`${name} pid (\\d+)`).exec(context.output.out)?.[1]);
 }
 
-Deno.test('"cluster starts nodes, prints ready, stops them, and restarts on the same directory"', async () => {
+Deno.test("cluster starts nodes, prints ready, stops them, and restarts on the same directory", async () => {
   await withCluster({ token: "secret-token" }, async ({ context, dataDirectory, httpPort, ended }) => {
     await context.output.printed(/^ready /m);
     const [one, two] = [httpPort, httpPort + 1].map((port) => `http://127.0.0.1:${port}`);
@@ -152,7 +152,7 @@ Deno.test('"cluster starts nodes, prints ready, stops them, and restarts on the 
   });
 });
 
-Deno.test('"cluster reports a node that dies, and restarts it only with --restart"', async () => {
+Deno.test("cluster reports a node that dies, and restarts it only with --restart", async () => {
   await withCluster({}, async ({ context }) => {
     await context.output.printed(/^ready /m);
     Deno.kill(pidOf(context, "node-2"), "SIGKILL");
@@ -168,7 +168,7 @@ Deno.test('"cluster reports a node that dies, and restarts it only with --restar
   });
 });
 
-Deno.test('"cluster fails and stops all nodes if one cannot start"', async () => {
+Deno.test("cluster fails and stops all nodes if one cannot start", async () => {
   await withCluster({ environment: { FAKE_BROKEN: "2" } }, async ({ context, ended }) => {
     await assert.rejects(ended, /node-2 \(pid \d+\) exited with code 1 while the cluster was starting/);
     assert.match(context.output.err, /^node-2 \| Cannot open the disk$/m);
@@ -176,7 +176,7 @@ Deno.test('"cluster fails and stops all nodes if one cannot start"', async () =>
   });
 });
 
-Deno.test('"cluster fails if another cluster is using its ports"', async () => {
+Deno.test("cluster fails if another cluster is using its ports", async () => {
   await withCluster({}, async ({ context, httpPort }) => {
     await context.output.printed(/^ready /m);
     const second = fakeContext(2, httpPort, {});
@@ -197,7 +197,7 @@ Deno.test("cluster can be stopped while it starts", async () => {
   });
 });
 
-Deno.test('"DevelopmentCluster kills and restarts a node without reporting its exit"', async () => {
+Deno.test("DevelopmentCluster kills and restarts a node without reporting its exit", async () => {
   const dataDirectory = await Deno.makeTempDir();
   const httpPort = freePorts(2);
   const context = fakeContext(2, httpPort, {});

@@ -9,7 +9,7 @@ const clientOf = (urls: readonly string[], timeoutMs = 5_000) => {
   return { output, client: openClient({ urls, token: undefined, timeoutMs }, output) };
 };
 
-Deno.test('"a command fails immediately if every address refuses the connection"', async () => {
+Deno.test("a command fails immediately if every address refuses the connection", async () => {
   const port = freePorts(2);
   const startMs = performance.now();
   for (const urls of [[`127.0.0.1:${port}`], [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}/`]]) {
@@ -24,7 +24,7 @@ Deno.test('"a command fails immediately if every address refuses the connection"
   assert.ok(performance.now() - startMs < 3_000);
 });
 
-Deno.test('"a command finds the one running node, and retries a node that has responded before"', async () => {
+Deno.test("a command finds the one running node, and retries a node that has responded before", async () => {
   const port = freePorts(1);
   let rejections = 2;
   await using node = new ScriptedNode((_, self) => clusterResponse([self], self));
@@ -35,7 +35,7 @@ Deno.test('"a command finds the one running node, and retries a node that has re
   assert.ok(rejections < 1);
 });
 
-Deno.test('"a command reports after a second which node it is waiting for"', async () => {
+Deno.test("a command reports after a second which node it is waiting for", async () => {
   // This listener accepts connections but never responds.
   using unresponsive = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const url = `http://127.0.0.1:${unresponsive.addr.port}`;

@@ -54,7 +54,7 @@ async function run(words: readonly string[], ...lines: readonly object[]) {
   return { ...await runCommand("diff", ...words, "--url", node.url), asked };
 }
 
-Deno.test('"diff prints one line per row, distinguishes types, and escapes control characters"', async () => {
+Deno.test("diff prints one line per row, distinguishes types, and escapes control characters", async () => {
   const { code, out, asked } = await run(["shop@37", "test"], DIFFERENT);
   assert.deepEqual([code, ...asked], [0, "/v1/databases/test/diff", {
     from: "shop",
@@ -79,7 +79,7 @@ Deno.test('"diff prints one line per row, distinguishes types, and escapes contr
   ]);
 });
 
-Deno.test('"diff --json --all-rows prints values by column name and fails if rows are missing"', async () => {
+Deno.test("diff --json --all-rows prints values by column name and fails if rows are missing", async () => {
   const head = (added: number) => ({ ...SIDES, schema: [], tables: [{ ...TABLE, added, rows: [] }] });
   const chunks = [ROWS.slice(0, 2), ROWS.slice(2)].map((rows) => ({ table: TABLE.table, rows }));
   const { code, out } = await run(["a", "b", "--json", "--all-rows"], head(1), ...chunks);
@@ -92,7 +92,7 @@ Deno.test('"diff --json --all-rows prints values by column name and fails if row
   assert.match(broken.err, /the response ended early/);
 });
 
-Deno.test('"diff --exit-code distinguishes differences from failures, and DATABASE@TIME is compared with the present"', async () => {
+Deno.test("diff --exit-code distinguishes differences from failures, and DATABASE@TIME is compared with the present", async () => {
   assert.equal((await run(["a", "b", "--exit-code"], DIFFERENT)).code, 3);
   const { code, out, asked } = await run(["shop@10:00", "--exit-code"], { ...SIDES, schema: [], tables: [] });
   assert.deepEqual([code, asked[0]], [0, "/v1/databases/shop/diff"]);
@@ -103,7 +103,7 @@ Deno.test('"diff --exit-code distinguishes differences from failures, and DATABA
   }
 });
 
-Deno.test('"diff starts at the database\'s creation if the time is earlier, and reports that"', async () => {
+Deno.test("diff starts at the database's creation if the time is earlier, and reports that", async () => {
   await using node = new SqliteNode();
   const whole = node.script;
   const error = { code: "view_expired", message: "Too early", retry: "never", created_index: 5 };

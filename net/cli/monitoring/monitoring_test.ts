@@ -10,7 +10,7 @@ function metricsIn(text: string): Set<string> {
   return new Set(text.match(/walraft_\w+/g));
 }
 
-Deno.test('"the dashboard and alerts use only metrics that a running node exports"', async () => {
+Deno.test("the dashboard and alerts use only metrics that a running node exports", async () => {
   const { cluster } = await ArchivingCluster.start(1);
   const { clock } = cluster.network;
   const app = createApp({ clock, version: "1.2.3", access: openAccess(cluster.node(1), clock) });

@@ -7,7 +7,7 @@ const FINDINGS = [
   { what: "db/main.db", state: "damaged", text: "page 3" },
 ] as const;
 
-Deno.test('"printFindings() prints one line per finding and fails on corruption"', () => {
+Deno.test("printFindings() prints one line per finding and fails on corruption", () => {
   const context = capturedContext();
   assert.equal(printFindings(FINDINGS, false, context), 1);
   assert.equal(printFindings(FINDINGS.slice(0, 1), false, context), 0);
@@ -18,7 +18,7 @@ Deno.test('"printFindings() prints one line per finding and fails on corruption"
   );
 });
 
-Deno.test('"printFindings() prints JSON"', () => {
+Deno.test("printFindings() prints JSON", () => {
   const context = capturedContext();
   assert.equal(printFindings(FINDINGS, true, context), 1);
   assert.deepEqual(JSON.parse(context.output.out), { sound: false, findings: FINDINGS });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
 
-Deno.test('"parseDuration() requires a unit except for 0"', () => {
+Deno.test("parseDuration() requires a unit except for 0", () => {
   const cases: readonly (readonly [string, number | undefined])[] = [
     ["0", 0],
     ["0s", 0],
@@ -24,7 +24,7 @@ Deno.test('"parseDuration() requires a unit except for 0"', () => {
   for (const [text, milliseconds] of cases) assert.equal(parseDuration(text), milliseconds, text);
 });
 
-Deno.test('"parseSize() accepts bytes and binary units"', () => {
+Deno.test("parseSize() accepts bytes and binary units", () => {
   const cases: readonly (readonly [string, number | undefined])[] = [
     ["0", 0],
     ["1048576", 1_048_576],
@@ -42,7 +42,7 @@ Deno.test('"parseSize() accepts bytes and binary units"', () => {
   for (const [text, bytes] of cases) assert.equal(parseSize(text), bytes, text);
 });
 
-Deno.test('"formatted durations and sizes round-trip"', () => {
+Deno.test("formatted durations and sizes round-trip", () => {
   fc.assert(fc.property(fc.maxSafeNat(), fc.constantFrom(1, 1_000, 3_600_000, 1024, 2 ** 30), (n, factor) => {
     const value = Number.isSafeInteger(n * factor) ? n * factor : n;
     assert.equal(parseDuration(formatDuration(value)), value);

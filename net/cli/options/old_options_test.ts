@@ -10,7 +10,7 @@ import { SERVICE } from "../service/service.ts";
 
 const SECRET = "s".repeat(32);
 
-Deno.test('"parseCommandLine() accepts a bare host name where version 0.1 did"', () => {
+Deno.test("parseCommandLine() accepts a bare host name where version 0.1 did", () => {
   const read = (line: string) => {
     const { command, options } = parse(line, { WALRAFT_URL: "http://other:1" }) as never;
     const { urls, database, file, memberId, assumedHost } = options as never;
@@ -38,7 +38,7 @@ Deno.test('"parseCommandLine() accepts a bare host name where version 0.1 did"',
   });
 });
 
-Deno.test('"parseCommandLine() treats the only argument of shell as a host"', () => {
+Deno.test("parseCommandLine() treats the only argument of shell as a host", () => {
   const read = (line: string) => {
     const { urls, database, assumedHost } = options(SHELL, line, { WALRAFT_URL: "http://other:1" });
     return [urls, database, assumedHost];
@@ -52,7 +52,7 @@ Deno.test('"parseCommandLine() treats the only argument of shell as a host"', ()
 /** A data directory as version 0.1 leaves it. Later versions add `executors`. */
 const OLDER = { "d/node.json": "{}" };
 
-Deno.test('"parseCommandLine() accepts the --wire options and reports their new names"', () => {
+Deno.test("parseCommandLine() accepts the --wire options and reports their new names", () => {
   const dqlite = { protocol: "dqlite", host: "127.0.0.1", port: 9001, advertised: "127.0.0.1:9001" };
   const serve = (line: string, ...more: [Record<string, string>?, Record<string, string>?]) => {
     const { listeners, insecure, warnings } = options(SERVE, `serve --data d ${line}`, ...more);
@@ -103,7 +103,7 @@ Deno.test('"parseCommandLine() accepts the --wire options and reports their new 
   assert.doesNotMatch(String(parse("serve --help")), /--wire/);
 });
 
-Deno.test('"parseCommandLine() accepts unsafe options only for a version 0.1 data directory"', () => {
+Deno.test("parseCommandLine() accepts unsafe options only for a version 0.1 data directory", () => {
   const lines = [
     [`--http 10.0.0.1:4001 --token t`, /--tls-cert and --tls-key, or accept it with --insecure http/],
     ["--cluster-secret short", /at least 32 random characters/],

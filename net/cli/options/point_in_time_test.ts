@@ -5,7 +5,7 @@ const NOW = new Date(2026, 11, 20, 12, 30).getTime();
 const local = (day: number, hour: number, minute = 0, second = 0): string =>
   new Date(2026, 11, day, hour, minute, second).toISOString();
 
-Deno.test('"readPointInTime() accepts log indexes and common time formats"', () => {
+Deno.test("readPointInTime() accepts log indexes and common time formats", () => {
   for (
     const [text, pointInTime] of Object.entries({
       "1234": 1234,
@@ -41,7 +41,7 @@ Deno.test('"readPointInTime() accepts log indexes and common time formats"', () 
   ) strictEqual(readPointInTime(text, NOW), pointInTime, text);
 });
 
-Deno.test('"readPointInTime() rejects invalid and ambiguous times"', () => {
+Deno.test("readPointInTime() rejects invalid and ambiguous times", () => {
   const texts = [
     "",
     " ",

@@ -127,7 +127,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
   });
 });
 
-Deno.test('"stub.sh finds its own path when started by a relative path or through PATH"', async () => {
+Deno.test("stub.sh finds its own path when started by a relative path or through PATH", async () => {
   await withMachine(async (machine) => {
     await machine.install();
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
@@ -141,7 +141,7 @@ Deno.test('"stub.sh finds its own path when started by a relative path or throug
   });
 });
 
-Deno.test('"stub.sh escapes quotes in its own path as JSON"', async () => {
+Deno.test("stub.sh escapes quotes in its own path as JSON", async () => {
   const name = `wal"raft\\x`;
   await withMachine(async (machine) => {
     await machine.install();
@@ -150,7 +150,7 @@ Deno.test('"stub.sh escapes quotes in its own path as JSON"', async () => {
   }, name);
 });
 
-Deno.test('"stub.sh unpacks each version once, into its own directory"', async () => {
+Deno.test("stub.sh unpacks each version once, into its own directory", async () => {
   await withMachine(async (machine) => {
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
     await machine.install("one");
@@ -165,7 +165,7 @@ Deno.test('"stub.sh unpacks each version once, into its own directory"', async (
   });
 });
 
-Deno.test('"stub.sh restores files missing from the unpacked directory"', async () => {
+Deno.test("stub.sh restores files missing from the unpacked directory", async () => {
   await withMachine(async (machine) => {
     await machine.install("program");
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
@@ -189,7 +189,7 @@ Deno.test('"stub.sh restores files missing from the unpacked directory"', async 
   });
 });
 
-Deno.test('"stub.sh handles concurrent first runs and leaves no temporary files"', async () => {
+Deno.test("stub.sh handles concurrent first runs and leaves no temporary files", async () => {
   await withMachine(async (machine) => {
     await machine.install();
     const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
@@ -200,7 +200,7 @@ Deno.test('"stub.sh handles concurrent first runs and leaves no temporary files"
   });
 });
 
-Deno.test('"stub.sh rejects a corrupt or truncated file"', async () => {
+Deno.test("stub.sh rejects a corrupt or truncated file", async () => {
   await withMachine(async (machine) => {
     const bytes = executable("program");
     const corrupt = bytes.slice();
@@ -214,7 +214,7 @@ Deno.test('"stub.sh rejects a corrupt or truncated file"', async () => {
   });
 });
 
-Deno.test('"stub.sh rejects another platform before unpacking"', async () => {
+Deno.test("stub.sh rejects another platform before unpacking", async () => {
   await withMachine(async (machine) => {
     const other = ownTarget() === "linux-arm64" ? "linux-x64" : "linux-arm64";
     await machine.install("", executable("program", other));
@@ -251,7 +251,7 @@ Deno.test("stub.sh tries HOME, then TMPDIR", async () => {
   });
 });
 
-Deno.test('"stub.sh gives advice if no directory is writable"', async () => {
+Deno.test("stub.sh gives advice if no directory is writable", async () => {
   await withMachine(async (machine) => {
     await machine.install();
     await Deno.writeTextFile(`${machine.folder}/file`, "");
@@ -261,7 +261,7 @@ Deno.test('"stub.sh gives advice if no directory is writable"', async () => {
   });
 });
 
-Deno.test('"stub.sh does not follow a symlink in place of its cache directory"', async () => {
+Deno.test("stub.sh does not follow a symlink in place of its cache directory", async () => {
   await withMachine(async (machine) => {
     await machine.install();
     const cache = `${machine.folder}/cache`;
@@ -274,7 +274,7 @@ Deno.test('"stub.sh does not follow a symlink in place of its cache directory"',
   });
 });
 
-Deno.test('"selfExtracting() rejects a missing placeholder and a file name with spaces"', () => {
+Deno.test("selfExtracting() rejects a missing placeholder and a file name with spaces", () => {
   const bytes = new Uint8Array();
   const parts = {
     target: "linux-x64",

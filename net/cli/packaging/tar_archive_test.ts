@@ -30,12 +30,12 @@ Deno.test("tarArchive() is unpacked by tar with contents and modes intact", asyn
   }
 });
 
-Deno.test('"tarArchive() is deterministic"', () => {
+Deno.test("tarArchive() is deterministic", () => {
   const files = [{ name: "a", bytes: bytesOf("b"), executable: false }];
   assert.deepEqual(tarArchive(files), tarArchive(files));
 });
 
-Deno.test('"tarArchive() rejects a name that does not fit in the header"', () => {
+Deno.test("tarArchive() rejects a name that does not fit in the header", () => {
   const file = (name: string) => [{ name, bytes: bytesOf("b"), executable: false }];
   assert.equal(tarArchive(file("n".repeat(100))).length, 4 * 512);
   assert.throws(() => tarArchive(file("n".repeat(101))), /names must be 1 to 100 bytes/);

@@ -7,7 +7,7 @@ import { bundleModule } from "./bundle_module.ts";
 
 const ORDERS = new URL("../../../tests/support/orders.ts", import.meta.url).pathname;
 
-Deno.test('"bundleModule() produces a script that runs in a database"', async () => {
+Deno.test("bundleModule() produces a script that runs in a database", async () => {
   const { code, hash } = await bundleModule(ORDERS);
   const database = await SqlDatabase.open();
   await database.writer.prepareCalls();

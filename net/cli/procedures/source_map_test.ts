@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { SourceMap } from "node:module";
 import { bundleModule } from "./bundle_module.ts";
 
-Deno.test('"a stored source map covers the author\'s files and no others"', async () => {
+Deno.test("a stored source map covers the author's files and no others", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-map-" });
   try {
     await Deno.mkdir(`${directory}/node_modules/far`, { recursive: true });

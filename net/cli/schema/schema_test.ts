@@ -13,7 +13,7 @@ async function directoryOf(files: Readonly<Record<string, string | Uint8Array>>)
   return { path, [Symbol.asyncDispose]: () => Deno.remove(path, { recursive: true }) };
 }
 
-Deno.test('"migrate applies files in natural order and skips undo files"', async () => {
+Deno.test("migrate applies files in natural order and skips undo files", async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({
     "10_add.sql": "INSERT INTO note VALUES ('ten')",
@@ -48,7 +48,7 @@ Deno.test('"migrate applies files in natural order and skips undo files"', async
   );
 });
 
-Deno.test('"migrate reports the failing database, file and statement, and continues with the other databases"', async () => {
+Deno.test("migrate reports the failing database, file and statement, and continues with the other databases", async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({
     "1.sql": "CREATE TABLE a (x)",
@@ -64,7 +64,7 @@ Deno.test('"migrate reports the failing database, file and statement, and contin
   deepEqual(node.rows("other", "SELECT count(*) AS n FROM sqlite_schema"), [{ n: 1 }]);
 });
 
-Deno.test('"migrate reports missing databases and files"', async () => {
+Deno.test("migrate reports missing databases and files", async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({ "notes.txt": "" });
   match(
@@ -196,7 +196,7 @@ Deno.test("types covers the values that SQLite lets a column store, and skips a 
   equal(code, 0);
 });
 
-Deno.test('"types prints the row type of each table and view"', async () => {
+Deno.test("types prints the row type of each table and view", async () => {
   await using node = new SqliteNode();
   const db = connect(node.url, { database: "shop" });
   await db.batch([

@@ -17,7 +17,7 @@ const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (each) => eac
 
 const TEXT = "SELECT 'é€😀';\r\n-- ü\n";
 
-Deno.test('"decodeScript() reads UTF-8 and UTF-16, with or without a byte order mark, in chunks of any size"', async () => {
+Deno.test("decodeScript() reads UTF-8 and UTF-16, with or without a byte order mark, in chunks of any size", async () => {
   const utf8 = (text: string) => new TextEncoder().encode(text);
   for (const mark of ["", "\uFEFF"]) {
     for (const bytes of [utf8(mark + TEXT), utf16(mark + TEXT, true), utf16(mark + TEXT, false)]) {
@@ -29,7 +29,7 @@ Deno.test('"decodeScript() reads UTF-8 and UTF-16, with or without a byte order 
   for (const short of ["", ";", "--", "é", "x;\n"]) assert.equal(await decode(utf8(short), 1), short);
 });
 
-Deno.test('"decodeScript() rejects other encodings and explains how to convert them"', async () => {
+Deno.test("decodeScript() rejects other encodings and explains how to convert them", async () => {
   const cases: [Uint8Array, RegExp][] = [
     [
       latin1("CREATE TABLE t(a);\n\nINSERT INTO t VALUES ('caf\xe9');"),

@@ -7,7 +7,7 @@ import { divideStatement, requestBytesOf } from "./divide_statement.ts";
 const run = (db: DatabaseSync, { sql, params = [] }: SqlStatement) =>
   db.prepare(sql).run(...params as SQLInputValue[]);
 
-Deno.test('"divideStatement() splits an INSERT between rows without changing the result"', () => {
+Deno.test("divideStatement() splits an INSERT between rows without changing the result", () => {
   const value = fc.oneof(
     fc.constantFrom(
       "NULL",
@@ -58,7 +58,7 @@ Deno.test('"divideStatement() splits an INSERT between rows without changing the
   db.close();
 });
 
-Deno.test('"divideStatement() does not split a statement whose meaning would change"', () => {
+Deno.test("divideStatement() does not split a statement whose meaning would change", () => {
   const long = `'${"x".repeat(5_000)}'`;
   for (
     const sql of [

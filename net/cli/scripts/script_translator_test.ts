@@ -11,11 +11,11 @@ function sent(script: string): unknown[] {
   );
 }
 
-Deno.test('"ScriptTranslator ignores comments inside a PRAGMA"', () => {
+Deno.test("ScriptTranslator ignores comments inside a PRAGMA", () => {
   deepStrictEqual(sent("PRAGMA /* a */ page_size = 512"), []);
 });
 
-Deno.test('"ScriptTranslator skips the shadow tables in .schema output"', () => {
+Deno.test("ScriptTranslator skips the shadow tables in .schema output", () => {
   const [table, other] = [
     "CREATE VIRTUAL TABLE [a b] USING fts5(t)",
     "CREATE TABLE IF NOT EXISTS [a b_node] (a)",
@@ -29,7 +29,7 @@ Deno.test('"ScriptTranslator skips the shadow tables in .schema output"', () => 
   );
 });
 
-Deno.test('"ScriptTranslator drops the sqlite_sequence rowids from .dump --preserve-rowids"', () => {
+Deno.test("ScriptTranslator drops the sqlite_sequence rowids from .dump --preserve-rowids", () => {
   deepStrictEqual(
     sent("DELETE FROM sqlite_sequence; INSERT INTO sqlite_sequence(rowid,name,seq) VALUES(1,'a',9);"),
     [
@@ -39,7 +39,7 @@ Deno.test('"ScriptTranslator drops the sqlite_sequence rowids from .dump --prese
   );
 });
 
-Deno.test('"PrivateDatabase accepts the output of .schema"', () => {
+Deno.test("PrivateDatabase accepts the output of .schema", () => {
   const directory = Deno.makeTempDirSync();
   try {
     using db = new PrivateDatabase(`${directory}/new.db`);

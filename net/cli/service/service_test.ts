@@ -17,7 +17,7 @@ async function print(words: readonly string[], environment = {}) {
 
 const GIVEN = ["--data", "data", "--join", "a:1", "b:2", "--retain", "90m", "--bootstrap", "false"];
 
-Deno.test('"service prints a unit with the serve options, absolute paths and quoted words"', async () => {
+Deno.test("service prints a unit with the serve options, absolute paths and quoted words", async () => {
   const { code, unit } = await print([...GIVEN, "--engine", "wa-sqlite"], { WALRAFT_WEIGHT: "7" });
   strictEqual(code, 0);
   const [, command] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
@@ -28,7 +28,7 @@ Deno.test('"service prints a unit with the serve options, absolute paths and quo
   );
 });
 
-Deno.test('"service rejects invalid serve options and inline secrets"', async () => {
+Deno.test("service rejects invalid serve options and inline secrets", async () => {
   match((await print([])).error, /Missing option --data/);
   const { code, unit, error } = await print(["--data", "d", "--token", "geheim"]);
   deepStrictEqual([code, unit], [2, ""]);
@@ -36,7 +36,7 @@ Deno.test('"service rejects invalid serve options and inline secrets"', async ()
   match((await print(["--data", "a\nb"])).error, /line break/);
 });
 
-Deno.test('"service --container preserves special characters and uses mounted file paths"', async () => {
+Deno.test("service --container preserves special characters and uses mounted file paths", async () => {
   const text = 'a"$HOME\\`x`:1';
   const given = ["--token-file", SECRET_FILE, "--advertise-http", text];
   const { code, unit, error } = await print(["--container", ...given]);
@@ -51,7 +51,7 @@ Deno.test('"service --container preserves special characters and uses mounted fi
   match(unit, /^# +docker run .* --volume \S+:\/run\/secrets\/walraft\/token-file:ro walraft$/m);
 });
 
-Deno.test('"service --kubernetes preserves special characters"', async () => {
+Deno.test("service --kubernetes preserves special characters", async () => {
   const [image, origin] = ['a: "b" # \\ {x}', "https://a$(b)$$.c"];
   const given = ["--token-file", SECRET_FILE, "--cluster-secret-file", SECRET_FILE, "--insecure", "http"];
   const { unit, error } = await print(["--kubernetes", ...given, "--cors-origin", origin, "--image", image]);
@@ -64,7 +64,7 @@ Deno.test('"service --kubernetes preserves special characters"', async () => {
   ok(args.includes(`--cors-origin=${origin}`), args.join(" "));
 });
 
-Deno.test('"service --kubernetes requires protected ports"', async () => {
+Deno.test("service --kubernetes requires protected ports", async () => {
   const secrets = ["--token-file", SECRET_FILE, "--cluster-secret-file", SECRET_FILE];
   match((await print(["--kubernetes"])).error, /without --token or --token-file/);
   match(
@@ -84,7 +84,7 @@ const SAFE_PODS = [
   "http",
 ];
 
-Deno.test('"service passes bucket credentials in every format without printing them"', async () => {
+Deno.test("service passes bucket credentials in every format without printing them", async () => {
   const withBucket = async (words: readonly string[]) => {
     const { unit } = await print([...words, "--archive", "s3://backups/prod"], {
       AWS_SECRET_ACCESS_KEY: "geheim",
@@ -104,7 +104,7 @@ Deno.test('"service passes bucket credentials in every format without printing t
   deepStrictEqual(spec.template.spec.containers[0].envFrom, [{ secretRef: { name: "walraft-archive" } }]);
 });
 
-Deno.test('"service makes an archive directory absolute and keeps it outside containers"', async () => {
+Deno.test("service makes an archive directory absolute and keeps it outside containers", async () => {
   const directory = `${Deno.cwd()}/old`;
   const { unit } = await print(["--data", "d", "--archive", "old"]);
   ok(unit.includes(` --archive=${directory}\n`) && unit.includes(`700 ${Deno.cwd()}/d ${directory}\n`), unit);
@@ -114,7 +114,7 @@ Deno.test('"service makes an archive directory absolute and keeps it outside con
   match((await print([...SAFE_PODS, "--archive", "old"])).error, /each pod would have its own/);
 });
 
-Deno.test('"systemd accepts the unit"', async (test) => {
+Deno.test("systemd accepts the unit", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const path = `${directory}/walraft.service`;
   await Deno.writeTextFile(path, (await print(GIVEN)).unit);

@@ -19,7 +19,7 @@ function pointed(sql: string): string | undefined {
   }
 }
 
-Deno.test('"caretHint() points at the token that native SQLite reports"', () => {
+Deno.test("caretHint() points at the token that native SQLite reports", () => {
   assert.equal(pointed("SELECT a FORM t"), "t");
   assert.equal(pointed("SELEC a"), "SELEC a");
   assert.equal(pointed("SELECT a,\n  cc\nFROM t"), "cc");
@@ -30,7 +30,7 @@ Deno.test('"caretHint() points at the token that native SQLite reports"', () => 
   assert.equal(pointed("SELECT #"), "#");
 });
 
-Deno.test('"caretHint() shortens a long line and escapes control characters"', () => {
+Deno.test("caretHint() shortens a long line and escapes control characters", () => {
   const sql = `SELECT ${"1, ".repeat(100)}\tnope FROM t`;
   const hint = caretHint(sql, "no such column: nope") ?? "";
   const [line = "", caret = ""] = hint.split("\n");
@@ -39,7 +39,7 @@ Deno.test('"caretHint() shortens a long line and escapes control characters"', (
   assert.match(line, /␉/);
 });
 
-Deno.test('"caretHint() uses the byte offset that the node reports"', () => {
+Deno.test("caretHint() uses the byte offset that the node reports", () => {
   const sql = "SELECT 'ää', x, x";
   assert.equal(caretHint(sql, "no such column: x", 15), `  ${sql}\n${" ".repeat(2 + 13)}^`);
 });

@@ -18,7 +18,7 @@ async function withShell(
   }
 }
 
-Deno.test('"output modes match sqlite3"', async () => {
+Deno.test("output modes match sqlite3", async () => {
   await withShell(async (shell) => {
     const query = "SELECT 1 AS a, 'x|<' AS b, NULL AS c;";
     const forms: [string, string][] = [
@@ -41,7 +41,7 @@ Deno.test('"output modes match sqlite3"', async () => {
   });
 });
 
-Deno.test('"results can be redirected to files and back to the screen"', async () => {
+Deno.test("results can be redirected to files and back to the screen", async () => {
   await withShell(async (shell, directory) => {
     const { out, err } = await shell(`CREATE TABLE t (a);
 .headers off
@@ -60,7 +60,7 @@ SELECT 5;`);
   });
 });
 
-Deno.test('".import creates a table from the header, and appends by position as sqlite3 does"', async () => {
+Deno.test(".import creates a table from the header, and appends by position as sqlite3 does", async () => {
   await withShell(async (shell, directory) => {
     const file = `${directory}/people.csv`;
     await Deno.writeTextFile(file, "id,name\n1,Zoë\n2,Ann\n");
@@ -79,7 +79,7 @@ Deno.test('".import creates a table from the header, and appends by position as 
   });
 });
 
-Deno.test('"scripts continue after .bail off, set exit codes, and report unsupported commands"', async () => {
+Deno.test("scripts continue after .bail off, set exit codes, and report unsupported commands", async () => {
   await withShell(async (shell) => {
     const script =
       "CREATE TABLE t (a);\n.bail off\nSELECT nope;\n.excel\n.changes on\nINSERT INTO t VALUES (1), (2);\n";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
 
-Deno.test('"the history keeps the newest lines in a private file"', async () => {
+Deno.test("the history keeps the newest lines in a private file", async () => {
   const directory = await Deno.makeTempDir();
   const path = `${directory}/deep/er/history`;
   try {
@@ -17,12 +17,12 @@ Deno.test('"the history keeps the newest lines in a private file"', async () => 
   }
 });
 
-Deno.test('"writeHistory() ignores an unwritable path"', async () => {
+Deno.test("writeHistory() ignores an unwritable path", async () => {
   await writeHistory("/dev/null/nowhere/history", ["line"]);
   await writeHistory(undefined, ["line"]);
 });
 
-Deno.test('"defaultHistoryFile() follows platform conventions"', () => {
+Deno.test("defaultHistoryFile() follows platform conventions", () => {
   assert.equal(defaultHistoryFile({ HOME: "/home/a" }), "/home/a/.cache/walraft/history");
   assert.equal(defaultHistoryFile({ HOME: "/home/a", XDG_CACHE_HOME: "/c" }), "/c/walraft/history");
   assert.equal(defaultHistoryFile({}), undefined);

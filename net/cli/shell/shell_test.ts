@@ -19,7 +19,7 @@ DELETE FROM city WHERE id = 1;
 WITH n AS (SELECT 'Moss' AS name) INSERT INTO city (name) SELECT name FROM n;
 SELECT * FROM city ORDER BY id`;
 
-Deno.test('"the shell runs piped statements and exits at the end of input"', async () => {
+Deno.test("the shell runs piped statements and exits at the end of input", async () => {
   await using node = new SqliteNode();
   const result = await shell(node, SCRIPT);
   assert.deepEqual(result, {
@@ -29,7 +29,7 @@ Deno.test('"the shell runs piped statements and exits at the end of input"', asy
   });
 });
 
-Deno.test('"--guard and .guard reject writes without a WHERE clause, even in a transaction"', async () => {
+Deno.test("--guard and .guard reject writes without a WHERE clause, even in a transaction", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)");
   const rejected = await shell(
@@ -46,7 +46,7 @@ Deno.test('"--guard and .guard reject writes without a WHERE clause, even in a t
   assert.deepEqual([code, err, node.rows("main", "SELECT * FROM t")], [0, "", []]);
 });
 
-Deno.test('"a script with Windows line endings preserves them inside strings"', async () => {
+Deno.test("a script with Windows line endings preserves them inside strings", async () => {
   await using node = new SqliteNode();
   const { code, out, err } = await shell(
     node,
@@ -56,7 +56,7 @@ Deno.test('"a script with Windows line endings preserves them inside strings"', 
   assert.deepEqual([code, JSON.parse(out)], [0, [{ t: "a\r\nb", n: 1 }]]);
 });
 
-Deno.test('"last_insert_rowid() works across a script\'s statements"', async () => {
+Deno.test("last_insert_rowid() works across a script's statements", async () => {
   await using node = new SqliteNode();
   const { code, out, err } = await shell(
     node,
@@ -78,7 +78,7 @@ Deno.test('"last_insert_rowid() works across a script\'s statements"', async () 
   ]);
 });
 
-Deno.test('"changes() works across a script\'s statements"', async () => {
+Deno.test("changes() works across a script's statements", async () => {
   await using node = new SqliteNode();
   const { out, err } = await shell(
     node,
@@ -92,7 +92,7 @@ Deno.test('"changes() works across a script\'s statements"', async () => {
   assert.deepEqual(node.rows("main", "SELECT n FROM b"), [{ n: 3 }, { n: 2 }, { n: 1 }]);
 });
 
-Deno.test('"-c runs statements and dot commands on the selected database"', async () => {
+Deno.test("-c runs statements and dot commands on the selected database", async () => {
   await using node = new SqliteNode();
   await shell(node, SCRIPT, { database: "other" });
   const counted = await shell(node, "not read", {
@@ -104,7 +104,7 @@ Deno.test('"-c runs statements and dot commands on the selected database"', asyn
   assert.equal((await shell(node, "", { command: [".tables c%"], database: "other" })).out, "city\n");
 });
 
-Deno.test('"several -c commands run in order in one session and stop at the first error"', async () => {
+Deno.test("several -c commands run in order in one session and stop at the first error", async () => {
   await using node = new SqliteNode();
   const run = (...command: string[]) => shell(node, "not read", { command });
   const { code, out, err } = await run(
@@ -126,7 +126,7 @@ Deno.test('"several -c commands run in order in one session and stop at the firs
   assert.deepEqual(node.rows("main", "SELECT a FROM t"), [{ a: 2 }]);
 });
 
-Deno.test('".backup respects .asof, and commands that ignore it print a note"', async () => {
+Deno.test(".backup respects .asof, and commands that ignore it print a note", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a)");
   const directory = await Deno.makeTempDir();
@@ -161,7 +161,7 @@ Deno.test('".backup respects .asof, and commands that ignore it print a note"', 
   ]);
 });
 
-Deno.test('"the shell distinguishes REAL from INTEGER, and escapes control characters in names and messages"', async () => {
+Deno.test("the shell distinguishes REAL from INTEGER, and escapes control characters in names and messages", async () => {
   await using node = new SqliteNode();
   const { out } = await shell(
     node,
@@ -178,7 +178,7 @@ Deno.test('"the shell distinguishes REAL from INTEGER, and escapes control chara
   assert.ok(!line.err.includes("\u001b"));
 });
 
-Deno.test('"the first failing statement stops a script with exit code 1, a line number and a caret"', async () => {
+Deno.test("the first failing statement stops a script with exit code 1, a line number and a caret", async () => {
   await using node = new SqliteNode();
   const { code, out, err } = await shell(
     node,
@@ -195,7 +195,7 @@ Deno.test('"the first failing statement stops a script with exit code 1, a line 
   );
 });
 
-Deno.test('"a truncated script fails"', async () => {
+Deno.test("a truncated script fails", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a)");
   assert.match((await shell(node, "SELECT 'abc")).err, /a string is not closed/);
@@ -236,7 +236,7 @@ Deno.test("BEGIN … COMMIT is sent as one batch, ROLLBACK sends nothing", async
   }
 });
 
-Deno.test('"dot commands show and change settings"', async () => {
+Deno.test("dot commands show and change settings", async () => {
   await using node = new SqliteNode();
   await shell(
     node,
@@ -294,7 +294,7 @@ Deno.test('"dot commands show and change settings"', async () => {
   }
 });
 
-Deno.test('"the shell reads earlier states and rejects writes to them"', async () => {
+Deno.test("the shell reads earlier states and rejects writes to them", async () => {
   await using node = new SqliteNode();
   await shell(node, "CREATE TABLE t (a); INSERT INTO t VALUES (1);");
   const time = "2026-11-21T10:00:00+01:00";
@@ -320,7 +320,7 @@ Deno.test('"the shell reads earlier states and rejects writes to them"', async (
   assert.deepEqual(node.rows("main", "SELECT a FROM t"), [{ a: 1 }]);
 });
 
-Deno.test('".checkpoint reports the checkpoint index"', async () => {
+Deno.test(".checkpoint reports the checkpoint index", async () => {
   await using node = new SqliteNode();
   const serve = node.script;
   node.script = (request, self) =>
@@ -336,7 +336,7 @@ Deno.test('".checkpoint reports the checkpoint index"', async () => {
   );
 });
 
-Deno.test('"dot commands explain invalid arguments"', async () => {
+Deno.test("dot commands explain invalid arguments", async () => {
   await using node = new SqliteNode();
   const errors: [string, RegExp][] = [
     [".nope", /Unknown command \.nope/],
@@ -380,7 +380,7 @@ Deno.test('"dot commands explain invalid arguments"', async () => {
   assert.match(out, /no databases\ncluster c1 {2}leader node 1/);
 });
 
-Deno.test('"a script that reads itself hits the nesting limit"', async () => {
+Deno.test("a script that reads itself hits the nesting limit", async () => {
   await using node = new SqliteNode();
   const path = await Deno.makeTempFile();
   await Deno.writeTextFile(path, `.read ${path}\n`);
@@ -434,7 +434,7 @@ function conversation(node: SqliteNode, context: CapturedContext): ShellSession 
   );
 }
 
-Deno.test('"the interactive shell continues after errors, and the prompt shows the input state"', async () => {
+Deno.test("the interactive shell continues after errors, and the prompt shows the input state", async () => {
   await using node = new SqliteNode();
   const context = capturedContext();
   const keyboard = new TestKeyboard(async function* () {
@@ -473,7 +473,7 @@ Deno.test('"the interactive shell continues after errors, and the prompt shows t
   );
 });
 
-Deno.test('"Ctrl-C cancels the running statement, or otherwise discards the input"', async () => {
+Deno.test("Ctrl-C cancels the running statement, or otherwise discards the input", async () => {
   await using node = new SqliteNode();
   const context = capturedContext();
   const serve = node.script;

@@ -21,7 +21,7 @@ function typed(text: string, isTerminal = true) {
   return { input: { isTerminal, bytes }, output: new CapturedOutput(80) };
 }
 
-Deno.test('"askQuestions() accepts numbers and values, and asks again after invalid input"', async () => {
+Deno.test("askQuestions() accepts numbers and values, and asks again after invalid input", async () => {
   const context = typed("3\nmdy\n2\n");
   assert.deepEqual(await askQuestions(QUESTIONS, "a.csv", context), { dates: "mdy", header: false });
   assert.match(
@@ -31,7 +31,7 @@ Deno.test('"askQuestions() accepts numbers and values, and asks again after inva
   await assert.rejects(askQuestions(QUESTIONS, "a.csv", typed("1\n")), /without an answer/);
 });
 
-Deno.test('"askQuestions() lists the options if there is no terminal"', async () => {
+Deno.test("askQuestions() lists the options if there is no terminal", async () => {
   await assert.rejects(
     askQuestions(QUESTIONS, "a.csv", typed("", false)),
     /^Error: Cannot load a\.csv: line 2 has "01\/02\/2024"; use --dates dmy \(day first\) or --dates mdy \(month first\)\nAlso: row 1/,

@@ -3,7 +3,7 @@ import { runCommand } from "../../../tests/support/run_command.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../../client/mod.ts";
 
-Deno.test('"export overwrites only regular files, and only with --replace"', async () => {
+Deno.test("export overwrites only regular files, and only with --replace", async () => {
   await using node = new SqliteNode();
   await connect(node.url).database("shop").batch(["CREATE TABLE t (a)", "INSERT INTO t VALUES ('ä')"]);
   const directory = await Deno.makeTempDir({ prefix: "walraft-export-test-" });

@@ -5,7 +5,7 @@ import { encodingAdvice, headerAdvice, isTableFile } from "./load_table.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-Deno.test('"isTableFile() distinguishes rows from SQL in a .txt file"', () => {
+Deno.test("isTableFile() distinguishes rows from SQL in a .txt file", () => {
   for (const rows of ["id\tname\n1\tAnn\n", "select;update\n", "2024-01-01,3\n", '"id","name"\n', "name\n"]) {
     assert.equal(isTableFile("people.txt", bytes(rows)), true, rows);
     assert.equal(isTableFile("people.TXT", utf16(`\ufeff${rows}`, true)), true, rows);
@@ -24,12 +24,12 @@ Deno.test('"isTableFile() distinguishes rows from SQL in a .txt file"', () => {
   }
 });
 
-Deno.test('"isTableFile() accepts workbook extensions"', () => {
+Deno.test("isTableFile() accepts workbook extensions", () => {
   for (const name of ["a.xlsx", "a.xls", "a.ods"]) assert.equal(isTableFile(name, bytes("PK\x03\x04")), true);
   assert.equal(isTableFile("a.zip", bytes("PK\x03\x04")), false);
 });
 
-Deno.test('"encodingAdvice() explains how to correct a guessed encoding"', async () => {
+Deno.test("encodingAdvice() explains how to correct a guessed encoding", async () => {
   const guessed = await inspectFile(memoryFile(latin1("city;n\nGda\xf1sk;1\n")));
   assert.match(encodingAdvice(guessed, {})[0] ?? "", /--replace and its --encoding, such as windows-1250$/);
   assert.deepEqual(encodingAdvice(guessed, { encoding: "windows-1252" }), []);

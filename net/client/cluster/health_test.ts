@@ -113,14 +113,14 @@ Deno.test("status reports the archive's lag and problems", async () => {
   await archiving.write(TABLE);
   await archiving.check(0);
   await archiving.wait(1_500);
-  match((await lines()).join("\n"), /^archive memory {2}up to date {2}proven 2023-11-14T22:13:\S+Z\n$/);
+  match((await lines()).join("\n"), /^archive memory {2}up to date {2}verified 2023-11-14T22:13:\S+Z\n$/);
 
   await cluster.finish(
     Promise.all(Array.from({ length: 20 }, (_, i) => cluster.write(1, TABLE, { database: `d${i}` }))),
   );
   await archiving.wait(8_000);
   const [head = "", stretched = ""] = await lines();
-  match(head, /^archive memory {2}\d+ s behind {2}proven /);
+  match(head, /^archive memory {2}\d+ s behind {2}verified /);
   match(
     stretched,
     /^ {2}each database is uploaded every \d s instead of every 1 s: \d+ are waiting; raise --archive-requests$/,

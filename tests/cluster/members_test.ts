@@ -245,7 +245,7 @@ Deno.test("a node that must not start says why and ends", async (test) => {
   await test.step("a second process on the same data folder", async () => {
     const { code, output } = await rejected(new NodeProcess("twin", first.dataDirectory, [], []));
     notStrictEqual(code, 0);
-    match(output, /data folder .* uses it; stop that process/);
+    match(output, /data directory .* uses it; stop that process/);
   });
 
   await test.step("another address than loopback without a token", async () => {

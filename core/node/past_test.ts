@@ -132,7 +132,7 @@ Deno.test("Node.restoreAsOf() errors give the requested time and the available r
   for (
     const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z; choose a later time$/], [
       alone,
-      /history of this node begins at 20\S+Z/,
+      /this node's history begins at 20\S+Z/,
     ]] as const
   ) {
     for (

@@ -92,7 +92,7 @@ Deno.test("an invalid rollback fails with a clear error before copying anything"
   const tip = bench.cluster.node(1).member.group.options.log.lastIndex();
   for (
     const [options, name, code, message] of [
-      [{ keepAs: "other" }, "main", "database_exists", /database other exists; choose another name/],
+      [{ keepAs: "other" }, "main", "database_exists", /database other already exists; choose another name/],
       [{ keepAs: "main" }, "main", "bad_request", /must have a different name/],
       [{ keepAs: "a/b" }, "main", "bad_request", /Cannot use "a\/b"/],
       [{ keepAs: "_walraft" }, "main", "bad_request", /tokens and settings/],

@@ -4,10 +4,17 @@
  */
 import { Command as CommandWords, CommanderError, Option } from "commander";
 import type { Command } from "./command.ts";
-import { COMMANDS } from "./commands.ts";
-import { nameWords } from "./connection/url_argument.ts";
+import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
+import { nameWords, visibleArguments } from "./connection/url_argument.ts";
+import { CONVENTIONS, describeOption, groupedOptions, helpFooter, usageOf } from "./help.ts";
 import { OptionReader } from "./options/option_reader.ts";
-import { environmentName, isTruthValue, type OptionSpec, readOptionValue } from "./options/option_spec.ts";
+import {
+  durationAlias,
+  environmentName,
+  isTruthValue,
+  type OptionSpec,
+  readOptionValue,
+} from "./options/option_spec.ts";
 import { UsageError } from "../common/usage_error.ts";
 import { messageOf } from "./terminal/describe_error.ts";
 
@@ -23,9 +30,8 @@ const BOOLEAN_FLAGS: ReadonlySet<string> = new Set(
     .filter(({ kind }) => kind === "boolean").map(({ name }) => `--${name}`),
 );
 
-const EXIT_CODES = `Exit codes: 0 done, 1 failed, 2 the command was not understood, 130 ended by Ctrl-C.
-Every option can also come from an environment variable (WALRAFT_ and the name in capitals, as WALRAFT_HTTP_PORT) or
-from a JSON file named by --config or WALRAFT_CONFIG. A flag beats a variable, a variable beats the file.`;
+/** The optional value of a switch. It is left out of help, where the overview explains it once. */
+const SWITCH_VALUE = "[true|false]";
 
 /**
  * Parses a command line. `argv` excludes the program name. Throws UsageError.
@@ -43,12 +49,16 @@ export function parseCommandLine(
   let found: { command: Command; words: readonly string[]; flags: Record<string, unknown> } | undefined;
   const program = newProgram(version, printed);
   // Registering every command would dominate the parsing time, so only the named one is registered.
-  const meant = COMMANDS.filter(({ name }) => name === argv[0]);
-  for (const command of meant.length === 0 ? COMMANDS : meant) {
-    addCommand(program, command, (words, flags) => {
-      found = { command, words, flags };
-    });
+  const isNamed = COMMANDS.some(({ name }) => name === argv[0]);
+  for (const [heading, commands] of COMMAND_GROUPS) {
+    program.commandsGroup(heading);
+    for (const command of commands.filter(({ name }) => !isNamed || name === argv[0])) {
+      addCommand(program, command, (words, flags) => {
+        found = { command, words, flags };
+      });
+    }
   }
+  program.helpCommand("help [command]", "print help for a command");
   try {
     program.parse(argv.map(withValue), { from: "user" });
   } catch (error) {
@@ -59,21 +69,31 @@ export function parseCommandLine(
   }
   if (found === undefined) throw new UsageError(program.helpInformation().trimEnd());
   const { command, words, flags } = found;
-  const isHost = command.prefersHost === true && flags.url === undefined;
-  const named = nameWords(command, words, isHost);
   const path = (flags.config ?? (environment[environmentName("config")] || undefined)) as string | undefined;
   const config = path === undefined ? {} : readConfigFile(path, readFile);
+  const defaultOf = (name: string): unknown => environment[environmentName(name)] || config[name];
+  const isSet = (name: string): boolean => (flags[name] ?? defaultOf(name)) !== undefined;
+  const named = nameWords(command, words, {
+    hasUrl: isSet("url"),
+    hasToken: isSet("token") || isSet("token-file"),
+    databaseFlag: flags.database as string | undefined,
+    defaultDatabase: defaultOf("database") as string | undefined,
+  });
   const reader = new OptionReader(command.options, { words: named, flags, environment, config, readFile });
   return { command, options: command.read(reader) };
 }
 
 function newProgram(version: string, printed: string[]): CommandWords {
   return new CommandWords("walraft")
-    .description("A distributed SQLite: WAL frames replicated with Raft, served over HTTP.")
+    .description("A distributed SQLite database, replicated with Raft.")
     .version(`walraft ${version}`, "--version", "print the version")
-    .helpOption("--help", "print help")
-    .helpCommand("help [command]", "print help of a command")
-    .addHelpText("after", `\n${EXIT_CODES}\nRun "walraft COMMAND --help" for the options of a command.`)
+    .helpOption("-h, --help", "print help")
+    .usage("<command> [options]")
+    .configureHelp({
+      subcommandTerm: (command) => command.name(),
+      optionTerm: ({ flags }) => flags.replace(` ${SWITCH_VALUE}`, ""),
+    })
+    .addHelpText("after", `\n${CONVENTIONS}`)
     .exitOverride()
     .configureOutput({
       writeOut: (text) => printed.push(text),
@@ -88,31 +108,37 @@ function newProgram(version: string, printed: string[]): CommandWords {
 
 function addCommand(
   program: CommandWords,
-  { name, summary, args, options, notes }: Command,
+  definition: Command,
   onFound: (words: readonly string[], flags: Record<string, unknown>) => void,
 ): void {
-  const command = program.command(name).description(summary).helpOption("--help", "print help");
-  command.addHelpText("after", `\n${notes}\n\n${EXIT_CODES}`);
-  // Arguments are declared optional because Commander cannot handle an optional URL before a required
-  // argument.
-  for (const { name, help } of args) command.argument(`[${name.slice(1, -1)}]`, help);
-  command.allowExcessArguments().usage(["[options]", ...args.map((arg) => arg.name)].join(" "));
-  const flags = options.map((spec) => [spec.name, toCommanderOption(spec)] as const);
-  for (const [, option] of flags) command.addOption(option);
+  const command = program.command(definition.name).summary(definition.summary).usage(usageOf(definition));
+  command.description(`${definition.summary.replace(/^./, (letter) => letter.toUpperCase())}.`);
+  command.addHelpText("after", helpFooter(definition));
+  // Arguments are declared optional because Commander cannot handle an optional URL before a required argument.
+  for (const { name, help } of visibleArguments(definition)) command.argument(`[${name.slice(1, -1)}]`, help);
+  command.allowExcessArguments();
+  const flags = groupedOptions(definition).flatMap(([heading, specs]) =>
+    specs.flatMap(toCommanderOptions).map((option) => option.helpGroup(heading))
+  );
+  for (const option of flags) command.addOption(option);
   const valueOf = (option: Option): unknown => command.getOptionValue(option.attributeName());
   command.action(() =>
-    onFound(command.args, Object.fromEntries(flags.map(([name, option]) => [name, valueOf(option)])))
+    onFound(command.args, Object.fromEntries(flags.map((option) => [option.name(), valueOf(option)])))
   );
 }
 
-function toCommanderOption(spec: OptionSpec): Option {
+/** Returns an option's flags. If it has a duration alias, help shows only the alias. */
+function toCommanderOptions(spec: OptionSpec): Option[] {
+  const alias = durationAlias(spec);
+  const option = toCommanderOption(spec, describeOption(spec));
+  return alias === undefined ? [option] : [toCommanderOption(alias, option.description), option.hideHelp()];
+}
+
+function toCommanderOption(spec: OptionSpec, help: string): Option {
   const short = "short" in spec ? `-${spec.short}, ` : "";
   const value = spec.kind === "boolean"
-    ? "[true|false]"
+    ? SWITCH_VALUE
     : `<${spec.value}${spec.kind === "list" ? "..." : ""}>`;
-  const standard = "default" in spec && spec.default !== undefined ? String(spec.default) : spec.defaultText;
-  const choices = spec.kind === "text" && spec.choices !== undefined ? `: ${spec.choices.join(", ")}` : "";
-  const help = spec.help + choices + (standard === undefined ? "" : ` (default ${standard})`);
   const option = new Option(`${short}--${spec.name} ${value}`, help).hideHelp(spec.isHidden === true);
   if (spec.kind !== "texts") return option;
   return option.argParser((text: string, before: readonly string[] = []) => [...before, text]);
@@ -138,7 +164,9 @@ function readConfigFile(path: string, readFile: (path: string) => string): Recor
   if (config === null || typeof config !== "object" || Array.isArray(config)) {
     throw new UsageError(`Cannot use the config file ${path}: it must contain one JSON object`);
   }
-  const known = COMMANDS.flatMap((command) => command.options).filter((option) => option.name !== "config");
+  const known = COMMANDS.flatMap((command) => command.options).flatMap((
+    spec,
+  ) => [spec, durationAlias(spec) ?? spec]).filter((option) => option.name !== "config");
   for (const [key, value] of Object.entries(config)) {
     const specs = known.filter((option) => option.name === key);
     if (specs[0] === undefined) {

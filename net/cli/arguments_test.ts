@@ -386,7 +386,9 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
 
 /** The type checker cannot catch this, because `command()` infers the option types from the literals. */
 Deno.test("option specs have no misspelled fields", () => {
-  const fields = "kind name value help default defaultText choices short min max isHidden".split(" ");
+  const fields = "kind name value help default defaultText choices spellings short min max isHidden".split(
+    " ",
+  );
   for (const option of COMMANDS.flatMap(({ options }) => options)) {
     assert.deepEqual(Object.keys(option).filter((field) => !fields.includes(field)), [], option.name);
   }
@@ -401,17 +403,19 @@ Deno.test("parseCommandLine() prints help and version", () => {
     assert.match(print("--help"), new RegExp(`\\n  ${name}\\b`));
     const help = print(`${name} --help`);
     assert.match(help, /--config <FILE>/);
-    assert.match(help, /Exit codes: 0 done, 1 failed/);
     for (const line of help.split("\n")) assert.ok(line.length <= 120, `${name}: ${line}`);
   }
   assert.match(print("help load"), /detected from the/);
-  assert.match(print("serve --help"), /--heartbeat-ms <MS>\s+.*\(default 100\)/);
+  assert.match(
+    print("serve --help"),
+    /--heartbeat <DURATION>\s+.*\(default: 100ms;\s+also\s+--heartbeat-ms\)/,
+  );
 });
 
 Deno.test("parseCommandLine() explains usage errors", () => {
   mustReject(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
   mustReject(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
-  mustReject(/missing required argument 'file': walraft load \[url\] <database> <file>$/, "load a:1 b");
+  mustReject(/missing required argument 'file': walraft load <database> <file>$/, "load a:1 b");
   mustReject(/a workbook; export to x\.csv with --spreadsheet/, "export shop x.xlsx --table t");
   mustReject(/a SQLite file; use walraft backup shop x\.db/, "export shop x.db");
   mustReject(/too many arguments: "b" is not expected/, "status a:1 b");

@@ -3,7 +3,12 @@ import type { OptionReader } from "./options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "./options/option_spec.ts";
 import type { Input, Output } from "./terminal/output.ts";
 
-export type Arguments = readonly { readonly name: string; readonly help: string }[];
+export type Arguments = readonly {
+  readonly name: string;
+  readonly help: string;
+  /** The values that shell completion offers. */
+  readonly choices?: readonly string[];
+}[];
 
 export interface Command<Options = unknown> {
   readonly name: string;
@@ -15,7 +20,11 @@ export interface Command<Options = unknown> {
   readonly args: Arguments;
   readonly options: readonly OptionSpec[];
   /** The description that `--help` prints below the options. */
-  readonly notes: string;
+  readonly notes?: string;
+  /** The command lines that `--help` prints last. A test parses each one. */
+  readonly examples: readonly [string, ...string[]];
+  /** Set if the database must be named on the command line, rather than in a variable or the config file. */
+  readonly needsNamedDatabase?: true;
   /** Set if Ctrl-C is the normal way to stop the command. */
   readonly endsBySignal?: true;
   /**
@@ -23,7 +32,7 @@ export interface Command<Options = unknown> {
    * their work is unfinished.
    */
   readonly endsWithReader?: true;
-  /** Set if a single ambiguous argument is treated as a host rather than a database, unless `--url` is given. */
+  /** Set if a single bare argument is a host rather than a database when no URL is configured, as in version 0.1. */
   readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;

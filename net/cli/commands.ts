@@ -1,4 +1,4 @@
-/** All commands, in the order that `--help` lists them. */
+/** The command table, from which parsing, help and shell completion are generated. */
 import { ACTIVITY } from "./admin/activity.ts";
 import { JOBS } from "./admin/jobs.ts";
 import { MEMBER } from "./admin/member.ts";
@@ -29,35 +29,18 @@ import { TYPES } from "./schema/types.ts";
 import { SERVICE } from "./service/service.ts";
 import { SHELL } from "./shell/shell.ts";
 import { EXPORT } from "./tables/export.ts";
+import { completionCommand } from "./completion.ts";
+import { VERSION } from "./version.ts";
 
-export const COMMANDS: readonly Command[] = [
-  SERVE,
-  CLUSTER,
-  SHELL,
-  STATUS,
-  MEMBER,
-  TOKEN,
-  QUOTA,
-  ACTIVITY,
-  DEPLOY,
-  MODULES,
-  JOBS,
-  MIGRATE,
-  TYPES,
-  LOAD,
-  EXPORT,
-  BACKUP,
-  RESTORE,
-  TAKE_ARCHIVE,
-  BRANCH,
-  DIFF,
-  ROLLBACK,
-  DROP,
-  DEMO,
-  VERIFY,
-  RECOVER,
-  CERTS,
-  SERVICE,
-  DASHBOARD,
-  ALERTS,
+/** All commands under their headings, in the order that `--help` lists them. */
+export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
+  ["Running nodes:", [SERVE, CLUSTER, DEMO]],
+  ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, DROP]],
+  ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
+  ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
+  ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, VERIFY, RECOVER]],
+  ["Deployment and monitoring:", [CERTS, SERVICE, DASHBOARD, ALERTS]],
+  ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],
 ];
+
+export const COMMANDS: readonly Command[] = COMMAND_GROUPS.flatMap(([, commands]) => commands);

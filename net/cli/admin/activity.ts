@@ -3,6 +3,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "was cancelled",
@@ -19,18 +20,20 @@ export const ACTIVITY = clientCommand({
     name: "cancel",
     value: "ID",
     help: "cancel the statement or transaction with this ID",
-  }],
+  }, JSON_OPTION],
+  examples: ["walraft activity shop", "walraft activity shop --cancel 1-7"],
   notes:
     `The longest-running entries come first, and values are shown as ?. An idle transaction holds the database's
 write lock, so it blocks other writes until its client continues. Cancelling a transaction rolls it back, and
 its client receives a "cancelled" error.`,
-  async run({ database, cancel }, { client, output, signal }) {
+  async run({ database, cancel, json }, { client, output, signal }) {
     if (cancel === undefined) {
-      output.stdout(formatActivity(await client.database(database).activity({ signal }), output.columns));
+      const activity = await client.database(database).activity({ signal });
+      output.stdout(json ? formatJson(activity) : formatActivity(activity, output.columns));
       return EXIT.ok;
     }
     const outcome = await client.database(database).cancel(cancel, { signal });
-    output.stdout(`${cancel} ${OUTCOMES[outcome]}\n`);
+    output.stdout(json ? formatJson({ id: cancel, outcome }) : `${cancel} ${OUTCOMES[outcome]}\n`);
     return outcome === "logged" ? EXIT.failure : EXIT.ok;
   },
 });

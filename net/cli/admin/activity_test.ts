@@ -26,7 +26,7 @@ Deno.test("formatActivity() shows blocked statements and unreachable nodes", () 
   ] as const;
   strictEqual(
     formatActivity({ entries, silentMembers: [3] }, undefined),
-    `node 3 does not answer: what runs there is missing
+    `node 3 is unreachable, so its activity is not shown
 id     for  what         state          token         sql
 ---  -----  -----------  -------------  ------------  ------------------------
 1-7  9.0 s  transaction  idle           0123456789ab  INSERT INTO t VALUES (?)

@@ -4,6 +4,7 @@ import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible, visibleLines } from "../../common/table_format.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 const LISTED_MAX = 1_000;
 
@@ -24,13 +25,15 @@ export const JOBS = clientCommand({
     },
     { kind: "boolean", name: "retry", default: false, help: "retry the selected failed jobs" },
     { kind: "boolean", name: "remove", default: false, help: "remove the selected jobs" },
+    JSON_OPTION,
   ],
+  examples: ["walraft jobs shop --state failed", "walraft jobs shop 'mail.*' --retry"],
   notes: "Pass a job ID to see the job's data and last error. Applications add jobs with db.jobs.add().",
   read(given) {
     if (given.retry && given.remove) throw new UsageError("Cannot combine --retry with --remove; choose one");
     if (given.retry && (given.state ?? "failed") !== "failed") {
       throw new UsageError(
-        `Cannot combine --retry with --state ${given.state}; remove --state, and give an id to retry a waiting job`,
+        `Cannot combine --retry with --state ${given.state}; remove --state, and specify an ID to retry a waiting job`,
       );
     }
     if (given.jobs !== undefined || !(given.retry || given.remove)) return given;
@@ -38,23 +41,31 @@ export const JOBS = clientCommand({
       "Specify the jobs to retry or remove, for example: walraft jobs shop 'mail.*' --retry",
     );
   },
-  async run({ database, jobs: which = "*", state: given, retry, remove }, { client, output }) {
+  async run({ database, jobs: which = "*", state: given, retry, remove, json }, { client, output }) {
     const { jobs } = client.database(database);
     const state = given as JobState | undefined;
     const id = /^\d+$/.test(which) ? Number(which) : undefined;
     if (retry || remove) {
       const filter = { ...(id === undefined ? { names: which } : { id }), ...(state && { state }) };
       const count = retry ? await jobs.retry(filter) : await jobs.remove(filter);
-      output.stdout(`${retry ? "retried" : "removed"} ${count} ${count === 1 ? "job" : "jobs"}\n`);
+      const done = retry ? "retried" : "removed";
+      output.stdout(
+        json ? formatJson({ [done]: count }) : `${done} ${count} ${count === 1 ? "job" : "jobs"}\n`,
+      );
       return count === 0 ? EXIT.failure : EXIT.ok;
     }
     if (id !== undefined) {
       const job = await jobs.show(id);
-      output.stdout(job === undefined ? `there is no job ${id} in ${database}\n` : describe(job));
+      if (json) output.stdout(formatJson({ job }));
+      else output.stdout(job === undefined ? `there is no job ${id} in ${database}\n` : describe(job));
       return job === undefined ? EXIT.failure : EXIT.ok;
     }
     const filter = { names: which, count: LISTED_MAX };
     const found = await jobs.list(state === undefined ? filter : { ...filter, state });
+    if (json) {
+      output.stdout(formatJson({ jobs: found, truncated: found.length === LISTED_MAX }));
+      return EXIT.ok;
+    }
     const columns = ["id", "name", "state", "due", "attempt", "error"];
     output.stdout(alignTable(columns, found.map(toRow), [true], output.columns));
     if (found.length === LISTED_MAX) output.stdout(`showing only the first ${LISTED_MAX} jobs\n`);

@@ -12,6 +12,7 @@ export const MEMBER = clientCommand({
     ...memberTraits({ defaultText: "unchanged", help: "new role" }),
     { kind: "boolean", name: "remove", default: false, help: "permanently remove the node from the cluster" },
   ],
+  examples: ["walraft member 4 --role standby", "walraft member 4 --remove"],
   notes:
     `A voter counts toward the quorum and can become leader. A standby receives all data but does not vote. A spare
 receives no data and forwards requests to the leader, so it adds almost no load.

@@ -6,6 +6,7 @@ import { formatSize, parseSize } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable } from "../../common/table_format.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 /** Means "unlimited", both on the command line and in the listing. */
 const NONE = "none";
@@ -27,12 +28,14 @@ export const QUOTA = clientCommand({
       help: "maximum share of each node's concurrent queries, such as 25%",
     },
     { kind: "boolean", name: "remove", default: false, help: "remove the quota" },
+    JSON_OPTION,
   ],
+  examples: ["walraft quota shop --size 1GiB --writes 100/s", "walraft quota --share 25%", "walraft quota"],
   notes:
     `Without options, the command lists the quotas. The value "${NONE}" means unlimited. A database's own limit
 overrides the default; inherited defaults are shown in parentheses. A statement, a batch and a transaction
 each count as one write.`,
-  read({ database, size, writes, share, remove }, reader) {
+  read({ database, size, writes, share, remove, json }, reader) {
     const limits = {
       sizeBytes: readLimit("size", size, reader),
       writesPerSecond: readLimit("writes", writes, reader),
@@ -42,9 +45,9 @@ each count as one write.`,
     if (remove && isChange) throw new UsageError("Cannot use --remove with --size, --writes or --share");
     const nothing = { sizeBytes: null, writesPerSecond: null, executorPercent: null };
     const change: QuotaChange | undefined = remove ? nothing : isChange ? limits : undefined;
-    return { database, change };
+    return { database, change, json };
   },
-  async run({ database, change }, { client, output, signal }) {
+  async run({ database, change, json }, { client, output, signal }) {
     if (change !== undefined) await client.setQuota(database ?? "*", change, { signal });
     const quotas = await client.quotas({ signal });
     // The defaults are listed too, because they apply to the requested database.
@@ -59,7 +62,8 @@ each count as one write.`,
       format(quota.executorPercent, all?.executorPercent, (value) => `${value}%`),
     ]);
     const header = ["database", "size", "writes", "share"];
-    if (rows.length === 0) output.stdout("no quotas\n");
+    if (json) output.stdout(formatJson({ quotas: shown }));
+    else if (rows.length === 0) output.stdout("no quotas\n");
     else output.stdout(alignTable(header, rows, [false, true, true, true], output.columns));
     return EXIT.ok;
   },

@@ -6,6 +6,7 @@ import { clientCommand, type ConnectionOptions, openClient } from "../connection
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 /** Listing more databases would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -19,8 +20,11 @@ export const STATUS = clientCommand({
     name: "prefix",
     value: "TEXT",
     help: "list only databases whose names start with this prefix",
-  }],
-  notes: `Lists at most ${SHOWN_MAX} databases. Exits with code 1 if no node responds or there is no leader.`,
+  }, JSON_OPTION],
+  examples: ["walraft status", "walraft status --url https://db1.example:4001 --token-file token --json"],
+  notes:
+    `Lists at most ${SHOWN_MAX} databases. Exits with code 1 if no node responds or there is no leader. Other problems
+are printed as "trouble:" lines, or in the "trouble" array with --json.`,
   endsWithReader: true,
   run: (options, context) => runStatus(options, context),
 });
@@ -63,6 +67,22 @@ export function formatStatus(
     ? ""
     : "and more: narrow the list with walraft status --prefix TEXT\n";
   return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
+}
+
+/** Formats the status as JSON. If the databases could not be listed, `databases` is null and `databases_error` says why. */
+function statusJson(
+  cluster: ClusterInfo,
+  databases: readonly DatabaseInfo[] | string,
+  trouble: readonly string[],
+): string {
+  const isListed = typeof databases !== "string";
+  return formatJson({
+    cluster,
+    trouble,
+    databases: isListed ? databases.slice(0, SHOWN_MAX) : null,
+    databasesError: isListed ? null : databases,
+    truncated: isListed && databases.length > SHOWN_MAX,
+  });
 }
 
 /** Formats the archive's lag, upload interval and last verification. */
@@ -136,7 +156,7 @@ const ONCE = { attemptsMax: 1, discover: false };
  * @param fetch replaces the global `fetch`
  */
 export async function runStatus(
-  options: ConnectionOptions & { readonly prefix?: string | undefined },
+  options: ConnectionOptions & { readonly prefix?: string | undefined; readonly json?: boolean },
   { output, signal }: CommandContext,
   fetch: Pick<ClientOptions, "fetch"> = {},
 ): Promise<number> {
@@ -159,6 +179,10 @@ export async function runStatus(
   // Without a leader, the error from listing the databases explains why there is none.
   if (!isLed && typeof databases === "string") trouble.unshift(databases);
   const shown = isLed || typeof databases !== "string" ? databases : "no leader is known";
-  output.stdout(formatStatus(cluster, shown, output.columns, trouble));
+  output.stdout(
+    options.json
+      ? statusJson(cluster, shown, trouble)
+      : formatStatus(cluster, shown, output.columns, trouble),
+  );
   return isLed ? EXIT.ok : EXIT.failure;
 }

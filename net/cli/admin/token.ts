@@ -5,17 +5,21 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { DAY_MS } from "../options/amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 type TokenAction =
-  | { readonly action: "create"; readonly tokenRequest: NewToken }
-  | { readonly action: "list" }
-  | { readonly action: "revoke"; readonly id: string };
+  & { readonly json: boolean }
+  & (
+    | { readonly action: "create"; readonly tokenRequest: NewToken }
+    | { readonly action: "list" }
+    | { readonly action: "revoke"; readonly id: string }
+  );
 
 export const TOKEN = clientCommand({
   name: "token",
   summary: "create, list or revoke access tokens",
   args: [
-    { name: "<action>", help: "create, list or revoke" },
+    { name: "<action>", help: "create, list or revoke", choices: ["create", "list", "revoke"] },
     URL_ARGUMENT,
     { name: "[id]", help: "ID of the token to revoke, as shown by walraft token list" },
   ],
@@ -57,18 +61,24 @@ export const TOKEN = clientCommand({
       help: "lifetime of the token, such as 30d; 0 never expires",
     },
     { kind: "text", name: "note", value: "TEXT", help: "description shown by walraft token list" },
+    JSON_OPTION,
+  ],
+  examples: [
+    "walraft token create --database shop --read-only --expires 30d --note reports",
+    "walraft token list",
+    "walraft token revoke 0123456789ab",
   ],
   notes:
     `"create" prints the token once, on a line of its own; the cluster stores only its hash. The token works on
 every node and for every protocol. If a protocol asks for a user name and password, use the token's ID and the
 token. Revoking a token takes effect immediately, including on open connections.`,
-  read({ action, id, role, database, call, readOnly, keepSchema, expiresMs, note = "" }): TokenAction {
-    if (action === "revoke" && id !== undefined) return { action, id };
+  read({ action, id, role, database, call, readOnly, keepSchema, expiresMs, note = "", json }): TokenAction {
+    if (action === "revoke" && id !== undefined) return { json, action, id };
     if (action === "revoke") {
       throw new UsageError("Specify the ID of the token to revoke; walraft token list shows the IDs");
     }
     if (id !== undefined) throw new UsageError(`Unexpected argument "${id}": token ${action} takes no ID`);
-    if (action === "list") return { action };
+    if (action === "list") return { json, action };
     if (action !== "create") {
       throw new UsageError(`Unknown command "token ${action}"; use create, list or revoke`);
     }
@@ -76,7 +86,7 @@ token. Revoking a token takes effect immediately, including on open connections.
       throw new UsageError("Cannot create a token: specify either --database NAME or --role ROLE");
     }
     const tokenRequest = { note, lifetimeMs: expiresMs || undefined };
-    if (role !== undefined) return { action, tokenRequest: { ...tokenRequest, role } };
+    if (role !== undefined) return { json, action, tokenRequest: { ...tokenRequest, role } };
     if (call !== undefined && (readOnly || keepSchema)) {
       throw new UsageError(
         "Cannot combine --call with --read-only or --keep-schema: --call allows only procedure calls",
@@ -86,14 +96,14 @@ token. Revoking a token takes effect immediately, including on open connections.
       ? { right: readOnly ? "read" : keepSchema ? "write" : "schema" }
       : { right: "call", ...(call === "*" ? {} : { modules: namesIn(call) }) };
     const grants = namesIn(database ?? "").map((name) => ({ database: name, ...permissions }));
-    return { action, tokenRequest: { ...tokenRequest, grants } };
+    return { json, action, tokenRequest: { ...tokenRequest, grants } };
   },
   async run(options, { client, output, signal }) {
     switch (options.action) {
       case "create": {
         const { id, token } = await client.createToken(options.tokenRequest, { signal });
         output.stderr(`Created token ${id}. Save it now; it cannot be shown again:\n`);
-        output.stdout(`${token}\n`);
+        output.stdout(options.json ? formatJson({ id, token }) : `${token}\n`);
         if (options.token === undefined) {
           output.stderr(
             "Note: this cluster accepts requests without a token; start its nodes with --token-file to require one\n",
@@ -102,13 +112,16 @@ token. Revoking a token takes effect immediately, including on open connections.
         break;
       }
       case "list": {
-        const rows = (await client.tokens({ signal })).map(toRow);
-        output.stdout(alignTable(["id", "may", "expires", "created", "note"], rows, [], output.columns));
+        const tokens = await client.tokens({ signal });
+        const header = ["id", "may", "expires", "created", "note"];
+        output.stdout(
+          options.json ? formatJson({ tokens }) : alignTable(header, tokens.map(toRow), [], output.columns),
+        );
         break;
       }
       case "revoke":
         await client.revokeToken(options.id, { signal });
-        output.stdout(`revoked token ${options.id}\n`);
+        output.stdout(options.json ? formatJson({ revoked: options.id }) : `revoked token ${options.id}\n`);
     }
     return EXIT.ok;
   },

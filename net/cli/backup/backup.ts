@@ -10,6 +10,11 @@ export const BACKUP = clientCommand({
     replaceOption("overwrite existing files"),
     ...STATE,
   ],
+  examples: [
+    "walraft backup shop shop.db",
+    "walraft backup shop before.db --as-of 10m",
+    "walraft backup --all ./backups",
+  ],
   notes:
     `Each file is a consistent snapshot, taken without blocking writes. The file name ends in .partial until the
 file is complete and synced to disk. With --all, a failed database does not stop the others; the last line

@@ -17,6 +17,7 @@ export const BRANCH = clientCommand({
       help: `copy the state at this time, such as ${TIME_EXAMPLE}, "yesterday 14:30", 10m, or a log index`,
     },
   ],
+  examples: ["walraft branch shop shop-test", "walraft branch shop shop-before --as-of 10m"],
   notes:
     "A branch is an ordinary, independent database. Writes to it do not affect the original, and vice versa.",
   timeout: { ...UPLOAD, help: "time limit for the whole copy" },

@@ -1,16 +1,31 @@
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import type { Input } from "../terminal/output.ts";
+import { readLines } from "../terminal/read_lines.ts";
 
 export const DROP = clientCommand({
   name: "drop",
   summary: "delete a database",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
-  options: [],
-  notes: "A dropped database can be recovered only from an archive (serve --archive) or a backup.",
-  async run({ database, timeoutMs }, { client, output, signal }) {
+  options: [{ kind: "boolean", name: "yes", default: false, help: "do not ask for confirmation" }],
+  examples: ["walraft drop shop-test", "walraft drop shop-test --yes"],
+  notes:
+    `On a terminal, the command asks for confirmation. It ignores WALRAFT_DATABASE, so you must name the database.
+A dropped database can be recovered only from an archive (serve --archive) or a backup.`,
+  needsNamedDatabase: true,
+  async run({ database, yes, urls, timeoutMs }, { client, input, output, signal }) {
+    if (!yes && input.isTerminal && output.isErrorTerminal) {
+      output.stderr(`Drop the database ${database} at ${urls.join(", ")}? [y/N] `);
+      if (!await isConfirmed(input)) throw new Error(`${database} was not dropped`);
+    }
     const { index } = await client.dropDatabase(database, { timeoutMs, signal });
     output.stdout(`${database}: dropped, index ${index}\n`);
     return EXIT.ok;
   },
 });
+
+async function isConfirmed(input: Input): Promise<boolean> {
+  for await (const line of readLines(input.bytes())) return /^y(es)?$/i.test(line.trim());
+  return false;
+}

@@ -46,6 +46,11 @@ export const LOAD = clientCommand({
     },
     ...READ_OPTIONS,
   ],
+  examples: [
+    "walraft load shop shop.db",
+    "walraft load shop people.csv",
+    "zcat prices.csv.gz | walraft load shop - --table price --decimal ,",
+  ],
   notes:
     `A CSV or JSON file is loaded into one table, atomically. A new table gets column types that fit every row, and
 the types are shown first. For an existing table, columns are matched by name. If the file is ambiguous (is

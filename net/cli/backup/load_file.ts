@@ -113,7 +113,7 @@ function mustBeScript({ name, header }: Source): void {
 }
 
 function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, bytes: number): Error {
-  const command = `walraft load ${urls.join(",")} ${database}`;
+  const command = `walraft load --url ${urls.join(",")} ${database}`;
   return new Error(
     `Cannot load ${name}: ${database} already has tables (${formatBytes(bytes)}). To replace the database: ` +
       `${command} ${shellWord(file)} --replace. To add to it: sqlite3 FILE .dump | ${command} -`,

@@ -217,7 +217,7 @@ Deno.test("load replaces tables only with --replace, and suggests commands to re
     node.databases.set("main", new DatabaseSync(":memory:"));
     await load("a b.db", undefined);
     await assert.rejects(load("a b.db", undefined), (error: Error) => {
-      const command = `walraft load ${node.url} main`;
+      const command = `walraft load --url ${node.url} main`;
       assert.equal(
         error.message,
         `Cannot load ${folder}/a b.db: main already has tables (12.0 KiB). To replace the database: ${command} ` +

@@ -38,6 +38,11 @@ export const RESTORE = clientCommand({
         "with --all and an archive, how many databases to restore in parallel; each needs space in TMPDIR",
     },
   ],
+  examples: [
+    "walraft restore shop-before before.db",
+    'walraft restore shop --as-of "yesterday 14:30" --replace',
+    "walraft restore --all s3://BUCKET/PREFIX",
+  ],
   notes:
     `Each file is checked and then restored atomically. Existing databases are overwritten only with --replace. With
 --all, a failed database does not stop the others; the last line lists the failures and the exit code is 1.

@@ -31,6 +31,7 @@ export const ROLLBACK = clientCommand({
       help: "name under which the current state is kept (default: NAME-undone-DATE-TIME, in UTC)",
     },
   ],
+  examples: ["walraft rollback shop --as-of 10m", "walraft rollback shop --to shop-undone-20261220-101500"],
   notes:
     `No data is lost. In one atomic step, the current database is renamed, with every acknowledged write, and the
 earlier state takes its name. Open transactions that have written fail and can be retried.`,

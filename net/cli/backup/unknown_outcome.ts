@@ -11,7 +11,7 @@ export function explainUnknownOutcome(error: unknown, database: string, isSent =
   if (!isWalraftError(error) || !error.mayHaveCommitted) return error;
   const outcome = isSent
     ? `the outcome is unknown, and the data may have been loaded into ${database} (all of it or none). ` +
-      `Before retrying, check its tables and rows, starting with: walraft shell ${
+      `Before retrying, check its tables and rows, starting with: walraft shell --database ${
         shellWord(database)
       } -c .tables`
     : `the upload was incomplete, so ${database} is unchanged`;

@@ -20,7 +20,7 @@ Deno.test("load and restore report that data may have been loaded when the respo
     }
     await Deno.writeTextFile(`${directory}/a.sql`, "CREATE TABLE t (a);");
     await Deno.writeTextFile(`${directory}/t.csv`, "a\n1\n");
-    const whole = /may have been loaded into \w+ .*walraft shell \w+ -c \.tables/;
+    const whole = /may have been loaded into \w+ .*walraft shell --database \w+ -c \.tables/;
     const cases = [
       [["load", "a", `${directory}/a.db`], whole],
       [["load", "b", `${directory}/a.sql`], whole],

@@ -41,6 +41,11 @@ export const CERTS = command({
     },
     CONFIG,
   ],
+  examples: [
+    "walraft certs ./certs node-1 --host 10.0.0.1",
+    "walraft certs ./certs node-2 --host 10.0.0.2 --host node-2.example",
+    "walraft certs ./certs admin",
+  ],
   notes: `The command writes these files:
   DIR/ca.pem, DIR/ca-key.pem           the CA, created on first use; anyone with its key can issue certificates
   DIR/NAME/cert.pem, DIR/NAME/key.pem  the certificate and its private key

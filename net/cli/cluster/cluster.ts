@@ -50,6 +50,7 @@ export const CLUSTER = command({
     ...OLD_CLUSTER_OPTIONS,
     CONFIG,
   ],
+  examples: ["walraft cluster --data ./data", "walraft cluster --data ./data --nodes 5 --restart"],
   notes:
     `Each node runs in its own process, on consecutive ports. By default, the nodes listen on 127.0.0.1:4001, :4002
 and :4003, and store their data in node-1, node-2 and node-3. Running the command again on the same directory

@@ -15,7 +15,7 @@ import { CONFIG, TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstResponse } from "./first_response.ts";
-import { readUrls } from "./url_argument.ts";
+import { databaseArgument, readUrls } from "./url_argument.ts";
 
 export interface ConnectionOptions {
   readonly urls: readonly string[];
@@ -79,7 +79,7 @@ export function clientCommand<
   const connection = [...CONNECTION, timeoutOption(timeout)] as const;
   return {
     ...definition,
-    options: [...definition.options, ...connection, CONFIG],
+    options: [...definition.options, ...databaseOption(definition), ...connection, CONFIG],
     read: (reader) => {
       const { url, timeoutMs } = reader.valuesOf(connection);
       const [urls, token, authority] = [readUrls(url), reader.secret("token"), readCaCertificate(reader)];
@@ -88,6 +88,13 @@ export function clientCommand<
     run: (options, context) =>
       definition.run(options, { ...context, client: openClient(options, context.output) }),
   };
+}
+
+/** Returns `--database` for a command that takes the database as an argument and has no such option of its own. */
+function databaseOption({ args, options }: Pick<Command, "args" | "options">): OptionSpec[] {
+  const argument = databaseArgument(args)?.slice(1, -1);
+  if (argument === undefined || options.some(({ name }) => name === "database")) return [];
+  return [{ kind: "text", name: "database", value: "NAME", help: `same as the ${argument} argument` }];
 }
 
 function readCaCertificate(reader: OptionReader): string | undefined {

@@ -1,11 +1,8 @@
-import type { Command } from "../command.ts";
+import type { Arguments, Command } from "../command.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
-/** The optional leading argument of every command that connects to a cluster. */
-export const URL_ARGUMENT = {
-  name: "[url]",
-  help: "a node, or several with commas in case one is down; without it, --url or WALRAFT_URL counts",
-} as const;
+/** The optional leading argument of every client command. Help omits it in favor of `--url`. */
+export const URL_ARGUMENT = { name: "[url]", help: "same as --url" } as const;
 
 export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } as const;
 
@@ -15,31 +12,80 @@ export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } a
  */
 const URLS = /^(https?:\/\/[^\s,]+|[^\s,/@]+:\d+\/?)(,|$)/i;
 
-/**
- * Maps positional arguments to their names. The URL may be omitted. Throws UsageError.
- *
- * @param isHost whether the first word is a host even if it could be a database
- */
+/** Returns the arguments that help and usage errors show. */
+export function visibleArguments({ args }: Pick<Command, "args">): Arguments {
+  return args.filter(({ name }) => name !== URL_ARGUMENT.name);
+}
+
+/** Returns the argument that `--database` can replace, if the command has one. */
+export function databaseArgument(args: Arguments): string | undefined {
+  return args.find(({ name }) => ["<database>", "[database]", "<from>"].includes(name))?.name;
+}
+
+/** The options that affect how positional arguments are read. */
+export interface WordSettings {
+  /** Whether a flag, a variable or the config file sets the URL. */
+  readonly hasUrl: boolean;
+  readonly hasToken: boolean;
+  readonly databaseFlag: string | undefined;
+  /** The database from WALRAFT_DATABASE or the config file. */
+  readonly defaultDatabase: string | undefined;
+}
+
+/** Maps positional arguments to their names. The URL may be omitted. Throws UsageError. */
 export function nameWords(
-  { name, args }: Pick<Command, "name" | "args">,
+  command: Command,
   words: readonly string[],
-  isHost: boolean,
+  settings: WordSettings,
 ): Record<string, string | undefined> {
-  const names = args.map((each) => each.name);
+  const slot = databaseArgument(command.args);
+  const database = slot === undefined ? undefined : databaseFromOptions(command, slot, words, settings);
+  const names = command.args.map(({ name }) => name).filter((name) =>
+    database === undefined || name !== slot
+  );
   const place = names.indexOf(URL_ARGUMENT.name);
-  const at = findUrl(words, place, isHost || words.length === names.length);
+  const prefersHost = command.prefersHost === true &&
+    (!settings.hasUrl || settings.databaseFlag !== undefined);
+  const at = findUrl(words, place, prefersHost || (database === undefined && words.length === names.length));
+  const form = ["walraft", command.name, ...visibleArguments(command).map(({ name }) => name)].join(" ");
+  // The token belongs to the configured cluster, and the word is more likely a misplaced argument than a host.
+  if (isBareHost(words[at]) && settings.hasUrl && settings.hasToken) {
+    throw new UsageError(
+      `Unexpected argument "${words[at]}"; the usage is ${form}. To connect to that host, use --url ${
+        words[at]
+      }`,
+    );
+  }
   const others = words.filter((_, index) => index !== at);
-  const placed = place === -1
-    ? words
-    : [...others.slice(0, place), at === -1 ? undefined : words[at], ...others.slice(place)];
+  const placed = place === -1 ? words : [...others.slice(0, place), words[at], ...others.slice(place)];
   const missing = names.find((each, index) => each.startsWith("<") && placed[index] === undefined);
   if (missing !== undefined) {
-    const form = ["walraft", name, ...names].join(" ");
     throw new UsageError(`missing required argument '${missing.slice(1, -1)}': ${form}`);
   }
   const surplus = placed[names.length];
   if (surplus !== undefined) throw new UsageError(`too many arguments: "${surplus}" is not expected`);
-  return Object.fromEntries(names.map((each, index) => [each.slice(1, -1), placed[index]]));
+  return Object.fromEntries(command.args.map(({ name }) => [
+    name.slice(1, -1),
+    names.includes(name) ? placed[names.indexOf(name)] : database,
+  ]));
+}
+
+/**
+ * Returns the database that takes the place of the positional argument. The default database fills in only for a required
+ * argument that is missing, because omitting an optional one has a meaning of its own, such as "all databases".
+ */
+function databaseFromOptions(
+  { args, prefersHost, needsNamedDatabase }: Command,
+  slot: string,
+  words: readonly string[],
+  { databaseFlag, defaultDatabase }: WordSettings,
+): string | undefined {
+  // The shell has its own `--database` option, which the argument overrides.
+  if (prefersHost) return undefined;
+  if (databaseFlag !== undefined) return databaseFlag;
+  const required = args.filter(({ name }) => name.startsWith("<")).length;
+  const isMissing = slot.startsWith("<") && words.filter(isBareHost).length < required;
+  return isMissing && !needsNamedDatabase ? defaultDatabase : undefined;
 }
 
 /**

@@ -32,6 +32,7 @@ export const DEMO = command({
     ...STORAGE,
     CONFIG,
   ],
+  examples: ["walraft demo"],
   notes: "Press Ctrl-C to stop the demo and its nodes.",
   endsBySignal: true,
   read({ data, httpPort, raftPort, stay }, reader): DemoOptions {

@@ -64,6 +64,11 @@ export const DIFF = clientCommand({
       help: `exit with code ${EXIT_DIFFERENT} if there are differences`,
     },
   ],
+  examples: [
+    "walraft diff shop shop-test",
+    "walraft diff shop@10m",
+    'walraft diff "shop@yesterday 14:30" shop@1h --table orders --all-rows',
+  ],
   notes:
     `Rows are matched by primary key, or by rowid if there is none. Added rows are marked +, removed rows -, and
 changed rows ~. If <from> names a time before the database existed, the comparison starts at its creation.`,

@@ -6,6 +6,7 @@ export const ALERTS = command({
   summary: "print Prometheus alerting rules",
   args: [],
   options: [],
+  examples: ["walraft alerts > walraft-alerts.yml"],
   notes:
     `Save the YAML output and list it under rule_files in the Prometheus configuration. The rules expect a scrape job
 named walraft. Each alert's description explains what to do.`,

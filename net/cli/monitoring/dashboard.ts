@@ -6,6 +6,7 @@ export const DASHBOARD = command({
   summary: "print a Grafana dashboard",
   args: [],
   options: [],
+  examples: ["walraft dashboard > walraft-dashboard.json"],
   notes:
     "Import the JSON output into Grafana. It charts the metrics that Prometheus scrapes from /metrics on each node.",
   endsWithReader: true,

@@ -6,7 +6,14 @@ const ROLES = ["voter", "stand_by", "spare"] as const;
 /** @param role the default and help text of `--role`, which differ between `serve` and `member` */
 export const memberTraits = (role: Pick<OptionSpec, "defaultText" | "help">) =>
   [
-    { kind: "text", name: "role", value: "ROLE", choices: ROLES, ...role },
+    {
+      kind: "text",
+      name: "role",
+      value: "ROLE",
+      choices: ROLES,
+      spellings: { stand_by: "standby" },
+      ...role,
+    },
     {
       kind: "integer",
       name: "weight",

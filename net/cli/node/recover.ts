@@ -15,6 +15,7 @@ export const RECOVER = command({
     },
     CONFIG,
   ],
+  examples: ["walraft recover --data /var/lib/walraft", "walraft recover --data /var/lib/walraft --yes"],
   notes:
     `A cluster accepts writes only while a majority of its voters are available. If that majority is permanently
 lost, this command turns one node into a new cluster. The node keeps all its data. The cluster gets a new ID,

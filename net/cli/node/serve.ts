@@ -105,6 +105,10 @@ export const SERVE = command({
   summary: "run a node",
   args: [],
   options: SERVE_OPTIONS,
+  examples: [
+    "walraft serve --data ./data",
+    "walraft serve --data ./node-2 --http 127.0.0.1:4002 --raft 127.0.0.1:7002 --join 127.0.0.1:7001",
+  ],
   notes:
     `A node with existing data resumes from it and ignores --bootstrap and --join. A node with an empty data
 directory joins the cluster at the --join addresses. If all of those nodes are empty and have the same --join

@@ -15,10 +15,20 @@ export async function withDataOf<T>(
   if (!existsSync(directory)) {
     throw new NodeError("not_found", `Cannot ${what} ${directory}: the directory does not exist`);
   }
-  const lock = DataDirLock.take(directory);
+  const lock = takeLock(directory);
   try {
     return await action(new DenoDisk(directory));
   } finally {
     lock.release();
+  }
+}
+
+/** Takes the lock. Its error suggests starting the node elsewhere, which is advice for `serve` only. */
+function takeLock(directory: string): DataDirLock {
+  try {
+    return DataDirLock.take(directory);
+  } catch (error) {
+    if (error instanceof Error) error.message = error.message.replace(/, or start this node .*/, " first");
+    throw error;
   }
 }

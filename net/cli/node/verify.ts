@@ -11,6 +11,7 @@ export const VERIFY = command({
     { kind: "boolean", name: "json", default: false, help: "print the result as JSON" },
     CONFIG,
   ],
+  examples: ["walraft verify --data /var/lib/walraft"],
   notes:
     `The check changes nothing. Exits with code 1 if anything is corrupt. If the node stopped because its Raft log
 diverged from the cluster's, the output explains that report.`,

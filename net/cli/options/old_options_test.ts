@@ -38,14 +38,14 @@ Deno.test("parseCommandLine() accepts a bare host name where version 0.1 did", (
   });
 });
 
-Deno.test("parseCommandLine() treats the only argument of shell as a host", () => {
+Deno.test("parseCommandLine() treats the only argument of shell as a host if no URL is set", () => {
   const read = (line: string) => {
-    const { urls, database, assumedHost } = options(SHELL, line, { WALRAFT_URL: "http://other:1" });
+    const { urls, database, assumedHost } = options(SHELL, line);
     return [urls, database, assumedHost];
   };
   assert.deepEqual(read("shell db-server"), [["db-server"], "main", "db-server"]);
   assert.deepEqual(read("shell db-server shop"), [["db-server"], "shop", undefined]);
-  assert.deepEqual(read("shell --database shop"), [["http://other:1"], "shop", undefined]);
+  assert.deepEqual(read("shell --database shop"), [["http://127.0.0.1:4001"], "shop", undefined]);
   assert.deepEqual(read("shell shop --url http://a:1"), [["http://a:1"], "shop", undefined]);
 });
 

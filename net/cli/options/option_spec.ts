@@ -28,6 +28,8 @@ export type OptionSpec =
     readonly kind: "text";
     readonly default?: string;
     readonly choices?: readonly string[];
+    /** Preferred spellings, keyed by the choice that each stands for. Help shows them, and both forms are accepted. */
+    readonly spellings?: Readonly<Record<string, string>>;
     readonly short?: string;
   }
   /** A list of words, which may also be separated by commas. */
@@ -169,10 +171,9 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
     }
     case "text":
       if (typeof given !== "string" || given === "") return reject("a non-empty string");
-      if (spec.choices !== undefined && !spec.choices.includes(given)) {
-        return reject(`one of ${spec.choices.join(", ")}`);
-      }
-      return given;
+      if (spec.choices === undefined) return given;
+      return spec.choices.find((choice) => choice === given || spec.spellings?.[choice] === given) ??
+        reject(`one of ${shownChoices(spec).join(", ")}`);
   }
 }
 
@@ -196,19 +197,37 @@ export function resolveOptions(
 ): ReadonlyMap<string, ResolvedOption> {
   const resolved = new Map<string, ResolvedOption>();
   for (const spec of specs) {
-    const flag = words[spec.name] ?? flags[spec.name];
-    const variable = environment[environmentName(spec.name)];
-    const places: [OptionSource, string, unknown][] = [
-      ["flag", `--${spec.name}`, flag],
-      // Shells and container files use an empty variable to mean unset.
-      ["environment", environmentName(spec.name), variable === "" ? undefined : variable],
-      ["file", `"${spec.name}" in the config file`, config[spec.name]],
-      ["default", `--${spec.name}`, "default" in spec ? spec.default : undefined],
+    const alias = durationAlias(spec);
+    const forms = alias === undefined ? [spec] : [spec, alias];
+    const places = [
+      ...forms.map((form) => [form, "flag", `--${form.name}`, words[form.name] ?? flags[form.name]] as const),
+      ...forms.map((form) => {
+        const variable = environmentName(form.name);
+        // Shells and container files use an empty variable to mean unset.
+        return [form, "environment", variable, environment[variable] || undefined] as const;
+      }),
+      ...forms.map((form) => [form, "file", `"${form.name}" in the config file`, config[form.name]] as const),
+      [spec, "default", `--${spec.name}`, "default" in spec ? spec.default : undefined] as const,
     ];
-    const place = places.find(([, , given]) => given !== undefined);
+    const [place, next] = places.filter(([, , , given]) => given !== undefined);
     if (place === undefined) continue;
-    const [source, origin, given] = place;
-    resolved.set(spec.name, { value: readOptionValue(spec, given, origin), source, origin });
+    const [form, source, origin, given] = place;
+    if (next?.[1] === source) {
+      throw new UsageError(`Cannot use ${origin} with ${next[2]}: specify only one of them`);
+    }
+    resolved.set(spec.name, { value: readOptionValue(form, given, origin), source, origin });
   }
   return resolved;
+}
+
+/** Returns the form of a millisecond option that takes a unit, such as `--timeout 30s` for `--timeout-ms 30000`. */
+export function durationAlias(spec: OptionSpec): OptionSpec | undefined {
+  if (spec.kind !== "integer" || !spec.name.endsWith("-ms")) return undefined;
+  const name = spec.name.slice(0, -"-ms".length);
+  return { ...spec, kind: "duration", name, value: "DURATION", default: formatDuration(spec.default ?? 0) };
+}
+
+/** Returns an option's choices in their preferred spelling. */
+export function shownChoices(spec: OptionSpec): readonly string[] {
+  return spec.kind === "text" ? spec.choices?.map((choice) => spec.spellings?.[choice] ?? choice) ?? [] : [];
 }

@@ -54,6 +54,7 @@ export const DEPLOY = clientCommand({
       help: "how many databases to deploy to in parallel",
     },
   ],
+  examples: ["walraft deploy orders.ts --database shop", "walraft deploy orders.ts --databases 'customer-*'"],
   notes:
     `After deploying orders.ts, any client can run a procedure with CALL orders.buy('{"item":7}'). The file can import
 other files and its project's packages. If one database fails, the others continue; run the command again to

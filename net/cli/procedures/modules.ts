@@ -5,6 +5,7 @@ import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { callModules } from "./call_modules.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 /** A module's metadata, as the database reports it. */
 interface StoredModule {
@@ -31,7 +32,9 @@ export const MODULES = clientCommand({
       default: false,
       help: "remove the module, keeping its tables and rows",
     },
+    JSON_OPTION,
   ],
+  examples: ["walraft modules shop", "walraft modules shop orders --remove"],
   notes:
     "Use walraft deploy to add modules. The list also shows which modules need redeploying after an upgrade.",
   read(given) {
@@ -40,21 +43,23 @@ export const MODULES = clientCommand({
       "Specify a module, for example: walraft modules shop orders --remove",
     );
   },
-  async run({ database, module: name, code, remove }, { client, output, signal }) {
+  async run({ database, module: name, code, remove, json }, { client, output, signal }) {
     const db = client.database(database);
     if (name === undefined) {
       const modules = await callModules<StoredModule[]>(db, "list", {}, { signal });
       const columns = ["module", "procedures", "size", "deployed"];
-      output.stdout(alignTable(columns, modules.map(toRow), [], output.columns));
-      output.stdout(redeployNotes(database, modules));
+      const table = alignTable(columns, modules.map(toRow), [], output.columns);
+      output.stdout(json ? formatJson({ modules }) : table + redeployNotes(database, modules));
     } else if (remove) {
       await callModules(db, "remove", { name }, { signal });
-      output.stdout(`removed ${name} from ${database}\n`);
+      output.stdout(json ? formatJson({ removed: name }) : `removed ${name} from ${database}\n`);
     } else {
       const module = await callModules<StoredModule & { code: string }>(db, "show", { name }, { signal });
-      output.stdout(
-        code ? module.code : describe(module, output.columns) + redeployNotes(database, [module]),
-      );
+      const { code: source, ...facts } = module;
+      if (json) output.stdout(formatJson({ module: code ? module : facts }));
+      else {output.stdout(
+          code ? source : describe(module, output.columns) + redeployNotes(database, [module]),
+        );}
     }
     return EXIT.ok;
   },

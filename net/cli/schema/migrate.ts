@@ -51,6 +51,10 @@ export const MIGRATE = clientCommand({
       help: "how many databases to migrate in parallel",
     },
   ],
+  examples: [
+    "walraft migrate ./migrations --database shop",
+    "walraft migrate ./migrations --databases 'customer-*'",
+  ],
   notes:
     `Each file is one transaction and is applied once per database. Files and sections that undo a migration are skipped.
 If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that

@@ -38,6 +38,7 @@ export const TYPES = clientCommand({
       help: "type for integer columns; match the client's integers option",
     },
   ],
+  examples: ["walraft types shop > shop_schema.ts"],
   notes:
     `Save the output to a file and use the types in queries, as in db.query<Customer>("SELECT * FROM customer").`,
   endsWithReader: true,

@@ -62,6 +62,10 @@ export const SERVICE = command({
   summary: "print a systemd unit, Containerfile or Kubernetes manifest",
   args: [],
   options: [...SERVICE_OPTIONS, ...SERVE_OPTIONS],
+  examples: [
+    "walraft service --data /var/lib/walraft --token-file /etc/walraft/token > walraft.service",
+    "walraft service --container > Containerfile",
+  ],
   notes:
     `The command accepts and validates the same options as serve. It omits --bootstrap, which is only for the first
 start. Secrets must be passed as files.

@@ -41,7 +41,7 @@ const ELSEWHERE: ReadonlyMap<string, string> = new Map([
   ["parameter", "write the values into the statement"],
   ["log", "see the nodes' server logs"],
   ["trace", "use walraft activity to see running statements"],
-  ["timeout", "start walraft shell with --timeout-ms"],
+  ["timeout", "start walraft shell with --timeout"],
   ["prompt", "the prompt always shows the database name"],
   ["connection", "use .open NAME to switch databases"],
 ]);

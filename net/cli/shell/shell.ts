@@ -68,9 +68,16 @@ export const SHELL = clientCommand({
       help: "history file",
     },
   ],
+  examples: [
+    "walraft shell --database shop",
+    'walraft shell --url http://127.0.0.1:4002 --mode csv -c "SELECT * FROM note"',
+  ],
   notes:
     `Type .help in the shell to list its commands. Statements between BEGIN and COMMIT are buffered and sent as one
-transaction. With -c or piped input, the first failing statement stops the shell with exit code 1.`,
+transaction. With -c or piped input, the first failing statement stops the shell with exit code 1.
+
+For compatibility with older versions, a single argument is treated as a host name unless --url or WALRAFT_URL
+is set. --database always selects a database.`,
   prefersHost: true,
   read: (given, { words: { url, database } }): ShellOptions => ({
     ...given,

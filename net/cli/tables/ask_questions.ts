@@ -3,6 +3,7 @@ import { type Question, type ReadOptions, toResponse } from "../../client/tabula
 import type { CommandContext } from "../command.ts";
 import { visible } from "../../common/table_format.ts";
 import { optionFor } from "./table_options.ts";
+import { readLines } from "../terminal/read_lines.ts";
 
 /**
  * @param name the file name for messages
@@ -44,14 +45,4 @@ async function ask(
     const choice = choices[Number(value.trim()) - 1] ?? choices.find((each) => each.value === value.trim());
     if (choice !== undefined) return choice.value;
   }
-}
-
-async function* readLines(bytes: ReadableStream<Uint8Array<ArrayBuffer>>): AsyncGenerator<string> {
-  let rest = "";
-  for await (const text of bytes.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + text).split("\n");
-    rest = lines.pop() as string;
-    yield* lines;
-  }
-  if (rest !== "") yield rest;
 }

@@ -64,6 +64,11 @@ export const EXPORT = clientCommand({
       help: "write CSV for Excel, with a byte order mark and a ' before text that would run as a formula",
     },
   ],
+  examples: [
+    "walraft export shop people.csv --table person",
+    'walraft export shop --query "SELECT city, count(*) AS people FROM person GROUP BY city" --format json',
+    "walraft export shop shop.sql",
+  ],
   notes:
     `The export is a consistent snapshot, whatever its size. If the rows do not fit in one response (64 MiB), the
 database is first copied to a temporary file.

@@ -2,10 +2,10 @@
  * Parses a command line into a command and its options. It does no I/O: the caller passes in the environment
  * and a file reader.
  */
-import { Command as CommandWords, CommanderError, Option } from "commander";
+import { Command as Commander, CommanderError, Option } from "commander";
 import type { Command } from "./command.ts";
 import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
-import { nameWords, visibleArguments } from "./connection/url_argument.ts";
+import { nameArguments, visibleArguments } from "./connection/url_argument.ts";
 import { CONVENTIONS, describeOption, groupedOptions, helpFooter, usageOf } from "./help.ts";
 import { OptionReader } from "./options/option_reader.ts";
 import {
@@ -73,7 +73,7 @@ export function parseCommandLine(
   const config = path === undefined ? {} : readConfigFile(path, readFile);
   const defaultOf = (name: string): unknown => environment[environmentName(name)] || config[name];
   const isSet = (name: string): boolean => (flags[name] ?? defaultOf(name)) !== undefined;
-  const named = nameWords(command, words, {
+  const named = nameArguments(command, words, {
     hasUrl: isSet("url"),
     hasToken: isSet("token") || isSet("token-file"),
     databaseFlag: flags.database as string | undefined,
@@ -83,8 +83,8 @@ export function parseCommandLine(
   return { command, options: command.read(reader) };
 }
 
-function newProgram(version: string, printed: string[]): CommandWords {
-  return new CommandWords("walraft")
+function newProgram(version: string, printed: string[]): Commander {
+  return new Commander("walraft")
     .description("A distributed SQLite database, replicated with Raft.")
     .version(`walraft ${version}`, "--version", "print the version")
     .helpOption("-h, --help", "print help")
@@ -107,7 +107,7 @@ function newProgram(version: string, printed: string[]): CommandWords {
 }
 
 function addCommand(
-  program: CommandWords,
+  program: Commander,
   definition: Command,
   onFound: (words: readonly string[], flags: Record<string, unknown>) => void,
 ): void {

@@ -175,14 +175,14 @@ export async function runStatus(
     : openMember(address, options.timeoutMs);
   const databases = await listDatabases(client, signal, options.prefix);
   const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
-  const isLed = cluster.leaderId !== undefined;
+  const hasLeader = cluster.leaderId !== undefined;
   // Without a leader, the error from listing the databases explains why there is none.
-  if (!isLed && typeof databases === "string") trouble.unshift(databases);
-  const shown = isLed || typeof databases !== "string" ? databases : "no leader is known";
+  if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
+  const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
   output.stdout(
     options.json
       ? statusJson(cluster, shown, trouble)
       : formatStatus(cluster, shown, output.columns, trouble),
   );
-  return isLed ? EXIT.ok : EXIT.failure;
+  return hasLeader ? EXIT.ok : EXIT.failure;
 }

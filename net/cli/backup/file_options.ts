@@ -1,7 +1,7 @@
 /** Options shared by the commands that save databases to files and restore them. */
 import type { AsOf } from "../../client/mod.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { mustBePast, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
+import { checkNotFuture, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -40,7 +40,7 @@ export function readState(
   reader: OptionReader,
 ): StateOptions {
   const asOf = given === undefined ? undefined : readPointInTime(given);
-  if (asOf !== undefined) mustBePast(asOf);
+  if (asOf !== undefined) checkNotFuture(asOf);
   if (given === undefined || asOf !== undefined) return { level, asOf };
   throw new UsageError(
     `Cannot use "${given}" for ${reader.origin("as-of")}: specify a log index or a valid time, ` +

@@ -1,7 +1,7 @@
 /** Detects changes that are still in a SQLite file's WAL or journal: https://www.sqlite.org/tempfiles.html */
 
 import { statOf } from "./file_stream.ts";
-import { shellWord } from "./shell_word.ts";
+import { shellQuote } from "./shell_word.ts";
 
 /** The first bytes of a hot rollback journal. A journal that is only kept for reuse starts with zeros. */
 const JOURNAL_MAGIC = "d9d505f920a163d7";
@@ -12,27 +12,27 @@ const JOURNAL_MAGIC = "d9d505f920a163d7";
  *
  * @returns false if the file has hard links, since a WAL or journal could then be in another directory
  */
-export async function mustBeWhole(path: string): Promise<boolean> {
+export async function checkNoLeftovers(path: string): Promise<boolean> {
   const real = await Deno.realPath(path);
   const { nlink } = await Deno.stat(real);
   const hasOtherNames = nlink !== null && nlink > 1;
   const others = hasOtherNames ? await namesWithLeftovers(real) : [];
   for (const name of new Set([path, real, ...others])) {
-    const beside = await findLeftover(name);
-    if (beside !== undefined) throw new Error(`changes are still in ${beside}; ${howToCopy(name)}`);
+    const leftover = await findLeftover(name);
+    if (leftover !== undefined) throw new Error(`changes are still in ${leftover}; ${howToCopy(name)}`);
   }
   return !hasOtherNames;
 }
 
 /** Returns the WAL or journal that SQLite would apply to the database at this path, if any. */
 export async function findLeftover(name: string): Promise<string | undefined> {
-  for (const beside of [`${name}-wal`, `${name}-journal`]) if (await hasChanges(beside)) return beside;
+  for (const leftover of [`${name}-wal`, `${name}-journal`]) if (await hasChanges(leftover)) return leftover;
   return undefined;
 }
 
 /** Returns advice for a file that is in use. */
 function howToCopy(path: string): string {
-  return `close the programs that use it, or take a copy: sqlite3 ${shellWord(path)} ".backup 'copy.db'"`;
+  return `close the programs that use it, or take a copy: sqlite3 ${shellQuote(path)} ".backup 'copy.db'"`;
 }
 
 /** Returns the hard links to a file, within its directory, that have a journal or a WAL. */

@@ -5,11 +5,11 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import type { LoadOptions as OwnOptions } from "./load.ts";
 import { buildNativeFile, sendScript } from "./load_script.ts";
 import { otherFormat } from "./other_formats.ts";
-import { shellWord } from "./shell_word.ts";
+import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isSqliteFile } from "./sqlite_file.ts";
 import { formatBytes } from "../../common/table_format.ts";
-import { checkSource, findContent, mustStillBeEmpty, upload, type Uploaded } from "./upload.ts";
+import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "./upload.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { isTableFile, loadTable, type RowWriter } from "../tables/load_table.ts";
 
@@ -26,7 +26,7 @@ export async function runLoad(options: LoadOptions, context: ClientContext): Pro
   }
   const isDatabase = isSqliteFile(source.header);
   if (isDatabase) await checkSource(source, context);
-  else mustBeScript(source);
+  else checkIsScript(source);
   const { bytes: old, index } = await findContent(client, database, { timeoutMs, signal: context.signal });
   if (isDatabase && old !== undefined && !replace) throw wouldReplace(options, source, old);
   const isNew = old === undefined || replace;
@@ -58,7 +58,7 @@ function report(
 }
 
 /** From this size on, building a local SQLite file and uploading it is faster than sending batches. */
-const OWN_FILE_BYTES_MIN = 8 * 1024 * 1024;
+const LOCAL_FILE_BYTES_MIN = 8 * 1024 * 1024;
 
 async function loadRows(
   client: Client,
@@ -68,8 +68,8 @@ async function loadRows(
   startMs: number,
 ): Promise<number> {
   const { table, read = {}, replace, timeoutMs } = options;
-  const ownWriter = async (bytes: number): Promise<RowWriter | undefined> => {
-    if (bytes < OWN_FILE_BYTES_MIN) return undefined;
+  const customWriter = async (bytes: number): Promise<RowWriter | undefined> => {
+    if (bytes < LOCAL_FILE_BYTES_MIN) return undefined;
     const look = { timeoutMs, signal: context.signal };
     const { bytes: old } = await findContent(client, options.database, look);
     return old === undefined
@@ -77,7 +77,7 @@ async function loadRows(
       : undefined;
   };
   const database = client.database(options.database);
-  const load = { table, read, replace, timeoutMs, ownWriter };
+  const load = { table, read, replace, timeoutMs, customWriter };
   const summary = await loadTable(database, source, load, context);
   report(`${summary}, ${secondsSince(startMs)}`, options, source, context);
   return EXIT.ok;
@@ -91,7 +91,7 @@ async function writeRowsThroughFile(
   ...[table, file, inspection, importOptions]: Parameters<RowWriter>
 ): Promise<ImportResult> {
   let rows = 0;
-  const { index } = await uploadOwnFile(client, { ...options, replace: false }, context, async (path) => {
+  const { index } = await uploadLocalFile(client, { ...options, replace: false }, context, async (path) => {
     using db = new PrivateDatabase(path);
     const batch = (statements: readonly SqlStatement[]) => {
       for (const statement of statements) db.run(statement);
@@ -103,7 +103,7 @@ async function writeRowsThroughFile(
   return { rows, index, isAppended: false, notes: [] };
 }
 
-function mustBeScript({ name, header }: Source): void {
+function checkIsScript({ name, header }: Source): void {
   const isNamedDatabase = /\.(db|sqlite3?|db3)$/i.test(name);
   const problem = otherFormat(header) ??
     (isNamedDatabase
@@ -116,7 +116,7 @@ function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, b
   const command = `walraft load --url ${urls.join(",")} ${database}`;
   return new Error(
     `Cannot load ${name}: ${database} already has tables (${formatBytes(bytes)}). To replace the database: ` +
-      `${command} ${shellWord(file)} --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
+      `${command} ${shellQuote(file)} --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
   );
 }
 
@@ -128,15 +128,15 @@ async function loadThroughFile(
   context: CommandContext,
 ): Promise<string> {
   let statements = 0;
-  const { summary } = await uploadOwnFile(client, options, context, async (path) => {
+  const { summary } = await uploadLocalFile(client, options, context, async (path) => {
     statements = await buildNativeFile(source, path, context);
-    await source.mustBeUnchanged();
+    await source.checkUnchanged();
   });
   return `${statements} statements, ${summary}`;
 }
 
 /** @param build creates the file; if it throws, nothing is uploaded */
-async function uploadOwnFile(
+async function uploadLocalFile(
   client: Client,
   { database, replace, timeoutMs }: LoadOptions,
   context: CommandContext,
@@ -149,7 +149,7 @@ async function uploadOwnFile(
     const result = await openSource(path, context);
     const ifUnchangedSince = replace
       ? undefined
-      : await mustStillBeEmpty(client, database, { timeoutMs, signal: context.signal });
+      : await checkStillEmpty(client, database, { timeoutMs, signal: context.signal });
     return await upload(client, database, result, { timeoutMs, ifUnchangedSince }, context);
   } finally {
     await Deno.remove(directory, { recursive: true });

@@ -3,7 +3,7 @@ import { type BackupOptions, type Database, isWalraftError } from "../../client/
 import { messageOf } from "../terminal/describe_error.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
-import { findLeftover, mustBeWhole } from "./leftovers.ts";
+import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
 /** The device paths are handled here because Deno needs all permissions to open them. */
@@ -136,7 +136,7 @@ async function placeOf(path: string, replace: boolean): Promise<string> {
     );
   }
   const place = await replacedPlace(path, replace);
-  await mustBeWhole(path);
+  await checkNoLeftovers(path);
   return place;
 }
 

@@ -16,7 +16,7 @@ export interface Source {
   /** Streams the content from the start. `onBytes` receives the total read so far. */
   open(onBytes: (bytes: number) => void): ReadableStream<Uint8Array<ArrayBuffer>>;
   /** Throws if the file has been modified since it was opened. */
-  mustBeUnchanged(): Promise<void>;
+  checkUnchanged(): Promise<void>;
 }
 
 /** The device paths are handled here because Deno needs all permissions to open them. */
@@ -51,7 +51,7 @@ async function openFile(path: string, first: Deno.FileInfo): Promise<Source> {
     bytes: first.size,
     header: header.subarray(0, read),
     open: (onBytes) => openStream(path, onBytes),
-    mustBeUnchanged: async () => {
+    checkUnchanged: async () => {
       const now = await Deno.stat(path);
       const isSame = now.ino === first.ino && now.dev === first.dev && now.size === first.size &&
         now.mtime?.getTime() === first.mtime?.getTime();
@@ -103,6 +103,6 @@ async function openPipe(name: string, pipe: ReadableStream<Uint8Array<ArrayBuffe
     bytes: undefined,
     header: header.subarray(0, Math.min(length, HEADER_BYTES)),
     open: (onBytes) => ReadableStream.from(chunks(onBytes)),
-    mustBeUnchanged: () => Promise.resolve(),
+    checkUnchanged: () => Promise.resolve(),
   };
 }

@@ -1,6 +1,6 @@
 import { isWalraftError } from "../../client/mod.ts";
 import { withMessage } from "../../client/tabular/rejected_row.ts";
-import { shellWord } from "./shell_word.ts";
+import { shellQuote } from "./shell_word.ts";
 
 /**
  * Explains a failure after which the database may have been created or replaced. Returns other errors unchanged.
@@ -12,7 +12,7 @@ export function explainUnknownOutcome(error: unknown, database: string, isSent =
   const outcome = isSent
     ? `the outcome is unknown, and the data may have been loaded into ${database} (all of it or none). ` +
       `Before retrying, check its tables and rows, starting with: walraft shell --database ${
-        shellWord(database)
+        shellQuote(database)
       } -c .tables`
     : `the upload was incomplete, so ${database} is unchanged`;
   return withMessage(error, `${error.message}; ${outcome}`);

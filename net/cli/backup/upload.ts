@@ -3,8 +3,8 @@ import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { formatBytes } from "../../common/table_format.ts";
-import { OF_USERS } from "../schema/user_objects.ts";
-import { mustBeWhole } from "./leftovers.ts";
+import { IS_USER_OBJECT } from "../schema/user_objects.ts";
+import { checkNoLeftovers } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
@@ -36,7 +36,7 @@ export async function findContent(
   const call = { timeoutMs: Math.min(timeoutMs, LOOK_MS_MAX), signal };
   try {
     const { rows: [row], index } = await client.database(name).query<{ count: number }>(
-      `SELECT count(*) AS count FROM sqlite_schema WHERE ${OF_USERS}`,
+      `SELECT count(*) AS count FROM sqlite_schema WHERE ${IS_USER_OBJECT}`,
       [],
       call,
     );
@@ -54,7 +54,7 @@ export async function findContent(
  *
  * @returns the index for `ifUnchangedSince`
  */
-export async function mustStillBeEmpty(
+export async function checkStillEmpty(
   client: Client,
   name: string,
   options: LookOptions,
@@ -73,7 +73,7 @@ export async function checkSource(
 ): Promise<void> {
   try {
     if (bytes !== undefined) checkSqliteHeader(header, bytes);
-    const isAllSeen = path !== undefined && await mustBeWhole(path);
+    const isAllSeen = path !== undefined && await checkNoLeftovers(path);
     if (isAllSeen || !isInWalMode(header)) return;
     output.stderr(
       `Note: ${name} is a database in WAL mode. If it is still in use, its latest changes are in a -wal file that ` +
@@ -124,7 +124,7 @@ export async function upload(
   async function* chunks() {
     try {
       for await (const chunk of source.open((bytes) => bar.update(sent = bytes))) yield chunk;
-      await source.mustBeUnchanged();
+      await source.checkUnchanged();
       checkHeader(source, sent);
     } catch (error) {
       problem = error;

@@ -2,7 +2,7 @@ import { type HostPort, isLoopback } from "../../common/host_port.ts";
 import { command } from "../command.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning, tuningFlags } from "../node/node_options.ts";
 import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
-import { Insistence } from "../node/older_directory.ts";
+import { SafetyChecks } from "../node/older_directory.ts";
 import { checkArchive } from "../../server/open_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_options.ts";
 import { OLD_CLUSTER_OPTIONS } from "../options/old_options.ts";
@@ -75,13 +75,13 @@ code 0). The nodes also stop if this process dies.`,
       checkPort(port, nodes, reader.origin("listen"));
       ranges.push([`--listen ${protocol}`, port]);
     }
-    mustBeApart(ranges, nodes);
+    checkNoOverlap(ranges, nodes);
     const tuning = readNodeTuning(reader);
     const { token, clusterSecrets } = tuning;
     checkListeners(listen, tuning);
     const dataDirectory = reader.required("data");
-    const insistence = new Insistence(reader.isOlderDirectory(`${dataDirectory}/node-1`), reader.warnings);
-    checkClusterSecret(tuning, insistence);
+    const checks = new SafetyChecks(reader.isOlderDirectory(`${dataDirectory}/node-1`), reader.warnings);
+    checkClusterSecret(tuning, checks);
     checkArchive(tuning, `${dataDirectory}/node-1`);
     return {
       dataDirectory,
@@ -101,7 +101,7 @@ code 0). The nodes also stop if this process dies.`,
     await (await import("./development_cluster.ts")).runCluster(options, context),
 });
 
-function mustBeApart(ranges: readonly (readonly [string, number])[], nodes: number): void {
+function checkNoOverlap(ranges: readonly (readonly [string, number])[], nodes: number): void {
   ranges.forEach(([name, port], index) => {
     const [otherName, otherPort] = ranges.slice(0, index).find(([, other]) =>
       Math.abs(other - port) < nodes

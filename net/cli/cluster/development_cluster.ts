@@ -66,7 +66,7 @@ export class DevelopmentCluster {
     signal.addEventListener("abort", stop);
     try {
       signal.throwIfAborted();
-      for (const node of this.#nodes) mustBeFree(node);
+      for (const node of this.#nodes) checkPortsFree(node);
       await Deno.mkdir(this.#options.dataDirectory, { recursive: true, mode: 0o700 });
       for (const node of this.#nodes) this.#startNode(node);
       await this.#untilReady();
@@ -94,7 +94,7 @@ export class DevelopmentCluster {
   async startAgain(name: string): Promise<void> {
     const node = this.#planned((each) => each.name === name, name);
     if (this.#children.get(name)?.hasExited === false) throw new Error(`Cannot start ${name}: it is running`);
-    mustBeFree(node);
+    checkPortsFree(node);
     this.#startNode(node);
     await this.#untilReady();
   }
@@ -204,7 +204,7 @@ export class DevelopmentCluster {
  * Throws if a node's ports are in use. Another cluster on those ports would be mistaken for this one, and the
  * remaining nodes would join it.
  */
-function mustBeFree({ httpAddress, raftAddress }: PlannedNode): void {
+function checkPortsFree({ httpAddress, raftAddress }: PlannedNode): void {
   for (const [address, flag] of [[httpAddress, "--http-port"], [raftAddress, "--raft-port"]] as const) {
     const { host, port } = parseHostPort(address, flag);
     listen(host, port, flag).close();

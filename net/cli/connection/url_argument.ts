@@ -23,7 +23,7 @@ export function databaseArgument(args: Arguments): string | undefined {
 }
 
 /** The options that affect how positional arguments are read. */
-export interface WordSettings {
+export interface ArgumentSettings {
   /** Whether a flag, a variable or the config file sets the URL. */
   readonly hasUrl: boolean;
   readonly hasToken: boolean;
@@ -33,10 +33,10 @@ export interface WordSettings {
 }
 
 /** Maps positional arguments to their names. The URL may be omitted. Throws UsageError. */
-export function nameWords(
+export function nameArguments(
   command: Command,
   words: readonly string[],
-  settings: WordSettings,
+  settings: ArgumentSettings,
 ): Record<string, string | undefined> {
   const slot = databaseArgument(command.args);
   const database = slot === undefined ? undefined : databaseFromOptions(command, slot, words, settings);
@@ -78,7 +78,7 @@ function databaseFromOptions(
   { args, prefersHost, needsNamedDatabase }: Command,
   slot: string,
   words: readonly string[],
-  { databaseFlag, defaultDatabase }: WordSettings,
+  { databaseFlag, defaultDatabase }: ArgumentSettings,
 ): string | undefined {
   // The shell has its own `--database` option, which the argument overrides.
   if (prefersHost) return undefined;

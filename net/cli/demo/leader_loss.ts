@@ -32,22 +32,22 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
 export class Outage {
   readonly #cluster: DevelopmentCluster;
   readonly #database: string;
-  readonly #awayMs: number;
+  readonly #downtimeMs: number;
   readonly #signal: AbortSignal;
   readonly #say: (text: string) => void;
   #isInFlight = false;
 
-  /** @param awayMs how long the node stays down, so that the user can see the outage */
+  /** @param downtimeMs how long the node stays down, so that the user can see the outage */
   constructor(
     cluster: DevelopmentCluster,
     database: string,
-    awayMs: number,
+    downtimeMs: number,
     signal: AbortSignal,
     say: (text: string) => void,
   ) {
     this.#cluster = cluster;
     this.#database = database;
-    this.#awayMs = awayMs;
+    this.#downtimeMs = downtimeMs;
     this.#signal = signal;
     this.#say = say;
   }
@@ -63,7 +63,7 @@ export class Outage {
       this.#say(
         `Killed the leader, ${name}; the next write took ${nextWriteMs} ms, and ${nextLeader} is the new leader`,
       );
-      await sleep(this.#awayMs, this.#signal);
+      await sleep(this.#downtimeMs, this.#signal);
       if (this.#signal.aborted) return;
       await this.#cluster.startAgain(name);
       this.#say(`${name} is back and has caught up`);

@@ -11,7 +11,7 @@ import { runSteadyLoad } from "./steady_load.ts";
 
 const DATABASE = "cities";
 /** Long enough for the web console to show that a node is down. */
-const AWAY_MS = 6_000;
+const DOWNTIME_MS = 6_000;
 
 const SEARCH = `
   SELECT city.name AS city, country.name AS country FROM city_search
@@ -139,7 +139,7 @@ class Demo {
     using keyboard = input.isTerminal && output.isTerminal ? new Keyboard() : undefined;
     const ended = keyboard === undefined ? signal : AbortSignal.any([signal, keyboard.ended]);
     this.#invite(keyboard !== undefined);
-    const outage = new Outage(this.#cluster, DATABASE, AWAY_MS, ended, (text) => this.#say(text));
+    const outage = new Outage(this.#cluster, DATABASE, DOWNTIME_MS, ended, (text) => this.#say(text));
     // A read error means that the terminal has closed.
     keyboard?.listen((key) => {
       if (key === "k") outage.begin();

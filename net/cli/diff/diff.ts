@@ -11,7 +11,7 @@ import { noteCorruptFiles } from "../backup/restore_past.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { URL_ARGUMENT } from "../connection/url_argument.ts";
-import { mustBePast, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
+import { checkNotFuture, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
@@ -116,7 +116,7 @@ function readSide(word: string): Side {
   const at = word.indexOf("@");
   if (at === -1) return { database: word, asOf: undefined };
   const asOf = readPointInTime(word.slice(at + 1));
-  if (asOf !== undefined) mustBePast(asOf);
+  if (asOf !== undefined) checkNotFuture(asOf);
   if (at > 0 && asOf !== undefined) return { database: word.slice(0, at), asOf };
   throw new UsageError(
     `Cannot compare "${word}": use DATABASE@TIME, with a log index or a time such as ${TIME_EXAMPLE} or 10m`,

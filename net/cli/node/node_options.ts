@@ -6,7 +6,7 @@ import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import type { Insistence } from "./older_directory.ts";
+import type { SafetyChecks } from "./older_directory.ts";
 
 const MIB = 1024 * 1024;
 
@@ -248,11 +248,11 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
 }
 
 /** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */
-export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, insistence: Insistence): void {
+export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, checks: SafetyChecks): void {
   // Only the first secret is checked. The others are being rotated out, and may be short ones from version
   // 0.1.
   if (first === undefined || first.length >= CLUSTER_SECRET_LENGTH_MIN) return;
-  insistence.refuse(
+  checks.reject(
     `Cannot use a cluster secret of ${first.length} characters: it could be guessed; use at least ` +
       `${CLUSTER_SECRET_LENGTH_MIN} random characters, such as the output of "openssl rand -hex 32". To rotate the secret, ` +
       "add the new one on a line above the old one in the --cluster-secret-file, restart the nodes one at a time, " +

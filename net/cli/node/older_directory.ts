@@ -25,7 +25,7 @@ export function isOlderDirectory(directory: string, readFile: (path: string) => 
 }
 
 /** Rejects unsafe options, or only warns about them for a version 0.1 directory. */
-export class Insistence {
+export class SafetyChecks {
   readonly isOlder: boolean;
   readonly warnings: StartWarning[];
 
@@ -35,7 +35,7 @@ export class Insistence {
   }
 
   /** Throws UsageError, or records a warning for a version 0.1 directory. */
-  refuse(reason: string): void {
+  reject(reason: string): void {
     if (!this.isOlder) throw new UsageError(reason);
     this.warnings.push({ event: "old_folder_accepted", facts: { reason } });
   }

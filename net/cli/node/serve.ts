@@ -15,7 +15,7 @@ import { CONFIG } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
-import { Insistence } from "./older_directory.ts";
+import { SafetyChecks } from "./older_directory.ts";
 import { checkArchive } from "../../server/open_archive.ts";
 import {
   checkListeners,
@@ -167,8 +167,8 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
   const { role, weight, failureDomain, exitWithParent } = given;
   const tuning = readNodeTuning(reader);
   const dataDirectory = reader.required("data");
-  const insistence = new Insistence(reader.isOlderDirectory(dataDirectory), reader.warnings);
-  checkClusterSecret(tuning, insistence);
+  const checks = new SafetyChecks(reader.isOlderDirectory(dataDirectory), reader.warnings);
+  checkClusterSecret(tuning, checks);
   checkArchive(tuning, dataDirectory);
   const certificates = given.raftTls;
   const raftTls = certificates === undefined ? undefined : {
@@ -181,7 +181,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
   const tls = readServerTls(reader);
   const options: ServeOptions = {
     ...tuning,
-    insecure: readInsecure({ ...tuning, tls }, http, insistence),
+    insecure: readInsecure({ ...tuning, tls }, http, checks),
     dataDirectory,
     http,
     raft: parseHostPort(given.raft, reader.origin("raft")),
@@ -194,10 +194,10 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     role,
     weight,
     failureDomain,
-    allowOldMembers: readAllowOldMembers(given, reader, tuning, insistence),
+    allowOldMembers: readAllowOldMembers(given, reader, tuning, checks),
     exitWithParent,
-    isOlderDirectory: insistence.isOlder,
-    warnings: insistence.warnings,
+    isOlderDirectory: checks.isOlder,
+    warnings: checks.warnings,
   };
   if (options.role !== undefined && options.join.length === 0) {
     throw new UsageError(
@@ -217,11 +217,11 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
  * Keeps the version 0.1 behavior for its data directories: unencrypted HTTP on any address, and no token for
  * requests that a local proxy forwards.
  */
-function readInsecure(access: ClientAccess, { host }: HostPort, insistence: Insistence): readonly string[] {
+function readInsecure(access: ClientAccess, { host }: HostPort, checks: SafetyChecks): readonly string[] {
   const { token, tls, insecure } = access;
   const isSafe = isLoopback(host) && token !== undefined;
-  if (!insistence.isOlder || isSafe || tls !== undefined || insecure.includes("http")) return insecure;
-  insistence.refuse(
+  if (!checks.isOlder || isSafe || tls !== undefined || insecure.includes("http")) return insecure;
+  checks.reject(
     isLoopback(host)
       ? "Proxied requests are accepted without a token, so anyone who can reach the proxy has full access; " +
         "set --token, or accept it with --insecure http"
@@ -236,12 +236,12 @@ function readAllowOldMembers(
   { allowOldMembers: isAllowed }: Given,
   reader: OptionReader,
   { clusterSecrets }: NodeTuning,
-  insistence: Insistence,
+  checks: SafetyChecks,
 ): boolean {
-  const isAsked = insistence.isOlder && clusterSecrets.length > 0 &&
+  const isAsked = checks.isOlder && clusterSecrets.length > 0 &&
     reader.source("allow-old-members") === "default";
   if (!isAsked) return isAllowed;
-  insistence.refuse(
+  checks.reject(
     "Unencrypted connections from other nodes are accepted to allow a rolling upgrade; once all nodes run this " +
       "version, restart each with --allow-old-members=false",
   );
@@ -309,7 +309,7 @@ function checkExposed(
         "set one, or listen on 127.0.0.1",
     );
   }
-  if (isWildcard(host) && advertised === undefined && !isFoundByOthers(options, name)) {
+  if (isWildcard(host) && advertised === undefined && !canDetectAddress(options, name)) {
     throw new UsageError(
       `Cannot listen on ${formatHostPort(options[name])} without --advertise-${name}: ` +
         "other machines need an address they can connect to",
@@ -318,6 +318,6 @@ function checkExposed(
 }
 
 /** Whether `advertisedAddresses` can determine this node's reachable address automatically. */
-function isFoundByOthers({ raft, join }: ServeOptions, name: "http" | "raft"): boolean {
+function canDetectAddress({ raft, join }: ServeOptions, name: "http" | "raft"): boolean {
   return name === "raft" ? join.length > 0 : !isLoopback(raft.host);
 }

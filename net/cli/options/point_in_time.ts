@@ -46,7 +46,7 @@ const AHEAD_MS_MAX = 5 * 60_000;
  * Throws UsageError for a future time. Nodes treat one as the present, so a wrong zone or year would look
  * like a successful rollback.
  */
-export function mustBePast(pointInTime: AsOf, nowMs: number = Date.now()): void {
+export function checkNotFuture(pointInTime: AsOf, nowMs: number = Date.now()): void {
   if (typeof pointInTime === "number" || new Date(pointInTime).getTime() <= nowMs + AHEAD_MS_MAX) return;
   const [then, now] = [pointInTime, nowMs].map((time) => new Date(time).toISOString());
   throw new UsageError(

@@ -228,7 +228,7 @@ function readLaunch() {
  * @param {string[]} args
  * @param {Record<string, string | undefined>} env
  */
-function runBeside(deno, args, env) {
+function runAsChild(deno, args, env) {
   const child = spawn(deno, args, {
     stdio: "inherit",
     env: { ...env, WALRAFT_LAUNCHER_PID: String(process.pid) },
@@ -264,5 +264,5 @@ const env = {
 args.push(...process.argv.slice(2));
 const execve =
   /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;
-if (execve === undefined) runBeside(deno, args, env);
+if (execve === undefined) runAsChild(deno, args, env);
 else execve(deno, [deno, ...args], env);

@@ -23,14 +23,12 @@ export function explainBundling(message: string, joined: string | undefined): st
       : `${file}:${line}`,
   }));
   if (missing.length === 0) return message;
-  const ofPrograms = missing.filter(({ name }) => name.startsWith("node:") || BUILT_IN.has(name));
-  const others = missing.filter((each) => !ofPrograms.includes(each));
+  const builtIns = missing.filter(({ name }) => name.startsWith("node:") || BUILT_IN.has(name));
+  const others = missing.filter((each) => !builtIns.includes(each));
   return [
     ...others.map(({ name, place }) => `${place} imports "${name}", which was not found; is it installed?`),
-    ...ofPrograms.map(({ name, place }) =>
-      `${place} imports "${name}", which is not available in procedures`
-    ),
-    ...(ofPrograms.length === 0 ? [] : [
+    ...builtIns.map(({ name, place }) => `${place} imports "${name}", which is not available in procedures`),
+    ...(builtIns.length === 0 ? [] : [
       "Procedures cannot access files, the network or processes; do that work in the calling program, or add a job",
     ]),
   ].join("\n  ");

@@ -24,7 +24,7 @@ export async function findEsbuild(directory: string): Promise<string> {
   const { error } = await runDeno(["bundle", "--quiet", "--no-config", file]).finally(() =>
     Deno.remove(file)
   );
-  const found = keptIn(denoDir) ?? ofProject(directory);
+  const found = keptIn(denoDir) ?? projectEsbuild(directory);
   if (found !== undefined) return found;
   throw new Error(
     "the first deployment downloads esbuild from npm, which is unreachable; try again later, or install esbuild in the " +
@@ -70,7 +70,7 @@ function place(source: string, denoDir: string, version: string): string {
   return path;
 }
 
-function ofProject(directory: string): string | undefined {
+function projectEsbuild(directory: string): string | undefined {
   for (let at = directory; at !== dirname(at); at = dirname(at)) {
     const path = `${at}/node_modules/esbuild/bin/esbuild`;
     if (existsSync(path)) return path;

@@ -54,8 +54,10 @@ export const MODULES = clientCommand({
       await callModules(db, "remove", { name }, { signal });
       output.stdout(json ? formatJson({ removed: name }) : `removed ${name} from ${database}\n`);
     } else {
-      const module = await callModules<StoredModule & { code: string }>(db, "show", { name }, { signal });
-      const { code: source, ...facts } = module;
+      const module = await callModules<StoredModule & { code: string; map?: string }>(db, "show", { name }, {
+        signal,
+      });
+      const { code: source, map: _, ...facts } = module;
       if (json) output.stdout(formatJson({ module: code ? module : facts }));
       else {output.stdout(
           code ? source : describe(module, output.columns) + redeployNotes(database, [module]),

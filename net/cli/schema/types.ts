@@ -3,7 +3,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { type ColumnInfo, rowInterfaces } from "./row_interfaces.ts";
-import { OF_USERS } from "./user_objects.ts";
+import { IS_USER_OBJECT } from "./user_objects.ts";
 
 /** The user's tables and views, without the shadow tables of virtual tables. */
 const RELATIONS = `
@@ -11,7 +11,7 @@ const RELATIONS = `
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
   WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow' AND made.name <> 'applied_migration'
-    AND made.name NOT GLOB 'applied_migration_*' AND ${OF_USERS.replaceAll("name", "made.name")}
+    AND made.name NOT GLOB 'applied_migration_*' AND ${IS_USER_OBJECT.replaceAll("name", "made.name")}
   ORDER BY made.rowid`;
 
 /** The columns of `SELECT *`. A primary key can be NULL unless it is the rowid, which has no index of its own. */

@@ -1,4 +1,4 @@
-import { shellWord } from "../backup/shell_word.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
 /** A non-root user ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
@@ -7,7 +7,7 @@ export const CONTAINER_USER = 10_001;
 /** Returns a Containerfile that runs `serve` with these options. */
 export function containerfile({ flags, archive }: ServiceOptions): string {
   const mounts = flags.filter(({ source }) => source !== undefined)
-    .map(({ source, value }) => ` --volume ${shellWord(`${source}:${value}:ro`)}`);
+    .map(({ source, value }) => ` --volume ${shellQuote(`${source}:${value}:ro`)}`);
   const ports = flags.filter(({ name }) => name === "http")
     .map(({ value }) => value.replace(/.*:/, "")).map((port) => ` --publish ${port}:${port}`);
   const { words, note } = archiveOf(archive);
@@ -39,7 +39,7 @@ function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: s
   }
   const { folder } = archive;
   return {
-    words: ` --volume ${shellWord(`${folder}:${folder}`)}`,
+    words: ` --volume ${shellQuote(`${folder}:${folder}`)}`,
     note: `# That user must be able to write to ${folder}.\n`,
   };
 }

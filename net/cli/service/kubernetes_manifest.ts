@@ -1,4 +1,4 @@
-import { shellWord } from "../backup/shell_word.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { parseHostPort } from "../../common/host_port.ts";
 import { CONTAINER_USER } from "./containerfile.ts";
 import {
@@ -42,7 +42,7 @@ export function kubernetesManifest(options: ServiceOptions): string {
     "# Save as walraft.yaml. Then run:",
     ...secrets.map(({ name, files }) =>
       `#   kubectl create secret generic ${name} ${
-        files.map(({ key, source }) => `--from-file=${shellWord(`${key}=${source}`)}`).join(" ")
+        files.map(({ key, source }) => `--from-file=${shellQuote(`${key}=${source}`)}`).join(" ")
       }`
     ),
     ...(hasArchive ? [`#   kubectl create secret generic ${KEYS_SECRET} --from-env-file=archive.env`] : []),

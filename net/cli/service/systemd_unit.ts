@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { shellWord } from "../backup/shell_word.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
 /** systemd reads this file as root, so it does not need to be readable by other users. */
@@ -21,7 +21,7 @@ export function systemdUnit(
   const needsKeys = archive !== undefined && "bucket" in archive;
   return `# Save as /etc/systemd/system/walraft.service. Then run once:
 #   useradd --system walraft
-#   install -d -o walraft -m 700 ${directories.map(shellWord).join(" ")}
+#   install -d -o walraft -m 700 ${directories.map(shellQuote).join(" ")}
 #   systemctl enable --now walraft
 # The user walraft must be able to read the files named below.
 ${needsKeys ? `${archiveKeysNote(`${KEYS_FILE} (mode 600)`)}\n` : ""}[Unit]

@@ -6,7 +6,7 @@ export interface DotCommand {
   readonly usage: string;
   readonly help: string;
   /** Set if the command always uses the current state, regardless of `.asof`. */
-  readonly isOfPresent?: true;
+  readonly ignoresAsOf?: true;
   /** Runs the command. A thrown error is shown to the user. */
   readonly run: (session: ShellSession, args: readonly string[], signal: AbortSignal) => Promise<void> | void;
 }

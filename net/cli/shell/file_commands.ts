@@ -20,7 +20,7 @@ export const FILE_COMMANDS: DotCommands = [
   ["import", {
     usage: ".import [OPTIONS…] FILE TABLE",
     help: "import a CSV or JSON file into a table; accepts walraft load options, such as --skip 1",
-    isOfPresent: true,
+    ignoresAsOf: true,
     run: importFile,
   }],
   ["dump", {

@@ -1,7 +1,7 @@
 /** The dot commands that describe a database or the cluster. */
 import { fetchStatus, formatDatabases, formatStatus } from "../admin/status.ts";
 import { visible } from "../../common/table_format.ts";
-import { OF_USERS } from "../schema/user_objects.ts";
+import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";
 
@@ -13,7 +13,7 @@ const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>
   async ({ runner: { database, view }, results }, [pattern = null], signal) => {
     const { rows } = await database.query<{ text: string }>(
-      `SELECT ${column} AS text FROM sqlite_schema WHERE ${where} AND ${OF_USERS}
+      `SELECT ${column} AS text FROM sqlite_schema WHERE ${where} AND ${IS_USER_OBJECT}
        AND (?1 IS NULL OR ${named} LIKE ?1) ORDER BY ${column === "sql" ? "rowid" : "name"}`,
       [pattern],
       { ...view, signal },
@@ -40,7 +40,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   ["databases", {
     usage: ".databases",
     help: "list the cluster's databases",
-    isOfPresent: true,
+    ignoresAsOf: true,
     run: async (session, _args, signal) => {
       const databases = await session.runner.client.databases({ signal });
       session.results.write(formatDatabases(databases, session.results.columns));
@@ -54,7 +54,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   ["status", {
     usage: ".status",
     help: "show the cluster's nodes and databases",
-    isOfPresent: true,
+    ignoresAsOf: true,
     run: async (session, _args, signal) => {
       const { cluster, databases } = await fetchStatus(session.runner.client, signal);
       session.results.write(formatStatus(cluster, databases, session.results.columns));
@@ -63,7 +63,7 @@ export const SCHEMA_COMMANDS: DotCommands = [
   ["checkpoint", {
     usage: ".checkpoint [full]",
     help: "update the leader's .db file; full also discards earlier history",
-    isOfPresent: true,
+    ignoresAsOf: true,
     run: checkpoint,
   }],
 ];

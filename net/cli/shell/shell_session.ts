@@ -71,7 +71,7 @@ export class ShellSession implements Disposable {
     const { asOf, database } = this.runner;
     const name = asOf === undefined ? database.name : `${database.name}@${asOf}`;
     const { open } = this.#scanner;
-    if (open === "nothing") return this.runner.gathered === undefined ? `${name}> ` : `${name}*> `;
+    if (open === "nothing") return this.runner.buffered === undefined ? `${name}> ` : `${name}*> `;
     const sign = { statement: "...", string: "'..", comment: "/*.", trigger: ";.." }[open];
     return `${sign.padStart(name.length)}> `;
   }
@@ -167,7 +167,7 @@ export class ShellSession implements Disposable {
 
   /** Reports an uncommitted transaction. Call it after the last script. */
   finish(): void {
-    if (this.#state !== "running" || this.runner.gathered === undefined) return;
+    if (this.#state !== "running" || this.runner.buffered === undefined) return;
     this.#fail("BEGIN has no COMMIT, so the transaction was not sent");
   }
 

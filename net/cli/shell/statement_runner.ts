@@ -10,7 +10,7 @@ import type {
   WriteFacts,
 } from "../../client/mod.ts";
 import { isWalraftError, WalraftError } from "../../client/mod.ts";
-import { findContent, mustStillBeEmpty } from "../backup/upload.ts";
+import { checkStillEmpty, findContent } from "../backup/upload.ts";
 import { requestBytesOf } from "../scripts/divide_statement.ts";
 import { LastWrite } from "../../client/last_write.ts";
 import type { StatementText } from "../../common/sql_text.ts";
@@ -92,7 +92,7 @@ export class StatementRunner implements Disposable {
   }
 
   /** The statements buffered since BEGIN, or undefined outside a transaction. */
-  get gathered(): readonly SqlStatement[] | undefined {
+  get buffered(): readonly SqlStatement[] | undefined {
     return this.#transaction;
   }
 
@@ -113,7 +113,7 @@ export class StatementRunner implements Disposable {
     this.#asOf = asOf;
   }
 
-  #mustBePresent(): void {
+  #checkWritable(): void {
     if (this.#asOf !== undefined) {
       throw reject("Cannot write to an earlier state; use .asof off to return to the present");
     }
@@ -123,7 +123,7 @@ export class StatementRunner implements Disposable {
   async switchForeignKeys(to: "on" | "off", signal: AbortSignal): Promise<StatementOutcome> {
     this.#foreignKeys = to;
     const sql = `PRAGMA foreign_keys = ${to}`;
-    if (this.#transaction !== undefined) return await this.#gather({ sql }, signal);
+    if (this.#transaction !== undefined) return await this.#buffer({ sql }, signal);
     return noted(`Foreign keys are ${to} from now on.`);
   }
 
@@ -142,7 +142,7 @@ export class StatementRunner implements Disposable {
       case "RELEASE":
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
-    if (this.#transaction !== undefined) return [await this.#gather({ sql: statement.text }, signal)];
+    if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
     // VACUUM cannot run in a batch, and a query cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
@@ -154,10 +154,10 @@ export class StatementRunner implements Disposable {
   async runTogether(statements: readonly SqlStatement[], signal: AbortSignal): Promise<StatementOutcome[]> {
     if (this.#transaction !== undefined) {
       const outcomes: StatementOutcome[] = [];
-      for (const statement of statements) outcomes.push(await this.#gather(statement, signal));
+      for (const statement of statements) outcomes.push(await this.#buffer(statement, signal));
       return outcomes;
     }
-    this.#mustBePresent();
+    this.#checkWritable();
     // These statements may be one step of a larger change, such as dropping a table to rebuild it, so foreign
     // keys may be left unchecked.
     return await this.#send(statements, this.#foreignKeys === "on" ? "on" : "unchecked", signal);
@@ -167,14 +167,14 @@ export class StatementRunner implements Disposable {
     if (this.#transaction !== undefined) {
       throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
     }
-    this.#mustBePresent();
+    this.#checkWritable();
     this.#transaction = [];
     this.#transactionBytes = 0;
     this.#transactionForeignKeys = this.#foreignKeys;
     return noted("Statements are buffered until COMMIT sends them as one transaction.");
   }
 
-  async #gather(statement: SqlStatement, signal: AbortSignal): Promise<StatementOutcome> {
+  async #buffer(statement: SqlStatement, signal: AbortSignal): Promise<StatementOutcome> {
     const transaction = this.#transaction as SqlStatement[];
     this.#transactionBytes += requestBytesOf(statement);
     const isLarge = transaction.length >= TRANSACTION_STATEMENTS_MAX ||
@@ -230,7 +230,7 @@ export class StatementRunner implements Disposable {
 
   async #upload(large: LargeTransaction, signal: AbortSignal): Promise<StatementOutcome> {
     try {
-      const ifUnchangedSince = await mustStillBeEmpty(this.#client, this.#database.name, { signal });
+      const ifUnchangedSince = await checkStillEmpty(this.#client, this.#database.name, { signal });
       const { index } = await large.commit(this.#database, { signal, ifUnchangedSince });
       return { ...noted(`${countStatements(large.count)} committed.`), index };
     } finally {
@@ -291,7 +291,7 @@ export class StatementRunner implements Disposable {
       const note = columns.length > 0 ? undefined : `${countRows(changes)}.`;
       return [{ columns, rows, index, nodeMs: timeMs, note, changes }, ...toOutcomes(response)];
     } catch (error) {
-      if (isWalraftError(error, "read_only")) this.#mustBePresent();
+      if (isWalraftError(error, "read_only")) this.#checkWritable();
       throw error;
     }
   }

@@ -2,7 +2,7 @@
 import { Buffer } from "node:buffer";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
-import { OF_USERS } from "../schema/user_objects.ts";
+import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
 
 interface SchemaEntry {
@@ -49,7 +49,7 @@ export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = 
 function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntry[] {
   const named = patterns.length === 0 ? "" : `AND (${patterns.map(() => "tbl_name LIKE ?").join(" OR ")})`;
   const rows = db.all(
-    `SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL AND ${OF_USERS} ${named} ORDER BY rowid`,
+    `SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL AND ${IS_USER_OBJECT} ${named} ORDER BY rowid`,
     patterns,
   );
   const entries = rows.map(([type, name, sql]) => ({ type, name, sql }) as unknown as SchemaEntry);

@@ -23,7 +23,7 @@ export interface TableLoad {
   /** As in sqlite3's `.import`: for an existing table, a CSV file has no header unless `read` says so. */
   readonly isPositional?: boolean;
   /** Returns an alternative writer for a file of this size, or undefined to use the default. */
-  readonly ownWriter?: (bytes: number) => Promise<RowWriter | undefined>;
+  readonly customWriter?: (bytes: number) => Promise<RowWriter | undefined>;
 }
 
 export type RowWriter = (
@@ -62,7 +62,8 @@ export function tableNameOf(source: Source): string {
 export async function loadTable(
   database: Database,
   source: Source,
-  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, ownWriter }: TableLoad,
+  { read, table = read.key ?? tableNameOf(source), replace, timeoutMs, isPositional, customWriter }:
+    TableLoad,
   context: Pick<CommandContext, "input" | "output" | "signal">,
 ): Promise<string> {
   return await withTableFile(source, async (file) => {
@@ -81,7 +82,7 @@ export async function loadTable(
       ...encodingAdvice(inspection, read),
       ...headerAdvice(inspection),
     ]);
-    const write = await ownWriter?.(file.bytes ?? 0) ??
+    const write = await customWriter?.(file.bytes ?? 0) ??
       ((...args: Parameters<RowWriter>) => importRows(database, ...args));
     using bar = new ProgressBar(context.output, "writing", file.bytes);
     const result = await write(table, file, inspection, {
@@ -89,7 +90,7 @@ export async function loadTable(
       timeoutMs,
       replace,
       onProgress: ({ bytes }) => bar.update(bytes),
-      beforeEnd: () => source.mustBeUnchanged(),
+      beforeEnd: () => source.checkUnchanged(),
     });
     bar.end();
     report(context.output, result.notes);

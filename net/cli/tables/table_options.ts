@@ -1,6 +1,6 @@
 /** The options for reading CSV and JSON files, shared by `walraft load` and the shell's `.import`. */
 import type { ColumnType, ReadOptions } from "../../client/tabular/tabular_types.ts";
-import { shellWord } from "../backup/shell_word.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import type { OptionSpec, OptionValues } from "../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
@@ -128,7 +128,7 @@ export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOpt
     if (value === undefined || value.length === 1) continue;
     throw new UsageError(`Cannot use ${JSON.stringify(value)} for --${name}: it must be one character`);
   }
-  mustBeEncoding(encoding);
+  checkEncoding(encoding);
   const options = {
     ...others,
     encoding,
@@ -144,7 +144,7 @@ export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOpt
   ) as ReadOptions;
 }
 
-function mustBeEncoding(name: string | undefined): void {
+function checkEncoding(name: string | undefined): void {
   if (name === undefined) return;
   try {
     new TextDecoder(name);
@@ -171,4 +171,4 @@ function readType(text: string): [string, ColumnType] {
 export const optionFor = (
   option: string,
   choices: readonly { readonly value: string; readonly meaning: string }[],
-) => choices.map(({ value, meaning }) => `--${option} ${shellWord(value)} (${meaning})`).join(" or ");
+) => choices.map(({ value, meaning }) => `--${option} ${shellQuote(value)} (${meaning})`).join(" or ");

@@ -36,16 +36,21 @@ export class ArchiveSource implements Disposable {
   /** The store's top-level directories. Each is a database unless `explainDirectory` reports otherwise. */
   readonly directories: readonly string[];
   /** Whether the URL names a single database. If so, `store` is its parent. */
-  readonly isOfOne: boolean;
+  readonly isSingleDatabase: boolean;
   readonly #signal: AbortSignal;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
   readonly #disk = new DenoDisk(this.#directory);
   #fileCount = 0;
 
-  constructor(store: ObjectStore, directories: readonly string[], isOfOne: boolean, signal: AbortSignal) {
+  constructor(
+    store: ObjectStore,
+    directories: readonly string[],
+    isSingleDatabase: boolean,
+    signal: AbortSignal,
+  ) {
     this.store = store;
     this.directories = directories;
-    this.isOfOne = isOfOne;
+    this.isSingleDatabase = isSingleDatabase;
     this.#signal = signal;
   }
 
@@ -61,7 +66,7 @@ export class ArchiveSource implements Disposable {
   }
 
   /** Throws as `fetch` would if the archive lacks the requested state, but downloads nothing. */
-  async mustHave(database: string, asOf: AsOf | undefined): Promise<void> {
+  async checkHasState(database: string, asOf: AsOf | undefined): Promise<void> {
     await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
   }
 

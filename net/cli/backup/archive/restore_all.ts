@@ -196,7 +196,7 @@ class DatabasesRun {
 
   /** @returns a message that describes the outcome */
   async #restore(name: string): Promise<string> {
-    if (!DATABASE_NAME_PATTERN.test(name)) return await this.#mustBeNoDatabase(name);
+    if (!DATABASE_NAME_PATTERN.test(name)) return await this.#skipNonDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
     try {
       const database = { folder: name, name, onBytes };
@@ -207,14 +207,14 @@ class DatabasesRun {
       return `${summary}; ${loss}`;
     } catch (error) {
       if (!(error instanceof NoState) || error.reason === "lost") throw error;
-      if (error.reason === "never") return await this.#mustBeNoDatabase(name);
+      if (error.reason === "never") return await this.#skipNonDatabase(name);
       const reason = error.reason === "dropped" ? "dropped" : "created later";
       this.#counts[reason]++;
       return `${reason}, skipped`;
     }
   }
 
-  async #mustBeNoDatabase(directory: string): Promise<string> {
+  async #skipNonDatabase(directory: string): Promise<string> {
     const reason = directory === "lost+found" ? undefined : await this.#source.explainDirectory(directory);
     if (reason === undefined) return "not a database, skipped";
     throw new Error(`Cannot restore it: ${reason}`);

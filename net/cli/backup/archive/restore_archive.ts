@@ -12,8 +12,10 @@ export async function runRestoreArchive(
 ): Promise<number> {
   const options = { ...rest, asOf: timeMs === undefined ? undefined : { wallMs: timeMs } };
   using source = await ArchiveSource.open(path, context);
-  if (database === undefined && !source.isOfOne) return await runRestoreAll(source, options, context);
-  const directory = (source.isOfOne ? source.directories[0] : database) as string;
+  if (database === undefined && !source.isSingleDatabase) {
+    return await runRestoreAll(source, options, context);
+  }
+  const directory = (source.isSingleDatabase ? source.directories[0] : database) as string;
   const name = database ?? directory;
   if (DATABASE_NAME_PATTERN.test(name)) return await runRestoreOne(source, directory, name, options, context);
   throw new Error(

@@ -52,7 +52,7 @@ export async function restoreOne(
   const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
     // If the archive records the database as dropped, report that instead of a name conflict.
-    await source.mustHave(folder, asOf);
+    await source.checkHasState(folder, asOf);
     throw new DatabaseExists(
       `Cannot restore ${name}: it already exists (${formatBytes(old)}); use --replace to overwrite it`,
     );

@@ -3,7 +3,7 @@ import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 
 const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
-/** All that a machine has to have, see net/cli/packaging/README.md. There is no deno, node or npx among them. */
+/** All that a machine has to have, see net/cli/README.md. There is no deno, node or npx among them. */
 const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
 
 /** A self-extracting executable on a machine that has neither Deno nor Node, in an empty folder. */

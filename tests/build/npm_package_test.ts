@@ -7,15 +7,15 @@ import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { runCommand } from "../support/run_command.ts";
 
-const README = new URL("../../net/client/README.md", import.meta.url);
-const PROCEDURES_PAGE = new URL("../../net/client/procedures/README.md", import.meta.url);
-const README_URL = "http://127.0.0.1:4001";
+const CLIENT_PAGE = new URL("../../docs/typescript.md", import.meta.url);
+const PROCEDURES_PAGE = new URL("../../docs/procedures.md", import.meta.url);
+const EXAMPLE_URL = "http://127.0.0.1:4001";
 
-/** What the example of the README leaves out. */
+/** Covers the client features that the manual's first example does not use. */
 const MORE = `
 import { connect, isWalraftError, sql } from "walraft";
 import "./example.ts";
-const db = connect("${README_URL}", { database: "more" });
+const db = connect("${EXAMPLE_URL}", { database: "more" });
 await db.run("CREATE TABLE IF NOT EXISTS t (a, b)");
 const { rows: [row] } = await db.execute<{ a: bigint; b: Uint8Array }>(
   sql\`INSERT INTO t VALUES (\${2n ** 60n}, \${new Uint8Array([1, 2])}) RETURNING a, b\`,
@@ -23,7 +23,7 @@ const { rows: [row] } = await db.execute<{ a: bigint; b: Uint8Array }>(
 const file = new Uint8Array(await new Response(db.backup()).arrayBuffer());
 // Browsers send streams over HTTP/2 only.
 const source = "process" in globalThis ? new Blob([file]).stream() : file;
-const { pages } = await connect("${README_URL}", { database: "copy" }).restore(source);
+const { pages } = await connect("${EXAMPLE_URL}", { database: "copy" }).restore(source);
 // @ts-expect-error a Date is no SQLite value
 const refused: unknown = await db.query("SELECT ?", [new Date()]).catch((error: unknown) => error);
 console.log(row?.a === 2n ** 60n, row?.b.join(), pages * 4096 === file.length);
@@ -90,9 +90,9 @@ Deno.test({
       assert.equal(path, `${directory}/walraft-${version}.tgz`);
 
       await test.step("tsc takes programs that use it", async () => {
-        const [, example = ""] = /^```ts\n(.*?)^```/ms.exec(await Deno.readTextFile(README)) ?? [];
+        const [, example = ""] = /^```ts\n(.*?)^```/ms.exec(await Deno.readTextFile(CLIENT_PAGE)) ?? [];
         for (const [name, program] of Object.entries({ example, more: MORE })) {
-          await Deno.writeTextFile(`${directory}/${name}.ts`, program.replaceAll(README_URL, url));
+          await Deno.writeTextFile(`${directory}/${name}.ts`, program.replaceAll(EXAMPLE_URL, url));
         }
         const options =
           "--ignoreConfig --strict --target es2022 --module nodenext --rewriteRelativeImportExtensions";
@@ -106,8 +106,8 @@ Deno.test({
       await test.step("the program of the page about procedures works as it stands", async () => {
         const blocks = (await Deno.readTextFile(PROCEDURES_PAGE)).matchAll(/^```ts\n(.*?)^```/gms);
         const names = ["orders", "program", "orders.test"];
-        for (const [i, [, text = ""]] of [...blocks].entries()) {
-          const ofOneNode = text.replaceAll(README_URL, url).replaceAll(/, "http:[^"]*:400[23]"/g, "");
+        for (const [i, [, text = ""]] of [...blocks].slice(0, names.length).entries()) {
+          const ofOneNode = text.replaceAll(EXAMPLE_URL, url).replaceAll(/, "http:[^"]*:400[23]"/g, "");
           await Deno.writeTextFile(`${directory}/${names[i]}.ts`, ofOneNode);
         }
         const options =

@@ -1,11 +1,11 @@
-/** Runs the installation commands of `net/cli/packaging/README.md` with each supported major version of npm. Each version builds 7 times. */
+/** Runs the installation commands of `docs/getting-started.md` with each supported major version of npm. Each version builds 7 times. */
 import assert from "node:assert/strict";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 
 const NPM_VERSIONS = ["10.9.11", "11.19.1", "12.2.3"];
 /** npm 12 needs a newer Node than many machines have. */
 const NODE = `node-linux-${Deno.build.arch === "aarch64" ? "arm64" : "x64"}@24.24.0`;
-const README = new URL("../../net/cli/packaging/README.md", import.meta.url);
+const PAGE = new URL("../../docs/getting-started.md", import.meta.url);
 const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
   console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
 
@@ -19,7 +19,7 @@ async function installNpm(user: NewUser, version: string): Promise<string> {
 }
 
 async function installEachWay(test: Deno.TestContext, npm: string): Promise<void> {
-  const lines = (await Deno.readTextFile(README)).matchAll(/^npm (install [^#\n]+)/gm);
+  const lines = (await Deno.readTextFile(PAGE)).matchAll(/(?:^\$ |`)npm (install [^`\n]+)/gm);
   const commands = [...lines].map(([, command]) => command!.trim());
   assert.equal(commands.length, 6);
   await using user = await NewUser.create();

@@ -1,4 +1,4 @@
-/** Clients that know one address go on when the node behind it dies, with the proxy that `net/README.md` describes. */
+/** Clients that know one address go on when the node behind it dies, with the proxy that `docs/deployment.md` describes. */
 import { ok, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
@@ -66,7 +66,7 @@ for (
     ignore: jar === undefined,
     fn: async () => {
       await using cluster = await MysqlCluster.of(3);
-      const page = await Deno.readTextFile(new URL("../../net/README.md", import.meta.url));
+      const page = await Deno.readTextFile(new URL("../../docs/deployment.md", import.meta.url));
       const [recipe] = new RegExp(`jdbc:${scheme}:[^\`]+`).exec(page) ?? [];
       ok(recipe !== undefined, "the page has a URL");
       const url = recipe.replace(

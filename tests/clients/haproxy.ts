@@ -1,4 +1,4 @@
-/** The proxy that `net/README.md` describes, in front of nodes on this machine. */
+/** The proxy that `docs/deployment.md` describes, in front of nodes on this machine. */
 import { ok } from "node:assert/strict";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -14,7 +14,7 @@ async function writeConfiguration(
   cluster: MysqlCluster,
   ports: Record<"4000" | "3306", number>,
 ): Promise<string> {
-  const page = await Deno.readTextFile(new URL("../../net/README.md", import.meta.url));
+  const page = await Deno.readTextFile(new URL("../../docs/deployment.md", import.meta.url));
   const [, recipe] = /```haproxy\n([^]*?)```/.exec(page) ?? [];
   ok(recipe !== undefined, "the page has a configuration");
   const text = recipe.replace(

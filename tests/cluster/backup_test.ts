@@ -2,11 +2,11 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { selfCommand } from "../../net/cli/self_command.ts";
 import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
-const README = new URL("../../README.md", import.meta.url);
+const PAGE = new URL("../../docs/backup.md", import.meta.url);
 
 /** The backup, and what follows it: the commands after the loss. */
-async function readmeCommands(): Promise<[string, string]> {
-  const page = await Deno.readTextFile(README);
+async function documentedCommands(): Promise<[string, string]> {
+  const page = await Deno.readTextFile(PAGE);
   const [, backup = "", restore = ""] =
     /^```sh\n(walraft backup .*\n)((?:walraft restore .*\n)+)```$/m.exec(page) ?? [];
   strictEqual(restore.trimEnd().split("\n").length, 2, page);
@@ -82,8 +82,8 @@ async function fill(node: NodeProcess): Promise<void> {
 }
 
 /** Takes two clusters of three processes, one after the other, hence some ten seconds. */
-Deno.test("The commands of the README bring the databases of a lost cluster into a new one", async () => {
-  const [beforeLoss, afterLoss] = await readmeCommands();
+Deno.test("the documented backup commands restore a lost cluster into a new one", async () => {
+  const [beforeLoss, afterLoss] = await documentedCommands();
   using shell = new Shell();
   let saved: unknown[];
   {

@@ -72,10 +72,8 @@ export function parseCommandLine(
   const path = (flags.config ?? (environment[environmentName("config")] || undefined)) as string | undefined;
   const config = path === undefined ? {} : readConfigFile(path, readFile);
   const defaultOf = (name: string): unknown => environment[environmentName(name)] || config[name];
-  const isSet = (name: string): boolean => (flags[name] ?? defaultOf(name)) !== undefined;
   const named = nameArguments(command, words, {
-    hasUrl: isSet("url"),
-    hasToken: isSet("token") || isSet("token-file"),
+    hasUrl: (flags.url ?? defaultOf("url")) !== undefined,
     databaseFlag: flags.database as string | undefined,
     defaultDatabase: defaultOf("database") as string | undefined,
   });

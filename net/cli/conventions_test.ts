@@ -4,7 +4,6 @@ import { capturedContext } from "../../tests/support/captured_context.ts";
 import { mustReject, options, parse } from "../../tests/support/parsed_line.ts";
 import { runCommand } from "../../tests/support/run_command.ts";
 import { answer, clusterResponse, ScriptedNode } from "../../tests/support/scripted_node.ts";
-import { UsageError } from "../common/usage_error.ts";
 import { MEMBER } from "./admin/member.ts";
 import { STATUS } from "./admin/status.ts";
 import { parseCommandLine, type ParsedCommand } from "./arguments.ts";
@@ -74,27 +73,34 @@ Deno.test("the shell's only argument is a database when a URL is configured", ()
   ) assert.deepEqual([urls, database], [[URL], "shop"]);
 });
 
-Deno.test("no command treats a bare word as a host when a URL and a token are configured", () => {
-  for (const { name, args } of COMMANDS.filter(({ options }) => options.some(({ name }) => name === "url"))) {
-    for (const flag of ["", "--database other"]) {
-      for (let count = 1; count <= args.length + 1; count++) {
-        const line = `${name} ${name === "token" ? "revoke " : ""}${"shop ".repeat(count)}${flag}`;
-        let urls: unknown = [URL];
-        try {
-          urls = optionsOf(line, CONFIGURED).urls;
-        } catch (error) {
-          assert.ok(error instanceof UsageError, line);
-        }
-        assert.deepEqual(urls, [URL], line);
-      }
-    }
-  }
+Deno.test("a word that can only be a host still overrides the configured URL", () => {
   for (
-    const line of ["status shop", "deploy shop a.ts --database a", "drop shop a", "member 3 shop --remove"]
+    const line of [
+      "status db1",
+      "deploy db1 a.ts --database a",
+      "drop db1 a",
+      "shell db1 shop",
+      "member 3 db1 --remove",
+    ]
   ) {
-    mustReject(/^Unexpected argument "shop"; .* use --url shop$/, line, CONFIGURED);
+    assert.deepEqual(optionsOf(line, CONFIGURED).urls, ["db1"], line);
   }
-  assert.deepEqual(options(STATUS, "status 127.0.0.1:2", CONFIGURED).urls, ["127.0.0.1:2"]);
+});
+
+Deno.test("a word that can be a database is never a host when a URL is configured", () => {
+  for (
+    const line of [
+      "activity shop",
+      "quota shop",
+      "modules shop",
+      "jobs shop",
+      "drop shop",
+      "types shop",
+      "diff shop a",
+    ]
+  ) {
+    assert.deepEqual(optionsOf(line, CONFIGURED).urls, [URL], line);
+  }
 });
 
 Deno.test("--database replaces the database argument of every command", () => {

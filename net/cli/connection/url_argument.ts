@@ -26,7 +26,6 @@ export function databaseArgument(args: Arguments): string | undefined {
 export interface ArgumentSettings {
   /** Whether a flag, a variable or the config file sets the URL. */
   readonly hasUrl: boolean;
-  readonly hasToken: boolean;
   readonly databaseFlag: string | undefined;
   /** The database from WALRAFT_DATABASE or the config file. */
   readonly defaultDatabase: string | undefined;
@@ -48,14 +47,6 @@ export function nameArguments(
     (!settings.hasUrl || settings.databaseFlag !== undefined);
   const at = findUrl(words, place, prefersHost || (database === undefined && words.length === names.length));
   const form = ["walraft", command.name, ...visibleArguments(command).map(({ name }) => name)].join(" ");
-  // The token belongs to the configured cluster, and the word is more likely a misplaced argument than a host.
-  if (isBareHost(words[at]) && settings.hasUrl && settings.hasToken) {
-    throw new UsageError(
-      `Unexpected argument "${words[at]}"; the usage is ${form}. To connect to that host, use --url ${
-        words[at]
-      }`,
-    );
-  }
   const others = words.filter((_, index) => index !== at);
   const placed = place === -1 ? words : [...others.slice(0, place), words[at], ...others.slice(place)];
   const missing = names.find((each, index) => each.startsWith("<") && placed[index] === undefined);

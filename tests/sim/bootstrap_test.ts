@@ -4,12 +4,15 @@ import { SimCrash } from "../support/sim_disk.ts";
 import { type Machine, SimCluster } from "./sim_cluster.ts";
 import { drawPlan } from "./swarm.ts";
 
-/** Steps in which something goes wrong: a founding without trouble takes about a third of them. */
+/** The number of steps with faults. A fault-free bootstrap takes about a third as many. */
 const TROUBLED_STEPS = 400;
-/** A minute of the machines' time. */
+/** One minute of simulated time. */
 const STEPS_MAX = 12_000;
 
-/** Three empty machines with the same command line. They start in any order, lose power at any operation, and one loses its disk. */
+/**
+ * Three empty machines with the same command line. They start in any order and lose power at random
+ * operations, and one may lose its disk.
+ */
 class Founding {
   readonly #random: SeededRandom;
   readonly #cluster: SimCluster;
@@ -53,7 +56,7 @@ class Founding {
     else this.#cluster.kill(machine);
   }
 
-  /** @param bootChance of each machine that is down */
+  /** @param bootChance the probability that a stopped machine starts in this step */
   async #step(bootChance: number): Promise<void> {
     for (const machine of this.#cluster.machines) {
       if (machine.disk.isDown) this.#cluster.kill(machine);

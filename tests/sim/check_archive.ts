@@ -21,22 +21,23 @@ export interface FileSums extends LtxHeader {
 
 interface CheckedFile extends FileSums {
   readonly name: string;
-  /** By the clock of the store. */
+  /** The write time on the object store's clock. */
   readonly writtenMs: Milliseconds;
 }
 
-/** What the store has of a database, by the names of the objects. */
+/** A database's objects in the store, keyed by object name. */
 interface Directory {
   readonly files: Map<string, CheckedFile>;
   readonly drops: Map<string, DropNote & { readonly writtenMs: Milliseconds }>;
 }
 
-/** States of each database that are restored in the end, beside the newest one. */
+/** The number of older states of each database to restore at the end of a run. */
 const RESTORED_MAX = 2;
 
 /**
- * Looks at every change of the store. Whichever files a restore chooses, at any moment, it gets the bytes that the database had at
- * the index of the last one: each file makes its state of every state that it can be unpacked onto.
+ * Checks every change to the object store. Whichever files a restore chooses, it must get the database's
+ * contents at the index of the last file. Each file must therefore produce its own state from every state
+ * that it could be applied to.
  */
 export class ArchiveChecker {
   readonly #model: LogModel;
@@ -74,7 +75,7 @@ export class ArchiveChecker {
     return directory;
   }
 
-  /** One file for each state that can be restored, the oldest first. */
+  /** Returns one file for each restorable state, oldest first. */
   #states(database: string): CheckedFile[] {
     const files = [...this.#directory(database).files.values()];
     return restorableNumbers(files).map((number) => files.find(({ last }) => last === number) as CheckedFile);
@@ -98,7 +99,10 @@ export class ArchiveChecker {
     }
   }
 
-  /** A state may go when it is not that of a moment of the window, or has been in a merged file for long. */
+  /**
+   * Checks a removal. A state may be removed only if it is outside the retention window or was merged at
+   * least `mergedKeepMs` ago.
+   */
   #remove(database: string, names: readonly string[], nowMs: Milliseconds): void {
     const { keepMs, periods: { mergedKeepMs } } = this.#plan;
     const { files, drops } = this.#directory(database);
@@ -124,14 +128,14 @@ export class ArchiveChecker {
     }
   }
 
-  /** As far as the archive says. */
+  /** Whether the archive records the database as dropped. */
   #isDropped(database: string): boolean {
     const newest = this.#states(database).at(-1);
     return newest === undefined ||
       [...this.#directory(database).drops.values()].some(({ last }) => last >= newest.last);
   }
 
-  /** Databases of which the archive does not have the newest state, or does not know that they were dropped. */
+  /** The databases whose latest state or drop is not archived yet. */
   get behind(): string[] {
     return this.#model.names.filter((database) => {
       const { index, sums } = this.#model.stateAt(database, Infinity) as State;
@@ -140,7 +144,10 @@ export class ArchiveChecker {
     });
   }
 
-  /** Restores the newest state of each database, and older ones by index and by time. To be called when none is behind. */
+  /**
+   * Restores each database's latest state, and older states by index and by time. Call this only when
+   * `behind` is empty.
+   */
   async mustRestore(store: ObjectStore, random: SeededRandom): Promise<void> {
     for (const database of this.#model.names) {
       const mustBe = async (index: LogIndex, options: Partial<RestoreDatabaseOptions>): Promise<void> => {
@@ -172,7 +179,7 @@ function databaseOf(name: string): string {
   return name.slice(0, name.indexOf("/"));
 }
 
-/** Undefined: the archive has no such database. */
+/** Returns undefined if the archive has no such database. */
 export async function restored(
   store: ObjectStore,
   options: RestoreDatabaseOptions,
@@ -189,7 +196,7 @@ export async function restored(
   }
 }
 
-/** A number stands for one state, and a higher number for a later one. */
+/** Checks that each file number identifies one state, and that higher numbers identify later states. */
 function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
   const isInOrder = older.last === newer.last
     ? older.index === newer.index
@@ -201,7 +208,7 @@ function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
   throw new Error(`${first} and ${second} are out of order`);
 }
 
-/** What the file makes of a state; NaN for a page that neither has. */
+/** Returns the checksums after applying the file to a state. A page that is missing from both is NaN. */
 export function unpacked({ pageCount, pages }: FileSums, before: PageSums): PageSums {
   return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);
 }

@@ -1,4 +1,4 @@
-/** Checks an archive that two clusters with a common past write to. */
+/** Checks an archive that is written by two clusters whose histories have diverged. */
 import { parseFileName } from "../../core/archive/names.ts";
 import { type FileSums, readFile, unpacked } from "./check_archive.ts";
 import type { LogModel, PageSums } from "./log_model.ts";
@@ -6,7 +6,7 @@ import type { LogModel, PageSums } from "./log_model.ts";
 interface WrittenFile extends FileSums {
   readonly name: string;
   readonly database: string;
-  /** The history of the cluster that wrote it. */
+  /** The history of the cluster that wrote the file. */
   readonly model: LogModel;
 }
 

@@ -1,12 +1,11 @@
 import type { History, Read, Write } from "./history.ts";
 
 /**
- * Appends to one list per database order everything: each read shows a beginning of the final list, as long as the index
- * says, and nothing twice; in real time linearizable reads show never less than was acknowledged or shown before
- * (Kingsbury and Alvaro 2020, list append).
- *
- * @param final the list after the cluster was healed
- * @throws Error
+ * Checks the appends to a database's list. Every read must return a prefix of the final list that matches the
+ * read's index and has no duplicates. A linearizable read must also include everything that was acknowledged
+ * or read before it began (Kingsbury and Alvaro 2020, list append).
+ * @param final the list after all faults have ended
+ * @throws Error if a check fails
  */
 export function checkList(history: History, database: string, final: readonly number[]): void {
   const what = `List of ${database}`;
@@ -36,7 +35,7 @@ export function checkList(history: History, database: string, final: readonly nu
   checkOrder(what, [...appends.values()], places);
 }
 
-/** Transactions are serializable: what one had read when it appended is what was there right before its item. */
+/** Checks serializability: the items that a transaction read must be the ones that precede its own item. */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {
     const place = final.indexOf(value);
@@ -52,7 +51,7 @@ function checkBeginning(what: string, { items, index }: Read, final: readonly nu
   throw new Error(`${what} showed ${items} at index ${index}, which is no beginning of ${final}`);
 }
 
-/** What is shown at an index is what entries up to there have written (promises 2 and 4). */
+/** Checks that a read at an index returns exactly the writes up to that index (promises 2 and 4). */
 function checkIndexes(
   what: string,
   reads: readonly Read[],
@@ -83,7 +82,7 @@ function checkIndexes(
   }
 }
 
-/** A node may show the past, but says how old it is. */
+/** Checks that stale data is no older than the age reported with it. */
 function checkAges(
   what: string,
   reads: readonly Read[],
@@ -131,7 +130,7 @@ function checkRealTime(
   }
 }
 
-/** An append that was acknowledged before another one was asked for comes first. */
+/** Checks that an append precedes every append that was sent after it was acknowledged. */
 function checkOrder(what: string, appends: readonly Write[], places: ReadonlyMap<number, number>): void {
   for (const first of appends) {
     for (const second of appends) {

@@ -1,7 +1,7 @@
 import type { LogIndex, PageNumber } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
 
-/** A page somebody was shown, to be asked for again elsewhere and later. */
+/** A page that a client has read. It is read again later, possibly from another node. */
 export interface KnownPage {
   readonly database: string;
   readonly pageNumber: PageNumber;
@@ -9,14 +9,14 @@ export interface KnownPage {
 }
 
 /**
- * A page at an index has the same bytes on every node, whether it comes from the log, from the `.db` file, or out of a
- * backup that was begun long ago (promises 3 and 4).
+ * Checks that a page at a given index is identical on every node, whether it comes from the Raft log, the
+ * `.db` file or a long-running backup (promises 3 and 4).
  */
 export class PageChecker {
   readonly #sums = new Map<string, { readonly sum: number; readonly who: string }>();
   readonly known: KnownPage[] = [];
 
-  /** @param who names the source in the error */
+  /** @param who the page's source, for the error message */
   note(page: KnownPage, bytes: Uint8Array, who: string): void {
     const { database, pageNumber, index } = page;
     const key = `${database} ${pageNumber} ${index}`;
@@ -32,7 +32,7 @@ export class PageChecker {
     }
   }
 
-  /** The pages of a `.db` file; the first is left out, because it is changed to tell SQLite about the index. */
+  /** Records the pages of a `.db` file. Page 1 is skipped because its header is rewritten to reflect the index. */
   noteFile(database: string, index: LogIndex, bytes: Uint8Array, who: string): void {
     const pageSize = new DataView(bytes.buffer, bytes.byteOffset).getUint16(16) || 65_536;
     for (let page = 2; page * pageSize <= bytes.length; page++) {

@@ -2,30 +2,30 @@ import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { AppendMessage, AppendReply, Message } from "../../core/raft/message.ts";
 
 interface Leadership {
-  /** What was committed when it began to lead. */
+  /** The leader's commit index, starting with the value that it had when it was elected. */
   committed: LogIndex;
-  /** Its first own entry. */
+  /** The index of the first entry in the leader's term. */
   start: LogIndex;
-  /** Running hash by index of what it has sent. */
+  /** The running hashes of the entries that the leader has sent, by index. */
   readonly hashes: Map<LogIndex, number>;
 }
 
 /**
- * What a member has said on the wire binds it for ever, over crashes too: it never goes back to an older term, gives one
- * vote in a term at most, and still has what it acknowledged (paper, figure 2: term, vote and log are persistent). What a
- * leader has called committed is in the log of every later leader, with the same history before it.
+ * Checks that each node honors the messages that it has sent, even across crashes. A node never returns to an
+ * older term, votes at most once per term, and keeps the entries that it acknowledged (Raft paper, figure 2).
+ * Every committed entry must be in the log of every later leader, preceded by the same entries.
  */
 export class PromiseChecker {
-  /** A disk that rots may lose what was acknowledged; the member takes a snapshot then. */
+  /** Whether disk corruption may destroy acknowledged entries. The node then recovers from a snapshot. */
   readonly #mayForget: boolean;
-  /** Highest term in which a member has voted or acknowledged anything. */
+  /** The highest term in which each node has voted or acknowledged entries. */
   readonly #terms = new Map<NodeId, Term>();
   readonly #votes = new Map<string, NodeId>();
-  /** By leader and term. */
+  /** Keyed by leader and term. */
   readonly #leaderships = new Map<string, Leadership>();
-  /** With the oldest term in which it was known to be committed. */
+  /** The committed entries, each with the earliest term in which it was known to be committed. */
   readonly #committed = new Map<LogIndex, { readonly hash: number; readonly term: Term }>();
-  /** By member and leader: the last index it has acknowledged, and in which term. */
+  /** The last acknowledged index and its term, keyed by follower and leader. */
   readonly #acknowledged = new Map<string, { readonly term: Term; readonly index: LogIndex }>();
 
   constructor(mayForget: boolean) {
@@ -37,7 +37,7 @@ export class PromiseChecker {
     if (message.kind === "append_reply") this.#checkAcknowledged(message);
     const { from, to, term } = message;
     const promised = this.#terms.get(from) ?? 0;
-    // A pre-vote names the term its sender would have.
+    // A pre-vote carries the term that its sender would have if it started an election.
     const isPreVote = (message.kind === "vote" || message.kind === "vote_reply") && message.preVote;
     if (term < promised && !isPreVote) {
       throw new Error(
@@ -57,7 +57,8 @@ export class PromiseChecker {
   }
 
   #checkAcknowledged({ from, to, term, rejected, index, hintIndex }: AppendReply): void {
-    // Answers a late message of an older term (`core/raft/election.ts`): nothing is said of the log.
+    // This is the reply to a late message from an older term (`core/raft/election.ts`). It carries no
+    // information about the log.
     if (rejected && index === 0) return;
     const key = `${from} ${to}`;
     const known = this.#acknowledged.get(key);
@@ -86,7 +87,10 @@ export class PromiseChecker {
     this.#checkCommit(leadership, message);
   }
 
-  /** What was committed is in the log of every leader of that term or a later one (paper, 5.4.3). */
+  /**
+   * Checks that a committed entry is in the log of every leader of that term or a later one (Raft paper,
+   * 5.4.3).
+   */
   #checkHistory({ hashes }: Leadership, { from, term }: Message, index: LogIndex, hash: number): void {
     const committed = this.#committed.get(index);
     if (committed !== undefined && committed.term <= term && committed.hash !== hash) {
@@ -95,7 +99,7 @@ export class PromiseChecker {
     hashes.set(index, hash);
   }
 
-  /** A leader commits nothing before its first own entry (paper, 5.4.2). */
+  /** Checks that a leader advances the commit index only to an entry from its own term (Raft paper, 5.4.2). */
   #checkCommit(leadership: Leadership, { from, term, commitIndex }: AppendMessage): void {
     const { committed, start, hashes } = leadership;
     if (commitIndex <= committed) return;

@@ -7,14 +7,13 @@ interface Step {
   readonly isWrite: boolean;
 }
 
-/** Places looked at before a key is given up as too large to decide; never reached by the runs of the swarm. */
+/** The maximum number of search states per key. The generated plans never reach it. */
 const VISITS_MAX = 200_000;
 
 /**
- * Whether the gets and puts of one key can be put into an order in which every get shows the last put before it, and
- * which agrees with what was answered before something else was asked (Herlihy and Wing 1990; the search is Wing and
- * Gong's with the visited states remembered, Lowe 2017).
- *
+ * Checks that the gets and puts of one key are linearizable: there must be an order that respects real time
+ * and in which every get returns the latest put (Herlihy and Wing 1990). The search is Wing and Gong's
+ * algorithm with memoization (Lowe 2017).
  * @throws Error that names the key
  */
 export function checkRegister(history: History, database: string, key: string): void {
@@ -30,7 +29,7 @@ export function checkRegister(history: History, database: string, key: string): 
       throw new Error(`Key ${database}/${key} shows ${put.value}, whose writer heard that nothing happened`);
     }
   }
-  // A put of unknown fate that nobody has seen may as well not have happened.
+  // A put with an unknown outcome can be ignored if no get returned its value.
   const counted = puts.filter((put) => put.fate === "ok" || (put.fate !== "no" && seen.has(put.value)));
   if (!canOrder([...counted.map(toPut), ...gets.map(toGet)])) {
     throw new Error(`Key ${database}/${key} is not linearizable: ${describe(counted, gets)}`);
@@ -58,7 +57,7 @@ function canOrder(steps: readonly Step[]): boolean {
     let earliestEnd = Infinity;
     for (const [i, step] of all.entries()) if (!done.has(i)) earliestEnd = Math.min(earliestEnd, step.end);
     for (const [i, step] of all.entries()) {
-      // Nothing may come before what had ended when it began.
+      // An operation cannot be ordered before one that ended before it began.
       if (done.has(i) || step.begin > earliestEnd) continue;
       if (!step.isWrite && step.value !== value) continue;
       if (search(new Set([...done, i]), step.isWrite ? step.value : value)) return true;

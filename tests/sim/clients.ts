@@ -4,25 +4,25 @@ import type { QueryRequest, WriteRequest } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import type { Machine } from "./sim_cluster.ts";
 
-/** How long a client waits, where the plot does not say otherwise. */
+/** The default client timeout. */
 const TIMEOUT_MS: Milliseconds = 3_000;
 
-/** The node a client talked to is gone: it hears a broken connection. */
+/** The client's connection broke because the node stopped. */
 export class Lost extends Error {}
 
-/** Connections of clients to nodes: what a node still says after its end reaches nobody. */
+/** Client connections to nodes. A response that a node produces after it has crashed is discarded. */
 export class Clients {
-  /** Asks that wait for an answer, with the life of the machine that was asked. */
+  /** The requests in flight, each with the `life` of the machine that received it. */
   readonly #waiting = new Set<{ machine: Machine; life: number; lose: () => void }>();
 
-  /** Breaks the connections to what has ended. */
+  /** Breaks the connections to nodes that have stopped. */
   step(): void {
     for (const waiting of this.#waiting) {
       if (waiting.machine.life !== waiting.life || !waiting.machine.isUp) waiting.lose();
     }
   }
 
-  /** @throws Lost */
+  /** @throws Lost if the node stops before it responds */
   ask<T>(machine: Machine, request: (node: Node) => Promise<T>): Promise<T> {
     const { node, life } = machine;
     if (node === undefined || !machine.isUp) return Promise.reject(new Lost());
@@ -35,7 +35,7 @@ export class Clients {
       request(node).then(
         (value) => settle(() => resolve(value)),
         (error) => {
-          // The complaint of a node that its power is gone reaches nobody.
+          // A node that has lost power cannot deliver the resulting error.
           const isGone = machine.life !== life || machine.disk.isDown;
           settle(() => reject(isGone && error.code === "internal" ? new Lost() : error));
         },

@@ -56,7 +56,7 @@ class CloneSimulation {
   readonly #onNote: OnNote;
   readonly #original: Side;
   readonly #sides: Side[];
-  /** Follows the original until it is copied. */
+  /** The copy's history. It follows the original cluster until the copy is made. */
   readonly #copyModel = new LogModel();
   readonly #clients = new Clients();
   readonly #checker = new HistoriesChecker();
@@ -73,7 +73,7 @@ class CloneSimulation {
     this.#machineCount = random.pick([1, 3]);
     this.#faultChance = random.pick([0, 0.002, 0.01]);
     const plan = { ...drawPlan(random.fork()), archive: drawArchive(random) };
-    // Without retention, every read of the past goes to the archive.
+    // Without retention, every point-in-time read uses the archive.
     const cluster = new SimCluster(random.fork(), { ...plan, tuning: { ...plan.tuning, retainMs: 0 } });
     this.#original = this.#side("original", cluster, new LogModel());
     this.#sides = [this.#original];
@@ -131,7 +131,7 @@ class CloneSimulation {
     const random = this.#random;
     const original = this.#original;
     const copy = this.#side("copy", original.cluster.clone(random.fork()), this.#copyModel);
-    // A cloned virtual machine has the identity of its original.
+    // A cloned virtual machine has the same identity as the original.
     const isIdentical = random.chance(0.3);
     copy.cluster.hostPrefix = isIdentical ? original.cluster.hostPrefix : "staging";
     copy.isStopped = true;
@@ -156,7 +156,7 @@ class CloneSimulation {
     return copy;
   }
 
-  /** Does what the conflict message advises, then checks the archive and the past of the cluster that is kept. */
+  /** Follows the advice in the conflict message, then checks the archive and point-in-time reads. */
   async #keep(side: Side): Promise<void> {
     const other = this.#sides.find((each) => each !== side)!;
     this.#note(`keep the ${side.name}`);
@@ -184,7 +184,7 @@ class CloneSimulation {
     for (let i = 0; i < PAST_READS; i++) await this.#readPast(this.#random.pick(this.#sides), side);
   }
 
-  /** A state of the past is one that the cluster itself had. */
+  /** Checks that a point-in-time read returns a state from the serving cluster's own history. */
   async #readPast(side: Side, kept: Side): Promise<void> {
     const { clock } = side.cluster;
     const database = this.#random.pick(DATABASES);
@@ -211,7 +211,7 @@ class CloneSimulation {
     this.#reached.add(side === kept ? "past of the kept cluster" : "past of the other cluster");
   }
 
-  /** Random writes and faults. */
+  /** Runs random writes and injects random faults. */
   async #work(steps: number): Promise<void> {
     const random = this.#random;
     const { faults } = this.#original.cluster.store;

@@ -1,6 +1,9 @@
 import { DatabaseSync } from "node:sqlite";
 
-/** Opens the bytes of a `.db` file in native SQLite: what `integrity_check` says, and the list in it, if any. */
+/**
+ * Opens a `.db` file in native SQLite. Returns the result of `integrity_check` and the items in the `list`
+ * table, if it exists.
+ */
 export function readList(
   parts: readonly Uint8Array[],
 ): { readonly integrity: string; readonly items: readonly number[] } {

@@ -6,22 +6,22 @@ import type { SimDisk } from "../support/sim_disk.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
 import { draw, type Fault, type Plan, spoilsDisks } from "./swarm.ts";
 
-/** Operations of the disk within which a power failure is set off. */
+/** A scheduled power failure occurs within this many disk operations. */
 const CRASH_WITHIN_OPERATIONS = 150;
 const PAGE_BYTES = 4_096;
 const HOUR_MS = 3_600_000;
-/** How often a fault picks the leader on purpose: most of what can go wrong goes wrong there. */
+/** The probability that a fault targets the leader, where most bugs show up. */
 const LEADER_CHANCE = 0.3;
 
-/** What goes wrong, and how it ends: every fault but bit rot heals by itself after a while. */
+/** Injects faults and ends them. Every fault except bit rot ends automatically after a while. */
 export class Faults {
   readonly #cluster: SimCluster;
   readonly #random: SeededRandom;
   readonly #plan: Plan;
   readonly #onAdmin: (what: string, action: Promise<unknown>) => void;
-  /** One machine's disk spoils, no other: what nobody else has cannot be brought back. */
+  /** The only machine whose disk may corrupt data. Data is unrecoverable if every copy is corrupt. */
   readonly #spoiledSlot: number;
-  /** What ends a fault that lasts, with its time. */
+  /** The scheduled callbacks that end the active faults. */
   #endings: { readonly atMs: Milliseconds; readonly end: () => void }[] = [];
   #isHealing = false;
   readonly counts = new Map<string, number>();
@@ -38,11 +38,11 @@ export class Faults {
     this.#plan = plan;
     this.#onAdmin = onAdmin;
     this.#spoiledSlot = random.integer(1, plan.machines);
-    // Of its own, so that what else happens to a seed does not depend on it.
+    // A separate generator keeps these draws from affecting the rest of the run.
     const voters = new SeededRandom(plan.steps);
     cluster.onVote = (voter, candidate) => {
       if (this.#isHealing || !voters.chance(plan.crashAfterVoteChance)) return;
-      // Without the candidate its term is still to be won.
+      // If the candidate crashes too, another node can still win its term.
       this.#crashAtEndOfStep(voters.chance(0.5) ? [voter] : [voter, candidate]);
     };
   }
@@ -59,7 +59,7 @@ export class Faults {
     this.#begin(fault, machine);
   }
 
-  /** Everything that lasts ends now. */
+  /** Ends all active faults. */
   healAll(): void {
     this.#isHealing = true;
     for (const { end } of this.#endings.splice(0)) end();
@@ -137,7 +137,8 @@ export class Faults {
       case "transfer":
         return this.#onAdmin("transfer", node.transferLeadership(undefined, 2_000));
       case "wipe": {
-        // Only while every machine has a vote and everything: what a majority loses is lost.
+        // Wipe a disk only while every machine is an up-to-date voter, because data that a majority loses is
+        // unrecoverable.
         if (!this.#cluster.isWhole) return;
         return this.#cluster.wipe(machine);
       }
@@ -149,7 +150,8 @@ export class Faults {
           weight: this.#random.integer(0, 2),
           failureDomain: this.#random.integer(0, 1),
         };
-        // What a machine without its disk has lost must not become a majority of those that still vote.
+        // While a machine has no disk, shrinking the set of voters could leave a majority without the lost
+        // entries.
         if (this.#cluster.machines.some(({ memberId }) => memberId === 0)) return;
         return this.#onAdmin(`change_role to ${role}`, node.changeMember(member, change, 2_000));
       }
@@ -176,16 +178,16 @@ export class Faults {
     return this.#cluster.network.link(from.memberId, to.memberId);
   }
 
-  /** From everybody at once, and for everybody it ends at once. */
+  /** Cuts all of the machine's links together, and later restores them together. */
   #isolate(machine: Machine): void {
     const others = this.#cluster.machines.filter((other) => other !== machine);
     this.#cut(others.flatMap((other) => [this.#link(machine, other), this.#link(other, machine)]));
     if (this.#plan.leaseMs === 0) return;
-    // Closed connections, too: the others elect at once.
+    // Closing the connections too makes the other nodes start an election immediately.
     for (const other of others) this.#cluster.network.disconnect(machine.memberId, other.memberId);
   }
 
-  /** A process that is suspended, or a machine: a leader does not notice that others have elected another one. */
+  /** Suspends the process. A suspended leader does not notice that another one has been elected. */
   #pause(machine: Machine): void {
     machine.isPaused = true;
     const ms = this.#random.integer(500, 3_000);
@@ -207,7 +209,7 @@ export class Faults {
     const chance = random.pick([0.1, 0.5]);
     if (fault === "drop") link.drop = () => random.chance(chance);
     else if (fault === "duplicate") link.duplicate = () => random.chance(chance);
-    // Each message has a delay of its own: they overtake each other.
+    // Each message gets its own delay, so messages are reordered.
     else Object.defineProperty(link, "delayMs", { get: () => random.integer(0, 120), configurable: true });
     this.#after(this.#random.integer(200, 4_000), () => {
       link.drop = () => false;
@@ -216,7 +218,7 @@ export class Faults {
     });
   }
 
-  /** One bit of a durable file; never of `raft/state` or `node.json`, which nobody else has. */
+  /** Flips one bit in a durable file. `raft/state` and `node.json` are spared because no other node has a copy. */
   #rot(): void {
     const disk = this.#spoiledDisk();
     if (disk === undefined) return;
@@ -235,7 +237,7 @@ export class Faults {
     return machine === undefined || !machine.isUp || machine.disk.isDown ? undefined : machine.disk;
   }
 
-  /** The next write of a checkpoint goes to another place of the file, or nowhere, and nobody is told. */
+  /** Silently misdirects or drops the next checkpoint write. */
   #spoilWrite(fault: "misdirected_write" | "lost_write"): void {
     const random = this.#random.fork();
     this.#spoiledDisk()?.spoilNextWrite((path, offset, size) => {
@@ -265,20 +267,21 @@ export class Faults {
   }
 }
 
-/** Whether a process has ended itself because it does not belong to the cluster any more. */
+/** Whether the node exited because it was removed from the cluster. */
 export function wasRemoved(error: Error | undefined): boolean {
   return error !== undefined && /^Node \d+ was removed from the cluster/.test(error.message);
 }
 
-/** Whether a process may end itself for this reason in a simulation that injects faults. */
+/** Whether the plan's faults explain why the node exited with this error. */
 export function isExpected(error: Error, plan: Plan): boolean {
   if (error.name === "SimCrash") return true;
   const { faults } = plan;
-  // Its supervisor starts it again.
+  // A supervisor would restart the node.
   if (/^Cannot join a cluster/.test(error.message)) return true;
   if (faults.remove_member > 0 && wasRemoved(error)) return true;
   if (faults.sync_failure > 0 && /Input\/output error/.test(error.message)) return true;
-  // Damage in the log that is met before the scrubber has found it ends the process; the next start repairs it.
+  // A node exits if it reads a corrupt log entry before the scrubber finds it. The next start repairs the
+  // log.
   if (spoilsDisks(plan.faults) && error.name === "DamageError") return true;
   return error instanceof NodeError && error.code === "disk_full" && faults.disk_full > 0;
 }

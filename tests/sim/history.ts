@@ -1,32 +1,34 @@
-/** What clients asked and heard, in the order it happened. `at` numbers count asks and answers of the whole run. */
+/**
+ * Records client requests and responses in order. The `…At` fields are positions in that order, counted
+ * across the run.
+ */
 import type { Milliseconds } from "../../core/base/ids.ts";
 
 /**
- * - `ok`: the answer was a success.
- * - `no`: the answer was an error that says nothing happened.
- * - `unknown`: it may have happened, then or later.
+ * The outcome of a write: `ok` if it succeeded, `no` if the error guarantees that it had no effect, and
+ * `unknown` if it may have committed or may still commit.
  */
 export type Fate = "ok" | "no" | "unknown";
 
 export interface Write {
   readonly database: string;
   readonly kind: "put" | "append" | "once" | "group";
-  /** Key of a put; number of a group. */
+  /** The key of a put, or the number of a group. */
   readonly key: string;
-  /** Unique in the run; size of a group. */
+  /** A value that is unique in the run, or the size of a group. */
   readonly value: number;
   readonly askedAt: number;
   respondedAt: number;
-  /** By the clock of the simulation; Infinity when the answer was no success. */
+  /** The simulated time of the response, or Infinity if the write did not succeed. */
   respondedMs: Milliseconds;
   fate: Fate | "open";
-  /** Of the entry it is in, when the answer was a success. */
+  /** The index of the write's log entry, if it succeeded. */
   index: number | undefined;
-  /** Of an append: what its transaction had read before, and acted on. */
+  /** For an append, the items that its transaction read first. */
   readonly grounds?: Grounds | undefined;
 }
 
-/** The items of the list that are even, or odd. */
+/** The even or the odd items of the list. */
 export interface Grounds {
   readonly remainder: 0 | 1;
   readonly items: readonly number[];
@@ -36,30 +38,33 @@ export interface Read {
   readonly database: string;
   readonly kind: "get" | "list";
   readonly key: string;
-  /** Other levels may show the past; what they show is right for their index all the same. */
+  /** Other read levels may return stale data, which must still be correct for its index. */
   readonly isLinearizable: boolean;
   readonly askedAt: number;
   readonly respondedAt: number;
-  /** Of a get; undefined when there is none. */
+  /** The result of a get, or undefined if the key was absent. */
   readonly value: number | undefined;
-  /** Of a list. */
+  /** The result of a list read. */
   readonly items: readonly number[];
   readonly index: number;
-  /** By the age in the answer nothing is missing that was acknowledged before this time. */
+  /**
+   * According to the age in the response, the result includes every write that was acknowledged before this
+   * time.
+   */
   readonly completeUntilMs?: Milliseconds;
 }
 
 export class History {
   readonly writes: Write[] = [];
   readonly reads: Read[] = [];
-  /** Answers by operation and code, for people. */
+  /** Response counts by operation and code, for the report. */
   readonly counts = new Map<string, number>();
   onCount: (what: string) => void = () => {};
   nowMs: () => Milliseconds = () => 0;
   #at = 0;
   #value = 0;
 
-  /** The next place in the order of asks and answers. */
+  /** Returns the next position in the order of requests and responses. */
   tick(): number {
     return ++this.#at;
   }
@@ -94,7 +99,7 @@ export class History {
     write.respondedMs = this.nowMs();
   }
 
-  /** Writes of a kind that may have happened. */
+  /** Returns the writes of this kind that may have committed. */
   possible(kind: Write["kind"], database: string): Write[] {
     return this.writes.filter((write) =>
       write.kind === kind && write.database === database && write.fate !== "no"

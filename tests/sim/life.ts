@@ -2,24 +2,24 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
 import { SimCrash } from "../support/sim_disk.ts";
 
-/** One run of a process on a machine. What it still does after its end reaches nothing. */
+/** One run of a process on a machine. Code that keeps running after the process has ended has no effect. */
 export interface Life {
   readonly isOver: boolean;
-  /** It stands still, and is as if it ran when it is asked something: its timers are late. */
+  /** Whether the process is suspended. It still handles requests, but its timers are delayed. */
   readonly isPaused: boolean;
 }
 
-/** How late timers of a pause are after its end. */
+/** The maximum delay between the end of a pause and the firing of overdue timers. */
 const PAUSE_STEP_MS = 10;
 
-/** No timer fires during a pause and after the end. */
+/** A clock whose timers do not fire while the process is paused or after it has ended. */
 export class LifeClock implements Clock {
   readonly #clock: Clock;
   readonly #life: Life;
   readonly #wallSkewMs: () => Milliseconds;
   readonly #rate: number;
 
-  /** @param rate of the monotonic clock: 1 is right */
+  /** @param rate the speed of the monotonic clock, where 1 is accurate */
   constructor(clock: Clock, life: Life, wallSkewMs: () => Milliseconds, rate: number) {
     this.#clock = clock;
     this.#life = life;
@@ -46,7 +46,7 @@ export class LifeClock implements Clock {
   }
 }
 
-/** The power may fail in the middle: the process ends there, and hears of it nowhere. */
+/** Runs the callback. A simulated power failure ends it silently. */
 function untilCrash(callback: () => void): void {
   try {
     callback();
@@ -55,7 +55,10 @@ function untilCrash(callback: () => void): void {
   }
 }
 
-/** Every call fails after the end; files that are open by then fail by themselves. */
+/**
+ * A disk that fails every call after the process has ended. The underlying disk invalidates files that are
+ * already open.
+ */
 export class LifeDisk implements Disk {
   readonly #disk: Disk;
   readonly #life: Life;

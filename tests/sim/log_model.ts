@@ -1,6 +1,6 @@
 /**
- * What the committed log says that every database was at every index. It shares no code with the page store but the decoding of
- * entries, and forgets nothing: archives, branches and restores are compared with it.
+ * A model of every database at every index, built from the committed Raft log. Archives, branches and
+ * restores are compared with it. It keeps all history and shares only the entry decoder with the page store.
  */
 import type { DatabaseId, LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
@@ -9,38 +9,41 @@ import { decodeEntryBody, type EntryBody, type PagesBody } from "../../core/page
 import { type Entry, EntryType } from "../../core/raft/message.ts";
 import type { Machine } from "./sim_cluster.ts";
 
-/** A checksum for each page of a database, from page 1 on. */
+/** One checksum per database page, starting at page 1. */
 export type PageSums = readonly number[];
 
-/** What a name stands for, from an index until its next state. */
+/** The database that a name refers to, from `index` until the name's next state. */
 export interface State {
   readonly index: LogIndex;
-  /** By the clock of the leader that made the entry. */
+  /** The wall time of the leader that created the entry. */
   readonly wallMs: Milliseconds;
-  /** Both undefined: no database has the name any more. */
+  /** `id` and `sums` are undefined if the name no longer refers to a database. */
   readonly id: DatabaseId | undefined;
   readonly sums: PageSums | undefined;
 }
 
 interface ModelDatabase {
   readonly id: DatabaseId;
-  /** That it has, or gets when it is activated. */
+  /** The current name, or the name that the database will get on activation. */
   name: string;
   readonly pageSize: number;
   sums: PageSums;
-  /** Checksums of a transaction that goes on in the next entry, by page number. */
+  /** The checksums, by page number, of a transaction that continues in the next entry. */
   unfinished: Map<number, number>;
 }
 
-/** Parts of page 1, from and to, that differ between the log and a file: journal mode, change counters, size. */
+/**
+ * The byte ranges of page 1 that differ between the Raft log and a file: journal mode, change counters and
+ * size.
+ */
 const PRESENTED = [[18, 20], [24, 32], [92, 96]] as const;
 
 export class LogModel {
-  /** Entries up to here are known. */
+  /** The last index applied to the model. */
   #index: LogIndex = 0;
   readonly #databases = new Map<DatabaseId, ModelDatabase>();
   readonly #named = new Map<string, ModelDatabase>();
-  /** By name, oldest first. */
+  /** The states of each name, oldest first. */
   readonly #states = new Map<string, State[]>();
   readonly #checks: { readonly index: LogIndex; readonly check: () => void }[] = [];
 
@@ -48,7 +51,7 @@ export class LogModel {
     return this.#index;
   }
 
-  /** Of all databases that there ever were. */
+  /** Every name that a database has ever had. */
   get names(): string[] {
     return [...this.#states.keys()];
   }
@@ -57,30 +60,30 @@ export class LogModel {
     return this.#states.get(name) ?? [];
   }
 
-  /** Undefined: no database had the name up to the index. */
+  /** Returns undefined if the name had not been used by this index. */
   stateAt(name: string, index: LogIndex): State | undefined {
     return this.statesOf(name).findLast((state) => state.index <= index);
   }
 
-  /** @param what names the bytes in the error */
+  /** @param what describes the checked data in the error message */
   mustHave(name: string, index: LogIndex, sums: PageSums | undefined, what: string): void {
     const difference = differenceOf(sums, this.stateAt(name, index)?.sums);
     if (difference !== undefined) throw new Error(`${what} is not ${name} at index ${index}: ${difference}`);
   }
 
-  /** Runs a check once the entries up to the index are known, behind the checks before it. `follow` throws what it throws. */
+  /** Queues a check, which runs in order once the model reaches the index. `follow` throws any error from it. */
   check(index: LogIndex, check: () => void): void {
     this.#checks.push({ index, check });
   }
 
-  /** To be called when nothing is under way. */
+  /** Throws if checks are still queued. Call this when no operation is in progress. */
   mustHaveCheckedAll(): void {
     const [first] = this.#checks;
     if (first === undefined) return;
     throw new Error(`Index ${first.index} was shown, and the logs have ${this.#index} committed entries`);
   }
 
-  /** Reads what machines have published. To be called with every step, before their logs let go of it. */
+  /** Applies newly published entries. Call this on every step, before the logs are compacted. */
   follow(machines: readonly Machine[]): void {
     for (const machine of machines) {
       for (const entry of publishedAfter(machine, this.#index)) {
@@ -143,7 +146,7 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
     unfinished.set(pageNumber, sumOfPage(pageNumber, data.subarray(offset, offset + pageSize)));
   });
   if (!body.last) return;
-  // SQLite does not write a page that it adds and frees in one transaction.
+  // SQLite does not write a page that it allocates and frees in the same transaction.
   const zeros = crc32(new Uint8Array(pageSize));
   database.sums = Array.from(
     { length: body.pageCount },
@@ -151,7 +154,7 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
   );
 }
 
-/** Nothing where the log of the machine does not have the next entry, or is damaged there: another machine has it. */
+/** Returns no entries if the next one is missing or corrupt on this machine. Another machine will supply it. */
 function publishedAfter({ node, disk }: Machine, index: LogIndex): Entry[] {
   if (node === undefined || disk.isDown) return [];
   const { log, store } = node.member.group.options;
@@ -172,7 +175,7 @@ export function sumOfPage(pageNumber: number, bytes: Uint8Array): number {
   return crc32(page);
 }
 
-/** Of a `.db` file. */
+/** Returns the page checksums of a `.db` file. */
 export function sumsOfFile(bytes: Uint8Array): PageSums {
   const pageSize = pageSizeOf(bytes) ?? bytes.length;
   return Array.from(
@@ -181,7 +184,10 @@ export function sumsOfFile(bytes: Uint8Array): PageSums {
   );
 }
 
-/** Undefined when there is none. A database that is undefined is not there. */
+/**
+ * Describes how two databases differ, or returns undefined if they match. An undefined argument means that
+ * the database does not exist.
+ */
 function differenceOf(
   found: PageSums | undefined,
   expected: PageSums | undefined,

@@ -13,9 +13,8 @@ const TIMEOUT_MS = 3_000;
 const COMMITS_MAX = 4;
 
 /**
- * A SQLite outside of the cluster mounts a database and appends to its list, over changes of leader. When it hears that a commit failed,
- * it reads again what is there, and goes on.
- *
+ * Simulates an external SQLite that mounts a database and appends to its list across leader changes. After a
+ * failed commit, it rereads the database and continues.
  * @throws NodeError, Lost
  */
 export async function runMount(site: TransactionSite, machine: Machine, database: string): Promise<void> {

@@ -10,27 +10,30 @@ import type { Machine, SimCluster } from "./sim_cluster.ts";
 import type { Plan } from "./swarm.ts";
 import type { TransactionSite } from "./transaction_client.ts";
 
-/** Databases that come, go and are replaced. */
+/** The databases that are created, dropped and replaced during a run. */
 export const CHANGING = ["p", "q", "r"] as const;
 
 const TIMEOUT_MS: Milliseconds = 3_000;
-/** Without faults, the entry of a branch is logged at once, and that of a rollback when the past is copied. */
+/**
+ * The maximum delays of concurrent writes. Without faults, a branch is logged immediately, and a rollback is
+ * logged once the old state has been copied.
+ */
 const MEANWHILE_MS_MAX: readonly Milliseconds[] = [0, 20, 150];
 const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
 const LIST = "CREATE TABLE IF NOT EXISTS list (id INTEGER PRIMARY KEY AUTOINCREMENT, item INTEGER)";
-/** Other than that of new databases. */
+/** Page sizes that differ from the default. */
 const PAGE_SIZES = [1_024, 8_192] as const;
 
-/** Clients that reshape databases, copy them, and bring their past back. What they are told is compared with the model. */
+/** Clients that resize, branch, restore and roll back databases. Their results are compared with the model. */
 export class PastClients {
   readonly #site: TransactionSite;
   readonly #cluster: SimCluster;
   readonly #model: LogModel;
-  /** Those whose past is asked for. */
+  /** The databases used for point-in-time requests. */
   readonly #sources: readonly string[];
-  /** Else the times of entries are in their order. */
+  /** Whether wall clocks may jump. If not, entry timestamps follow log order. */
   readonly #clocksJump: boolean;
-  /** Acknowledged appends to the lists of changing databases. */
+  /** The acknowledged appends to the lists in the `CHANGING` databases. */
   readonly #appended: { readonly name: string; readonly item: number; readonly index: LogIndex }[] = [];
 
   constructor(
@@ -47,7 +50,7 @@ export class PastClients {
     this.#clocksJump = plan.faults.clock_jump > 0;
   }
 
-  /** A database grows, shrinks and grows again, is replaced by one with other pages, or is dropped. */
+  /** Grows a database, shrinks and regrows it, replaces it with a file of another page size, or drops it. */
   async reshape(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const name = random.pick(CHANGING);
@@ -104,7 +107,7 @@ export class PastClients {
     await this.#use(name);
   }
 
-  /** To the past or to another database, while somebody appends. */
+  /** Rolls back to a point in time or to another database, during concurrent appends. */
   async rollBack(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const model = this.#model;
@@ -130,7 +133,7 @@ export class PastClients {
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
-  /** Mostly frees the name. */
+  /** Usually drops the database, to free its name. */
   async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;
@@ -142,7 +145,7 @@ export class PastClients {
     throw new Error(`Database ${name} was replaced at index ${index}, and nobody had asked for that`);
   }
 
-  /** A new database is what its source was at the moment that was asked for. */
+  /** Checks that a new database matches its source at the requested point in time. */
   #checkCopy(
     from: string,
     name: string,
@@ -159,14 +162,14 @@ export class PastClients {
     });
   }
 
-  /** Compares a database on every machine, appends to it, and reads it again. */
+  /** Compares a database with the model on every machine, appends to it, and reads it again. */
   async #use(name: string): Promise<void> {
     await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeResponse)));
     await this.#append(this.#anyone(), name).catch(mustBeResponse);
     await this.#read(this.#anyone(), name).catch(mustBeResponse);
   }
 
-  /** Writes a few times while a branch or a rollback is under way. */
+  /** Runs a few writes while a branch or rollback is in progress. */
   async #meanwhile(write: (machine: Machine) => Promise<unknown>): Promise<void> {
     const { pause, random } = this.#site;
     await Promise.all(MEANWHILE_MS_MAX.map(async (msMax) => {
@@ -188,7 +191,7 @@ export class PastClients {
     this.#appended.push({ name, item, index });
   }
 
-  /** What the machine has is what the log says. */
+  /** Checks that the machine's copy matches the model. */
   async #compare(machine: Machine, name: string): Promise<{ index: LogIndex; bytes: Uint8Array }> {
     const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
     const what = `What machine ${machine.slot} has`;
@@ -196,7 +199,7 @@ export class PastClients {
     return { index, bytes };
   }
 
-  /** A database keeps what was appended to it, whichever name it had then. */
+  /** Checks that a database keeps its appended items across renames. */
   async #read(machine: Machine, name: string): Promise<void> {
     const model = this.#model;
     const { index, bytes } = await this.#compare(machine, name);
@@ -215,7 +218,7 @@ export class PastClients {
     });
   }
 
-  /** Mostly one that exists. */
+  /** Picks a name, usually one that exists. */
   #drawName(names: readonly string[]): string {
     const { random } = this.#site;
     const existing = names.filter((name) => this.#exists(name));
@@ -239,7 +242,7 @@ export class PastClients {
     if (index > shown) throw new Error(`${name} is shown at index ${shown}, without its change ${index}`);
   }
 
-  /** Just at a change, or just before. */
+  /** Picks a point in time at or just before a change. */
   #drawPointInTime(name: string): AsOf {
     const { random } = this.#site;
     const states = this.#model.statesOf(name);
@@ -263,7 +266,7 @@ export class PastClients {
   }
 }
 
-/** @throws what no client should hear */
+/** Rethrows any error that a client should never receive. */
 function mustBeResponse(error: unknown): void {
   if (!(error instanceof Lost || (error instanceof NodeError && error.code !== "internal"))) throw error;
 }

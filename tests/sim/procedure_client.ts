@@ -38,12 +38,12 @@ interface Job {
   readonly data: number;
 }
 
-/** Calls a procedure that counts, and puts the item into the table `once`. */
+/** Returns a call to a procedure that increments the counter and inserts the item into the `once` table. */
 export function counting(item: number): Statement {
   return { sql: callText(MODULE, "count"), parameters: [String(item)] };
 }
 
-/** Calls a procedure that puts the item there, too, and adds a job for it. */
+/** Returns a call to a procedure that inserts the item into the `once` table and enqueues a job for it. */
 export function ordering(item: number): Statement {
   return { sql: callText(MODULE, "order"), parameters: [String(item)] };
 }
@@ -69,10 +69,10 @@ async function call(
   return JSON.parse(rows[0]![0]);
 }
 
-/** Workers, and what they have done; and what has to be true of procedures, jobs and timers in the end. */
+/** Simulates job workers, and checks procedures, jobs and timers at the end of a run. */
 export class ProcedureClients {
   readonly #site: TransactionSite;
-  /** Items of jobs that a worker has ended, or has tried to. */
+  /** The items of the jobs that a worker has completed or tried to complete, by database. */
   readonly #done = new Map<string, Set<number>>();
 
   constructor(site: TransactionSite) {
@@ -90,19 +90,19 @@ export class ProcedureClients {
     await call(this.#site.clients, machine, database, "modules.deploy", module);
   }
 
-  /** From then on no timer runs. */
+  /** Removes the module, which stops its timer. */
   async remove(machine: Machine, database: string): Promise<void> {
     const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'";
     if ((await this.#site.clients.rows(machine, database, sql)).rows.length === 0) return;
     try {
       await call(this.#site.clients, machine, database, "modules.remove", { name: MODULE });
     } catch (error) {
-      // An attempt before this one may have done it.
+      // An earlier attempt may already have removed it.
       if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
     }
   }
 
-  /** Takes jobs, works, and says how that went, or nothing. */
+  /** Takes some jobs, then completes, fails or abandons each one. */
   async work(machine: Machine, database: string): Promise<void> {
     const { clients, random, pause } = this.#site;
     const jobs = await this.#take(machine, database, random.integer(1, 5), random.integer(100, 3_000));
@@ -126,7 +126,7 @@ export class ProcedureClients {
     await call(this.#site.clients, machine, database, "jobs.done", job);
   }
 
-  /** Does what is left, on a healthy cluster whose clocks say that every lease has ended. */
+  /** Completes the remaining jobs. The cluster must be healthy, and all job leases must have expired. */
   async finishAll(machine: Machine, database: string): Promise<void> {
     for (;;) {
       const jobs = await this.#take(machine, database, 100, 60_000);
@@ -135,7 +135,7 @@ export class ProcedureClients {
     }
   }
 
-  /** Resolves when the timer of the database has run again, twice. */
+  /** Resolves once the database's timer has run twice more. */
   async ticked(machine: Machine, database: string): Promise<void> {
     const until = await this.#pointInTime(machine, database) + 2;
     while (await this.#pointInTime(machine, database) < until) await this.#site.pause(500);
@@ -147,7 +147,7 @@ export class ProcedureClients {
     return rows[0]![0] as number;
   }
 
-  /** @throws Error with what was violated */
+  /** @throws Error that describes the violated guarantee */
   async check(machine: Machine, database: string): Promise<void> {
     const sql = `SELECT (SELECT n FROM counter), (SELECT count(*) FROM counted), (SELECT count(*) FROM ticks),
       (SELECT count(DISTINCT moment) FROM ticks)`;
@@ -162,7 +162,7 @@ export class ProcedureClients {
     await this.#checkJobs(machine, database);
   }
 
-  /** A job is there if what was written with it is, and is done in the end. */
+  /** Checks that a job exists exactly if its transaction committed, and that every job was completed. */
   async #checkJobs(machine: Machine, database: string): Promise<void> {
     const { rows } = await this.#site.clients.rows(machine, database, "SELECT item FROM ordered");
     const ordered = new Set(rows.map(([item]) => item as number));

@@ -4,25 +4,25 @@ import { REGRESSIONS } from "./regressions.ts";
 import { simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS } from "./swarm.ts";
 
-/** Always the same ones: new ones are for `deno task sim`. */
+/** The seeds are fixed. Use `deno task sim` to try new ones. */
 const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
 
-/** What a run must meet beside each fault, and each operation that succeeds. */
+/** The events that the seeds must reach, in addition to every fault and a success of every operation. */
 const FEATURES = [
   "older member",
   "remote transaction",
   "leadership_returned",
   "executor_replaced",
   "crash_after_vote",
-  // What quotas and cancelling do to others.
+  // The effects of quotas and cancellation on other operations.
   "group database_full",
   "append rate_limited",
   "append cancelled",
-  // Ways to bring back what a member lacks.
+  // The ways in which a node recovers missing data.
   "snapshot_installed",
   "log_repaired",
   "damage_repaired",
-  // The past.
+  // Point-in-time recovery, branches and the archive.
   "copy from the log",
   "copy from the archive",
   "branch_copied",

@@ -7,11 +7,9 @@ import type { SeededRandom } from "../support/seeded_random.ts";
 import type { Life } from "./life.ts";
 
 /**
- * - `slow_store`: requests take longer than an election, so that deposed leaders still upload.
- * - `failing_store`: some requests fail; a few of those are carried out later all the same.
- * - `full_store`: it takes no object.
- * - `lost_answers`: some changes are made, and the answer is lost.
- * - `store_away`: every request fails.
+ * With `slow_store`, requests outlast an election, so deposed leaders keep uploading. With `failing_store`,
+ * some requests fail, and a few of those still take effect later. `full_store` rejects uploads,
+ * `lost_answers` loses the responses to some successful changes, and `store_away` fails every request.
  */
 export const STORE_FAULTS = [
   "slow_store",
@@ -22,16 +20,16 @@ export const STORE_FAULTS = [
 ] as const;
 export type StoreFault = (typeof STORE_FAULTS)[number];
 
-/** Each way of a request. */
+/** The maximum one-way network delay. */
 const WAY_MS_MAX: Milliseconds = 10;
 const SLOW_WAY_MS_MAX: Milliseconds = 900;
 const FAULT_CHANCE = 0.4;
 
-/** The object store of a run: one for all machines, at the other end of a network. */
+/** The remote object store that all machines in a run share. */
 export class SimStore {
-  /** What it holds; asked directly, it has no faults. */
+  /** The stored objects. Direct access bypasses all faults. */
   readonly memory = new MemoryObjectStore();
-  /** What is wrong with it now. */
+  /** The active faults. */
   readonly faults = new Set<StoreFault>();
   onPut: (name: string, bytes: Uint8Array, slot: number, cluster: string) => void = () => {};
   onRemove: (names: readonly string[], slot: number, cluster: string) => void = () => {};
@@ -44,9 +42,8 @@ export class SimStore {
   }
 
   /**
-   * The store as a process sees it. What the process has sent arrives also after its end.
-   *
-   * @param clock of the process
+   * Returns the store as one process sees it. Requests in flight still arrive after the process has ended.
+   * @param clock the process's clock
    */
   seenBy(cluster: string, slot: number, life: Life, clock: Clock): ObjectStore {
     const { memory } = this;
@@ -58,7 +55,7 @@ export class SimStore {
         const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot, cluster));
         const isNew = await put();
         if (!this.#hits("lost_answers")) return isNew;
-        // A client of S3 tries again, and hears that the name is taken.
+        // An S3 client would retry and find that the name already exists.
         if (this.#random.chance(0.5)) return await put();
         throw failure("the answer was lost");
       },
@@ -70,7 +67,7 @@ export class SimStore {
         yield* await ask(() => Array.fromAsync(memory.listDirectories(prefix)));
       },
       remove: async (names) => {
-        // S3 removes each by itself.
+        // S3 deletes each object independently.
         const done = this.#hits("lost_answers") ? names.filter(() => this.#random.chance(0.5)) : names;
         await ask(() => this.#remove(done, slot, cluster));
         if (done !== names) throw failure("the answer was lost");
@@ -94,7 +91,7 @@ export class SimStore {
     if (life.isOver) return new Promise(() => {});
     const fails = this.faults.has("store_away") || this.#hits("failing_store");
     if (fails && this.#random.chance(FAULT_CHANCE)) {
-      // The client has given up; the request is still on its way.
+      // The client has timed out, but the request is still in flight.
       this.#way(this.#clock, SLOW_WAY_MS_MAX).then(request).catch(() => {});
     }
     await this.#way(this.#clock);

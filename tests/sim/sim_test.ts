@@ -1,11 +1,11 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { simulate, simulateAll } from "./simulation.ts";
 
-/** `sim_soak.ts` runs many more. */
+/** `sim_soak.ts` runs many more seeds. */
 const SEEDS = Array.from({ length: 16 }, (_, i) => i + 1);
 
 Deno.test("simulate(): a seed repeats itself", async () => {
-  // One that is drawn, with an archive, and one that is recorded.
+  // The first seed generates a plan with an archive, and the second has a recorded plan.
   for (const seed of [45, 5030]) {
     const [first, second] = [await simulate(seed), await simulate(seed)];
     deepStrictEqual(second, first);

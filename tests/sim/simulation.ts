@@ -19,43 +19,46 @@ import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
 import { drawPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
 import { DATABASES, Workload } from "./workload.ts";
 
-/** What a run was; two runs of a seed give the same. */
+/** The summary of a run. The same seed always produces the same report. */
 export interface SimReport {
   readonly seed: number;
   readonly plan: Plan;
   readonly steps: number;
-  /** Over everything that happened, in order. */
+  /** A checksum of all events, in order. */
   readonly trace: number;
   readonly responses: Readonly<Record<string, number>>;
   readonly faults: Readonly<Record<string, number>>;
   readonly events: Readonly<Record<string, number>>;
 }
 
-/** Steps within which something must be done on a cluster without faults: two minutes of its time. */
+/** A healthy cluster must finish any task within this many steps, which is two simulated minutes. */
 const LIVE_STEPS_MAX = 24_000;
 
-/** Logs with a larger limit are not filled up to it: it takes too long. */
+/** Filling a Raft log with a larger limit would take too long, so that check is skipped. */
 const FILLED_LOG_BYTES_MAX = 2 * 1024 * 1024;
 const FILLER_BYTES = 100_000;
 
-/** The time limit of what operators ask for under faults, and a little more. */
+/** Slightly more than the timeout of the administrative requests that are sent during faults. */
 const ADMIN_MS_MAX: Milliseconds = 2_500;
 
 const SETTLED_MS: Milliseconds = 500;
 
-/** Hears what happens, at which time of the simulated clock. */
+/** Receives each event with its simulated time. */
 export type OnNote = (atMs: Milliseconds, what: string) => void;
 
-/** The last version of the members' protocol that does not say addresses. */
+/** The last peer protocol version whose handshake does not include addresses. */
 const OLDER_VERSION = 3;
 const MEMBER_ID_MAX = 200;
 
-/** Runs one seed: a healthy start, faults, healing, checks. @throws Error with what was violated */
+/**
+ * Runs one seed: starts a healthy cluster, injects faults, ends them, and checks the results. @throws Error
+ * that describes the violated guarantee
+ */
 export function simulate(seed: number, onNote: OnNote = () => {}): Promise<SimReport> {
   return new Simulation(seed, onNote).run();
 }
 
-/** Runs seeds one after the other. @returns how often each thing happened @throws Error that names the seed which failed */
+/** Runs the seeds in order. @returns how often each event occurred @throws Error that names the failing seed */
 export async function simulateAll(seeds: Iterable<number>): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const seed of seeds) {
@@ -71,7 +74,7 @@ export async function simulateAll(seeds: Iterable<number>): Promise<ReadonlyMap<
   return counts;
 }
 
-/** As it is recorded, or drawn. */
+/** Returns the seed's recorded plan if it has one, and otherwise generates a plan. */
 export function planOf(seed: number): Plan {
   return REGRESSIONS.get(seed)?.plan ?? drawPlan(new SeededRandom(seed).fork());
 }
@@ -84,11 +87,11 @@ class Simulation {
   readonly #history = new History();
   readonly #workload: Workload;
   readonly #faults: Faults;
-  /** When a machine that is down starts again. */
+  /** The time at which each stopped machine restarts. */
   readonly #bootAtMs = new Map<Machine, number>();
   #steps = 0;
   #trace = 0;
-  /** Starts under way, by the life they belong to: a machine that is killed meanwhile is not starting any more. */
+  /** The `life` of each start in progress. Killing a machine changes its `life`, which invalidates the entry. */
   readonly #booting = new Map<Machine, number>();
   readonly #pages = new PageChecker();
   readonly #model = new LogModel();
@@ -100,7 +103,7 @@ class Simulation {
     this.#onNote = onNote;
     const random = this.#random = new SeededRandom(seed);
     const plan = this.#plan = planOf(seed);
-    // What the plan was drawn from.
+    // Skip the generator that `planOf` used.
     random.fork();
     const cluster = this.#cluster = new SimCluster(random.fork(), plan);
     if (plan.hasExecutorTrouble) cluster.executorTrouble = new SeededRandom(seed);
@@ -173,7 +176,7 @@ class Simulation {
     await this.#until("create tables", this.#workload.prepare());
   }
 
-  /** A step of the clock, and what an operator does: starts what has ended. */
+  /** Advances the clock by one step and restarts stopped machines, as an operator would. */
   async #step(): Promise<void> {
     this.#steps++;
     const nowMs = this.#cluster.clock.nowMs();
@@ -183,7 +186,7 @@ class Simulation {
         this.#note(`machine ${machine.slot}: ended, ${machine.fatal?.message ?? "no power"}`);
         this.#mustBeExpected(machine);
         this.#cluster.kill(machine);
-        // The answer to who removed it was lost, the removal was not.
+        // The removal succeeded, but its response was lost.
         if (wasRemoved(machine.fatal)) {
           machines.splice(machines.indexOf(machine), 1);
           continue;
@@ -223,7 +226,7 @@ class Simulation {
   async #heal(): Promise<void> {
     this.#faults.healAll();
     this.#workload.end();
-    // No older version can join while the log has a branch or a rollback.
+    // An older version cannot join while the Raft log contains a branch or a rollback.
     if (hasPast(this.#plan)) this.#cluster.network.versions.clear();
     await this.#until("answer everybody", () => {
       this.#faults.healAll();
@@ -240,7 +243,7 @@ class Simulation {
     if (hasProcedures(this.#plan)) {
       const [first] = this.#cluster.machines;
       await this.#again("run timers and do jobs", () => this.#workload.endProcedures(first as Machine));
-      // The list of databases with procedures follows.
+      // Wait for the list of databases with procedures to catch up.
       await this.#pass(SETTLED_MS);
     }
     await this.#fillLogs();
@@ -255,10 +258,10 @@ class Simulation {
     await this.#until("be ready after the probe", () => this.#allReady());
   }
 
-  /** Whatever a machine was made, it becomes what it was, with everything. */
+  /** Makes every machine an up-to-date voter again. */
   async #makeVoters(): Promise<void> {
     if (this.#plan.faults.change_role === 0) return;
-    // What was asked for under faults is done or given up by then.
+    // Wait until the requests sent during the faults have completed or timed out.
     await this.#pass(ADMIN_MS_MAX);
     for (const machine of this.#cluster.machines) {
       await this.#until(
@@ -272,13 +275,13 @@ class Simulation {
     await this.#until("be ready with all votes", () => this.#allReady());
   }
 
-  /** Databases that nobody writes any more must not hold the log, whatever befell them. */
+  /** Checks that idle databases do not block log compaction, whatever faults they went through. */
   async #fillLogs(): Promise<void> {
     const { machines } = this.#cluster;
     const { logBytesMax = Infinity } = this.#plan.tuning;
     if (logBytesMax > FILLED_LOG_BYTES_MAX) return;
     const fill = (table: number): Promise<unknown> => {
-      // It may be there already: a leader that found a rotten entry may have died behind it.
+      // The table may already exist: a leader may have committed it and then exited on a corrupt entry.
       const sql = `CREATE TABLE IF NOT EXISTS t${table} AS SELECT randomblob(${FILLER_BYTES}) AS filler`;
       return this.#again(
         "fill its logs",
@@ -287,7 +290,8 @@ class Simulation {
     };
     const count = Math.ceil(logBytesMax / FILLER_BYTES);
     for (let table = 0; table < count; table++) await fill(table);
-    // Who was away may get all of it at once. Its log lets go with the next entry, which says that those are durable.
+    // A lagging node may receive all entries in one batch. It can compact its log only after the next entry
+    // reports them as durable.
     const indexes = () => machines.map(({ node }) => node === undefined ? -1 : metric(node, "commit_index"));
     await this.#until("publish everything everywhere", () => new Set(indexes()).size === 1);
     await fill(count);
@@ -298,14 +302,17 @@ class Simulation {
     );
   }
 
-  /** A node looks for room every second while its disk is full. */
+  /**
+   * Also waits for `disk_full` to clear, because a node with a full disk checks for free space only once per
+   * second.
+   */
   #allReady(): boolean {
     return this.#cluster.machines.every(({ isUp, node }) =>
       isUp && node?.isReady() === true && metric(node, "disk_full") === 0
     );
   }
 
-  /** Steps until the condition holds or the promise is settled; a healthy cluster gets there. */
+  /** Steps until the condition holds or the promise settles. A healthy cluster must always get there. */
   async #until<T>(what: string, goal: (() => boolean) | Promise<T>): Promise<void> {
     let isDone = false;
     let failure: unknown;
@@ -366,8 +373,9 @@ class Simulation {
   }
 
   /**
-   * A page that rotted may be met first here; it is repaired meanwhile. Clients may be gone that have the writer of a database, or wait
-   * for it: time limits free it from one after the other.
+   * Retries an action that can fail for a while on a healthy cluster. The action may be the first to read a
+   * corrupt page, which is then repaired. Disconnected clients may also hold or wait for a write lock until
+   * each one times out.
    */
   async #again<T>(what: string, action: () => Promise<T>): Promise<T> {
     for (let attempt = 1;; attempt++) {
@@ -383,7 +391,10 @@ class Simulation {
     }
   }
 
-  /** A keyed write happened once if it was acknowledged, at most once in any case (promise 5). */
+  /**
+   * Checks that a write with an idempotency key ran at most once, and exactly once if it was acknowledged
+   * (promise 5).
+   */
   async #checkOnce(machine: Machine, database: string): Promise<void> {
     const { rows } = await this.#rows(machine, database, "SELECT item, count(*) FROM once GROUP BY item");
     const counts = new Map(rows as [number, number][]);
@@ -415,7 +426,7 @@ class Simulation {
     }
   }
 
-  /** Every node holds the same bytes (promise 4), and SQLite finds them sound. */
+  /** Checks that every node has identical bytes (promise 4) and that they pass SQLite's integrity check. */
   async #checkBytes(database: string): Promise<void> {
     let expected: { sum: number; slot: number } | undefined;
     const isKnown = DATABASES.some((name) => name === database);
@@ -453,7 +464,7 @@ class Simulation {
     return await this.#again("give a backup", read);
   }
 
-  /** Logs that hold the same index hold the same entry there, and the same history before it. */
+  /** Checks that all logs agree on the term and running hash of each recently committed entry. */
   async #checkLogs(): Promise<void> {
     const known = new Map<number, { term: number; hash: number; slot: number }>();
     for (const { node, slot } of this.#cluster.machines) {

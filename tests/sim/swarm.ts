@@ -31,7 +31,7 @@ const CLUSTER_FAULTS = [
   "change_role",
 ] as const;
 type ClusterFault = (typeof CLUSTER_FAULTS)[number];
-/** What can go wrong in a step. */
+/** The faults that a step can inject. */
 export const FAULTS = [...CLUSTER_FAULTS, ...STORE_FAULTS] as const;
 export type Fault = (typeof FAULTS)[number];
 
@@ -57,18 +57,18 @@ const FIRST_OPERATIONS = [
   "quota",
   "mount",
 ] as const;
-/** A run has them, or neither procedures nor timers. */
+/** A run without any of these operations has no procedures or timers. */
 const PROCEDURE_OPERATIONS = ["call", "add_job", "work", "deploy"] as const;
-/** What they are told is compared with a model of the log. */
+/** The results of these operations are compared with a model of the Raft log. */
 const PAST_OPERATIONS = ["reshape", "backup_as_of", "restore_as_of", "branch", "rollback"] as const;
 export const OPERATIONS = [...FIRST_OPERATIONS, ...PROCEDURE_OPERATIONS, ...PAST_OPERATIONS] as const;
 export type Operation = (typeof OPERATIONS)[number];
 
-/** Disks that lose what they had called durable. */
+/** Faults that destroy data after it was synced. */
 const SPOILING = ["bit_rot", "misdirected_write", "lost_write"] as const satisfies readonly Fault[];
-/** Members that have no copy any more, or are not sent one. */
+/** Faults that remove a node's copy of the data or stop replicating to it. */
 const TAKES_COPIES = ["wipe", "change_role"] as const satisfies readonly Fault[];
-/** With one machine they would be the end. */
+/** Faults that a single-node cluster cannot survive. */
 const NEEDS_OTHERS = [
   "wipe",
   "add_member",
@@ -77,50 +77,59 @@ const NEEDS_OTHERS = [
   "disk_full",
   ...SPOILING,
 ] as const;
-/** Slow or rare by nature: a run has few of them or none. */
+/** Faults that are slow or rare in practice. Their weights are capped. */
 const RARE = ["crash_all", "wipe", "add_member", "remove_member", "disk_full", ...SPOILING] as const;
 
-/** Longer than a claim of the archive lasts, with the longest way of a request to the store. */
+/** This exceeds the archive lease duration plus the longest delay of a store request. */
 const MERGED_KEEP_MS = 2_500;
 
-/** Every run has these, on top of what it draws. */
+/** The weights that every run adds to its random ones. */
 const ALWAYS: Partial<Record<Operation, number>> = { put: 4, get: 3, append: 4, list: 2 };
 
 export type ArchivePlan = Required<Omit<ArchiveOptions, "store" | "sites">>;
 
-/** One run, drawn from its seed: every run has another mix, because bugs hide behind mixes (swarm testing). */
+/**
+ * The configuration of one run, generated from its seed. Each run enables different features, because one
+ * feature can mask a bug in another (swarm testing).
+ */
 export interface Plan {
   readonly machines: number;
-  /** Steps of the clock under faults. */
+  /** The number of steps during which faults are injected. */
   readonly steps: number;
-  /** Chance of a fault in a step. */
+  /** The probability of a fault in each step. */
   readonly faultChance: number;
   readonly faults: Readonly<Record<Fault, number>>;
-  /** Chance that a client begins an operation in a step. */
+  /** The probability that a client starts an operation in each step. */
   readonly operationChance: number;
   readonly operations: Readonly<Record<Operation, number>>;
-  /** Operations that may be under way at once. */
+  /** The maximum number of concurrent operations. */
   readonly concurrency: number;
   readonly keys: number;
   readonly downMsMax: Milliseconds;
   readonly tuning: NodeTuning;
-  /** Leader leases; 0: off. */
+  /** The leader lease duration, or 0 to disable leases. */
   readonly leaseMs: Milliseconds;
-  /** Chance that a machine loses power right after it granted a vote: the worst moment, and a rare one by itself. */
+  /**
+   * The probability that a machine loses power just after granting a vote. Random crashes rarely hit this
+   * critical window.
+   */
   readonly crashAfterVoteChance: number;
-  /** A larger transaction takes several entries: of one page, of a few, or hardly ever. */
+  /**
+   * A larger transaction is split into several entries. The generated values give one page per entry, a few
+   * pages, or almost no splitting.
+   */
   readonly entryBytesMax: number;
-  /** Transactions begin on any machine, and the leader holds them. */
+  /** Whether write transactions may begin on a follower, which forwards them to the leader. */
   readonly hasRemoteTransactions: boolean;
-  /** Executors stand still, or die. */
+  /** Whether executors may stall or crash. */
   readonly hasExecutorTrouble: boolean;
-  /** Half of the members speak an older version of their protocol. */
+  /** Whether half of the nodes use an older peer protocol version. */
   readonly hasOlderMembers: boolean;
-  /** Left out: there is no archive. */
+  /** Omitted if the run has no archive. */
   readonly archive?: ArchivePlan;
 }
 
-/** What a plan leaves out never happens in its run; about half is left out. */
+/** Draws a weight for each name. About half get 0 and never occur in the run. */
 function drawWeights<K extends string>(
   random: SeededRandom,
   names: readonly K[],
@@ -131,12 +140,12 @@ function drawWeights<K extends string>(
   return weights;
 }
 
-/** Whatever is added is drawn last: then the rest of a seed's plan stays as it was. */
+/** Generates a plan. Add new draws at the end, so that the rest of each seed's plan stays the same. */
 export function drawPlan(random: SeededRandom): Plan {
   const machines = random.pick([1, 3, 3, 3, 3, 3, 5]);
   const first = drawWeights(random, FIRST_OPERATIONS);
   for (const [name, weight] of Object.entries(ALWAYS)) first[name as keyof typeof first] += weight;
-  // It keeps all others waiting.
+  // A mount blocks all other writers, so keep it rare.
   first.mount = Math.min(first.mount, 1);
   const plan = {
     machines,
@@ -162,7 +171,7 @@ export function drawPlan(random: SeededRandom): Plan {
     hasExecutorTrouble: random.chance(0.5),
     hasOlderMembers: random.chance(0.3),
   };
-  // Members that know no procedures keep them off.
+  // Procedures are disabled while any node is too old to support them.
   const hasProcedures = random.chance(0.6) && !plan.hasOlderMembers;
   const later = drawWeights(random, PROCEDURE_OPERATIONS);
   for (const name of PROCEDURE_OPERATIONS) if (!hasProcedures) later[name] = 0;
@@ -175,7 +184,7 @@ export function drawPlan(random: SeededRandom): Plan {
   };
 }
 
-/** Copies of databases, their past, and an archive. */
+/** Draws the part of the plan that covers branches, point-in-time recovery and the archive. */
 function drawPast(random: SeededRandom) {
   const isIn = random.chance(0.35);
   const hasArchive = isIn && random.chance(0.8);
@@ -198,12 +207,12 @@ export function drawArchive(random: SeededRandom): ArchivePlan {
   };
 }
 
-/** The run needs a model of the log. */
+/** Whether the run needs a model of the Raft log. */
 export function hasPast({ archive, operations }: Plan): boolean {
   return archive !== undefined || PAST_OPERATIONS.some((name) => operations[name] > 0);
 }
 
-/** Databases have a module with a timer. */
+/** Whether the databases get a module with a timer. */
 export function hasProcedures({ operations }: Plan): boolean {
   return PROCEDURE_OPERATIONS.some((name) => operations[name] > 0);
 }
@@ -211,18 +220,18 @@ export function hasProcedures({ operations }: Plan): boolean {
 function drawFaults(random: SeededRandom, machines: number): Record<ClusterFault, number> {
   const faults = drawWeights(random, CLUSTER_FAULTS);
   for (const fault of RARE) faults[fault] = Math.min(faults[fault], 2);
-  // Together they take more copies than a majority can spare.
+  // Combined, these two groups of faults could destroy a majority of the copies.
   const excluded = machines === 1 ? NEEDS_OTHERS : random.chance(0.5) ? SPOILING : TAKES_COPIES;
   for (const fault of excluded) faults[fault] = 0;
   return faults;
 }
 
-/** Whether a disk may lose what it had called durable. */
+/** Whether a disk may lose data after it was synced. */
 export function spoilsDisks(faults: Plan["faults"]): boolean {
   return SPOILING.some((fault) => faults[fault] > 0);
 }
 
-/** A name, as often as its weight says; undefined when none has any. */
+/** Picks a name with a probability proportional to its weight. Returns undefined if all weights are 0. */
 export function draw<K extends string>(
   random: SeededRandom,
   weights: Readonly<Record<K, number>>,

@@ -14,10 +14,9 @@ export interface TransactionSite {
   readonly pause: (ms: Milliseconds) => Promise<void>;
 }
 
-/** How long a client waits for an answer. */
 const TIMEOUT_MS: Milliseconds = 3_000;
 
-/** What a client asks of a transaction; it is lost with the life of its machine. */
+/** A client's handle on a transaction. It becomes invalid when the machine stops. */
 interface OpenTransaction {
   readonly ask: <T>(request: (transaction: Transaction) => Promise<T>) => Promise<T>;
   readonly rowsOf: (sql: string) => Promise<unknown[][]>;
@@ -36,7 +35,8 @@ async function begin(
       metric(machine.node, "is_leader") === 0;
     if (isRemote) history.count("remote transaction");
   };
-  // The machine may be lost before it answers, and the leader holds the transaction all the same.
+  // Count before the request too: the leader may hold the transaction even if this machine crashes before
+  // responding.
   countRemote();
   const transaction = await clients.ask(
     machine,
@@ -55,7 +55,7 @@ async function begin(
   return { ask, rowsOf, transaction };
 }
 
-/** @param settle hears what became of it */
+/** @param settle receives the outcome of the commit */
 async function commit(
   ask: OpenTransaction["ask"],
   timeoutMs: Milliseconds,
@@ -72,10 +72,9 @@ async function commit(
 }
 
 /**
- * A transaction over several requests: a group of rows in several parts and an item of the list. It is committed, rolled back
- * or abandoned. Until then nobody sees it, and it sees nobody else.
- *
- * @throws NodeError, Lost; Error when it was shown what it must not see
+ * Runs an interactive transaction that inserts a group of rows in several statements and appends a list item.
+ * It then commits, rolls back or is abandoned. Until then it must be isolated from all other clients.
+ * @throws NodeError, Lost; Error if isolation was violated
  */
 export async function runTransaction(
   site: TransactionSite,
@@ -96,7 +95,7 @@ export async function runTransaction(
   const settle = (fate: Fate, index?: number): void => {
     for (const write of writes) history.answer(write, fate, index);
   };
-  // Nothing is there before the commit was asked for, whatever becomes of the transaction.
+  // The writes cannot take effect before the commit is requested.
   settle("no");
   try {
     const before = await rowsOf("SELECT item FROM list ORDER BY id");
@@ -118,10 +117,10 @@ export async function runTransaction(
     throw error;
   }
   const end = random.next();
-  // Nobody comes back to it: the node gives it up by itself when somebody else has waited for long enough.
+  // Abandon the transaction. The node rolls it back once another writer has waited long enough.
   while (end < 0.05 && transaction.isOpen && machine.life === life && machine.isUp) {
     const probe = clients.write(machine, database, ["DELETE FROM kv WHERE key = 'probe'"]);
-    // The leader may hold it and have given it up: then the commit hears of it.
+    // The leader may have rolled back a forwarded transaction, in which case the commit fails.
     if (await probe.then(() => true, () => pause(500))) break;
   }
   if (!transaction.isOpen) return;
@@ -130,10 +129,9 @@ export async function runTransaction(
 }
 
 /**
- * Begins as plain BEGIN does, reads a part of the list, thinks, and appends an item on these grounds: `check_list.ts` tells whether
- * they still held. Some only read, on any machine.
- *
- * @throws NodeError, Lost; Error when it was shown what it must not see
+ * Begins a deferred transaction, reads part of the list, pauses, and appends an item. `check_list.ts` later
+ * verifies that the read was still valid. Some transactions only read, and those run on any machine.
+ * @throws NodeError, Lost; Error if isolation was violated
  */
 export async function readThenWrite(
   site: TransactionSite,

@@ -25,24 +25,27 @@ const TABLES = [
   "CREATE TABLE once (item INTEGER)",
   "CREATE TABLE groups (number INTEGER, n INTEGER, filler BLOB)",
 ];
-/** With parameters, so that nodes come to know the texts. */
+/** These statements use parameters so that nodes see the same SQL repeatedly and cache it. */
 const PUT = "INSERT INTO kv VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const adding = (item: number): Statement => ({ sql: `INSERT INTO once VALUES (${item})`, parameters: [] });
 const GET = "SELECT value FROM kv WHERE key = ?";
 const APPEND = "INSERT INTO list (item) VALUES (?)";
-/** A client gives a keyed write up after this many attempts; its fate is then unknown. */
+/** A client abandons a write with an idempotency key after this many attempts, leaving its outcome unknown. */
 const ATTEMPTS_MAX = 6;
 
-/** Clocks of machines go at 0.96 to 1.04 times the right rate. */
+/** Machine clocks run at 0.96 to 1.04 times the true rate. */
 const CLOCK_RATIO_MAX = 1.05;
 
-/** Clocks jump by an hour at most. */
+/** This is enough to expire every job lease, because clocks jump by at most an hour. */
 const LEASES_END_MS = 3 * 3_600_000;
 
-/** Operations beside the ordinary ones while leadership is disputed: those may all hang by then. */
+/**
+ * The number of extra operations allowed while two nodes claim leadership, when all ordinary operations may
+ * be blocked.
+ */
 const DISPUTE_OPERATIONS_MAX = 40;
 
-/** Clients that ask any node, note what they hear, and never wait for each other. */
+/** Independent clients that send requests to random nodes and record the responses. */
 export class Workload {
   readonly clients = new Clients();
   readonly procedures: ProcedureClients;
@@ -77,12 +80,12 @@ export class Workload {
     return this.#open.size;
   }
 
-  /** Clients begin nothing new and do not try again. */
+  /** Stops new operations and retries. */
   end(): void {
     this.#isEnding = true;
   }
 
-  /** On a healthy cluster, before anything else. */
+  /** Creates the tables. Call this first, on a healthy cluster. */
   async prepare(): Promise<void> {
     for (const database of DATABASES) {
       for (const sql of TABLES) {
@@ -94,10 +97,13 @@ export class Workload {
     }
   }
 
-  /** On a healthy cluster, after everything else: timers still run, no job is lost, and nothing is counted twice. */
+  /**
+   * Checks that timers still run, no job was lost, and nothing was counted twice. Call this last, on a
+   * healthy cluster.
+   */
   async endProcedures(machine: Machine): Promise<void> {
     for (const database of DATABASES) await this.procedures.ticked(machine, database);
-    // Leases end by the wall clock, which may have jumped.
+    // Job leases expire by the wall clock, which may have jumped.
     for (const each of this.#cluster.machines) each.wallSkewMs = LEASES_END_MS;
     for (const database of DATABASES) {
       await this.procedures.finishAll(machine, database);
@@ -110,7 +116,7 @@ export class Workload {
     }
   }
 
-  /** One step: some client may begin something. */
+  /** Runs one step, in which a client may start an operation. */
   step(): void {
     this.clients.step();
     if (this.#failure !== undefined) throw this.#failure;
@@ -123,7 +129,10 @@ export class Workload {
     if (operation !== undefined && machine !== undefined) this.#begin(operation, machine);
   }
 
-  /** While two believe they lead, only one of them may answer: the moment is short, so clients use it. */
+  /**
+   * While two nodes claim leadership, only one may serve requests. That window is short, so send requests to
+   * both whenever it occurs.
+   */
   #askLeaders(): void {
     const [newest, ...others] = this.#cluster.leaders;
     const oldest = others.at(-1);
@@ -225,7 +234,7 @@ export class Workload {
     }
   }
 
-  /** Where a transaction that writes begins. */
+  /** Returns the machine on which a write transaction begins. */
   #holder(machine: Machine): Machine {
     return this.#plan.hasRemoteTransactions ? machine : this.#cluster.leaders[0] ?? machine;
   }
@@ -237,7 +246,7 @@ export class Workload {
     await this.clients.ask(machine, (node) => node.cancel(database, id));
   }
 
-  /** Or none: 0 stands for no limit, and without their database there are no settings. */
+  /** Sets random quotas, where 0 means unlimited, or occasionally removes all quotas. */
   async #setQuota(machine: Machine, database: string): Promise<void> {
     const random = this.#random;
     if (random.chance(0.2)) return await this.liftQuotas(machine);
@@ -253,7 +262,7 @@ export class Workload {
 
   async liftQuotas(machine: Machine): Promise<void> {
     if (hasProcedures(this.#plan)) {
-      // The settings also say which databases have timers.
+      // Keep the settings database, because it also lists the databases that have timers.
       await this.clients.write(machine, SETTINGS_DATABASE, [CREATE_QUOTAS, "DELETE FROM quotas"]);
       return;
     }
@@ -264,7 +273,7 @@ export class Workload {
     }
   }
 
-  /** Asks for the write and notes its fate; an error goes on to the caller. */
+  /** Awaits the write and records its outcome. Errors are rethrown. */
   async #noted(noted: Write, write: Promise<{ index: number }>): Promise<number> {
     try {
       const { index } = await write;
@@ -330,7 +339,7 @@ export class Workload {
     return items;
   }
 
-  /** Level `index`: what this client has written is there, on any node. */
+  /** Checks that a client can read its own write on any node at the `index` level. */
   async #readOwn(machine: Machine, database: string): Promise<void> {
     const value = this.#history.nextValue();
     const noted = this.#history.ask({ database, kind: "append", key: "", value });
@@ -346,9 +355,8 @@ export class Workload {
   }
 
   /**
-   * With a key: asked again, anywhere, until the answer is definite.
-   *
-   * @param statement adds an item to the table `once`
+   * Sends a write with an idempotency key, and retries it on random nodes until the outcome is known.
+   * @param statement returns a statement that inserts an item into the `once` table
    */
   async #once(first: Machine, database: string, statement: (item: number) => Statement): Promise<void> {
     const value = this.#history.nextValue();
@@ -372,7 +380,7 @@ export class Workload {
     }
   }
 
-  /** A transaction of many rows: all of them or none. */
+  /** Inserts many rows in one transaction, to test atomicity. */
   async #group(machine: Machine, database: string): Promise<void> {
     const number = this.#history.nextValue();
     const size = this.#random.integer(2, 30);
@@ -383,7 +391,7 @@ export class Workload {
     await this.#noted(noted, this.clients.write(machine, database, [sql]));
   }
 
-  /** A view that is read slowly, while others write and checkpoint, shows one moment. */
+  /** Checks that a slow backup is a consistent snapshot despite concurrent writes and checkpoints. */
   async #backup(machine: Machine, database: string): Promise<void> {
     const askedAt = this.#history.tick();
     const { chunks, index } = await this.clients.ask(machine, (node) => node.backup(database, 3_000));
@@ -411,7 +419,7 @@ export class Workload {
     this.#history.reads.push({ ...read, kind: "list", key: "", value: undefined });
   }
 
-  /** What this node shows, old as it may be, is right for its index. */
+  /** Reads locally. The result may be stale, but must be correct for its index. */
   async #readHere(machine: Machine, database: string): Promise<void> {
     const known = this.#history.writes.findLast((write) => write.index !== undefined)?.index ?? 1;
     const index = this.#random.integer(Math.max(1, known - 10), known + 1);
@@ -422,7 +430,7 @@ export class Workload {
     );
   }
 
-  /** A page as a member would give it to another one: one that was seen before, or any. */
+  /** Fetches a previously seen or random page with the peer call that nodes use for repairs. */
   async #page(machine: Machine, database: string): Promise<void> {
     const { known } = this.#pages;
     const about = await this.clients.ask(machine, (node) => node.describeDatabase(database));
@@ -451,7 +459,7 @@ export class Workload {
     }
   }
 
-  /** What was shown once at an index is what that index shows ever after. */
+  /** Checks that reading as of an index returns the same result as an earlier read at that index. */
   async #asOf(machine: Machine): Promise<void> {
     const lists = this.#history.reads.filter(({ kind }) => kind === "list");
     if (lists.length === 0) return;

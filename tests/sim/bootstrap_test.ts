@@ -70,7 +70,7 @@ class Founding {
   }
 }
 
-Deno.test("three machines with the same command line found one cluster, whatever happens on the way", async () => {
+Deno.test("three machines with the same command line bootstrap one cluster despite faults", async () => {
   for (let seed = 1; seed <= 25; seed++) {
     try {
       await new Founding(seed).run();

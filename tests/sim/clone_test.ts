@@ -5,6 +5,6 @@ Deno.test("simulateClone(): a seed is reproducible", async () => {
   deepStrictEqual(await simulateClone(1), await simulateClone(1));
 });
 
-Deno.test("simulateClone(): the archive never mixes a cluster and its copy", async () => {
+Deno.test("simulateClone(): the archive never mixes the histories of a cluster and its copy", async () => {
   await simulateClones([2, 3, 4, 5]);
 });

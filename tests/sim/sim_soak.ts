@@ -32,11 +32,11 @@ const FEATURES = [
   "archive file of a deposed leader",
 ];
 
-Deno.test("simulate(): runs that once found something are sound (promises 1, 2, 3, 4, 5, 6)", async () => {
+Deno.test("simulate(): recorded regressions pass (promises 1, 2, 3, 4, 5, 6)", async () => {
   await simulateAll(REGRESSIONS.keys());
 });
 
-Deno.test("simulate(): a fixed set of seeds is sound, and reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
+Deno.test("simulate(): a fixed set of seeds passes and reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
   const counts = await simulateAll(SEEDS);
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);

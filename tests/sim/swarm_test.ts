@@ -5,7 +5,7 @@ import { FAULTS, OPERATIONS, type Plan } from "./swarm.ts";
 
 const SEEDS = Array.from({ length: 1_000 }, (_, i) => i + 500_000);
 
-Deno.test("drawPlan() leaves each fault, operation and feature out of some runs, and puts it into others, whatever the seed's size", () => {
+Deno.test("drawPlan() enables each fault, operation and feature in some runs but not all, for small and large seeds", () => {
   const features: Record<string, (plan: Plan) => boolean> = {
     "leader leases": (plan) => plan.leaseMs > 0,
     "remote transactions": (plan) => plan.hasRemoteTransactions,
@@ -28,7 +28,7 @@ Deno.test("drawPlan() leaves each fault, operation and feature out of some runs,
   }
 });
 
-Deno.test("planOf() gives a recorded seed its recorded plan", () => {
+Deno.test("planOf() returns the recorded plan for a recorded seed", () => {
   const { machines, steps, hasOlderMembers, faults, leaseMs } = planOf(1_322_682);
   deepStrictEqual([machines, steps, hasOlderMembers, leaseMs], [3, 960, true, 250]);
   deepStrictEqual([faults.crash, faults.isolate], [9, 0]);

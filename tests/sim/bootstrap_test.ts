@@ -34,7 +34,7 @@ class Founding {
     }
     for (const { disk } of this.#cluster.machines) disk.crashAtOperation(undefined);
     for (let step = 0; !this.#isDone; step++) {
-      ok(step < STEPS_MAX, "They found no cluster");
+      ok(step < STEPS_MAX, "The machines did not bootstrap a cluster");
       await this.#step(1);
     }
     let clusters = new Set<string | undefined>();

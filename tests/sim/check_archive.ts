@@ -121,10 +121,10 @@ export class ArchiveChecker {
         file.first <= last && last < file.last && file.writtenMs <= nowMs - mergedKeepMs
       );
       const hasEnds = (after[0]?.last ?? Infinity) < last && last < (after.at(-1)?.last ?? 0);
-      if (!isMerged || !hasEnds) throw new Error(`The state of ${name} is lost with ${names.join(", ")}`);
+      if (!isMerged || !hasEnds) throw new Error(`Removing ${names.join(", ")} lost the state of ${name}`);
     }
     if (wasDropped && !this.#isDropped(database)) {
-      throw new Error(`Database ${database} is not dropped any more without ${names.join(", ")}`);
+      throw new Error(`Removing ${names.join(", ")} brought back the dropped database ${database}`);
     }
   }
 
@@ -156,7 +156,7 @@ export class ArchiveChecker {
           database,
           index,
           sums,
-          `What the archive restores with ${JSON.stringify(options)}`,
+          `The restore with ${JSON.stringify(options)}`,
         );
       };
       await mustBe(this.#model.index, {});

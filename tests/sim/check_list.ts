@@ -13,12 +13,12 @@ export function checkList(history: History, database: string, final: readonly nu
     history.writes.filter((write) => write.kind === "append" && write.database === database)
       .map((write) => [write.value, write]),
   );
-  if (new Set(final).size !== final.length) throw new Error(`${what} holds an item twice: ${final}`);
+  if (new Set(final).size !== final.length) throw new Error(`${what} contains a duplicate item: ${final}`);
   for (const item of final) {
     const append = appends.get(item);
-    if (append === undefined) throw new Error(`${what} holds ${item}, which nobody appended`);
+    if (append === undefined) throw new Error(`${what} contains ${item}, which no client appended`);
     if (append.fate === "no") {
-      throw new Error(`${what} holds ${item}, whose writer heard that nothing happened`);
+      throw new Error(`${what} contains ${item}, although its append was reported as not committed`);
     }
   }
   const places = new Map(final.map((item, place) => [item, place]));
@@ -48,7 +48,7 @@ function checkGrounds(what: string, appends: readonly Write[], final: readonly n
 
 function checkBeginning(what: string, { items, index }: Read, final: readonly number[]): void {
   if (items.every((item, i) => item === final[i])) return;
-  throw new Error(`${what} showed ${items} at index ${index}, which is no beginning of ${final}`);
+  throw new Error(`${what} returned ${items} at index ${index}, which is not a prefix of ${final}`);
 }
 
 /** Checks that a read at an index returns exactly the writes up to that index (promises 2 and 4). */

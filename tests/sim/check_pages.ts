@@ -27,7 +27,7 @@ export class PageChecker {
       this.known.push(page);
     } else if (first.sum !== sum) {
       throw new Error(
-        `Page ${pageNumber} of ${database} at index ${index} has other bytes in ${who} than in ${first.who}`,
+        `Page ${pageNumber} of ${database} at index ${index} differs between ${who} and ${first.who}`,
       );
     }
   }

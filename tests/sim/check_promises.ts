@@ -69,7 +69,7 @@ export class PromiseChecker {
     }
     if (!isSameTerm || hintIndex >= known.index || this.#mayForget) return;
     throw new Error(
-      `Member ${from} has no more than entry ${hintIndex} after it acknowledged ${known.index} in term ${term}`,
+      `Node ${from} ends at entry ${hintIndex}, but it acknowledged ${known.index} in term ${term}`,
     );
   }
 
@@ -94,7 +94,7 @@ export class PromiseChecker {
   #checkHistory({ hashes }: Leadership, { from, term }: Message, index: LogIndex, hash: number): void {
     const committed = this.#committed.get(index);
     if (committed !== undefined && committed.term <= term && committed.hash !== hash) {
-      throw new Error(`Leader ${from} sends another entry ${index} than the one that was committed`);
+      throw new Error(`Leader ${from} sent an entry ${index} that differs from the committed one`);
     }
     hashes.set(index, hash);
   }

@@ -26,7 +26,9 @@ export function checkRegister(history: History, database: string, key: string): 
   const seen = new Set(gets.map(({ value }) => value));
   for (const put of puts) {
     if (put.fate === "no" && seen.has(put.value)) {
-      throw new Error(`Key ${database}/${key} shows ${put.value}, whose writer heard that nothing happened`);
+      throw new Error(
+        `Key ${database}/${key} returned ${put.value}, although that put was reported as not committed`,
+      );
     }
   }
   // A put with an unknown outcome can be ignored if no get returned its value.

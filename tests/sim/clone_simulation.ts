@@ -278,7 +278,7 @@ class CloneSimulation {
     let isPending = false;
     for (let passedMs = 0; outcome === undefined; passedMs += STEP_MS) {
       if (passedMs > WAIT_MS_MAX) {
-        throw new Error(`The ${side.name} does not ${what}: ${failure}`, { cause: failure });
+        throw new Error(`The ${side.name} failed to ${what}: ${failure}`, { cause: failure });
       }
       const [machine] = side.cluster.leaders;
       if (machine !== undefined && !isPending) {
@@ -294,7 +294,7 @@ class CloneSimulation {
   async #until(what: string, condition: () => Promise<boolean>): Promise<void> {
     const untilMs = this.#original.cluster.clock.nowMs() + WAIT_MS_MAX;
     while (!await condition()) {
-      if (this.#original.cluster.clock.nowMs() > untilMs) throw new Error(`The clusters do not ${what}`);
+      if (this.#original.cluster.clock.nowMs() > untilMs) throw new Error(`The clusters failed to ${what}`);
       await this.#pass(100);
     }
   }

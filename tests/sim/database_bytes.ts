@@ -15,7 +15,7 @@ export function readList(
     const database = new DatabaseSync(path, { readOnly: true });
     try {
       const [row] = database.prepare("PRAGMA integrity_check").all() as { integrity_check: string }[];
-      const integrity = row?.integrity_check ?? "no answer";
+      const integrity = row?.integrity_check ?? "no result";
       if (integrity !== "ok") return { integrity, items: [] };
       const tables = database.prepare("SELECT name FROM sqlite_schema WHERE name = 'list'").all();
       if (tables.length === 0) return { integrity, items: [] };

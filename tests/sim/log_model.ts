@@ -68,7 +68,9 @@ export class LogModel {
   /** @param what describes the checked data in the error message */
   mustHave(name: string, index: LogIndex, sums: PageSums | undefined, what: string): void {
     const difference = differenceOf(sums, this.stateAt(name, index)?.sums);
-    if (difference !== undefined) throw new Error(`${what} is not ${name} at index ${index}: ${difference}`);
+    if (difference !== undefined) {
+      throw new Error(`${what} does not match ${name} at index ${index}: ${difference}`);
+    }
   }
 
   /** Queues a check, which runs in order once the model reaches the index. `follow` throws any error from it. */
@@ -80,7 +82,7 @@ export class LogModel {
   mustHaveCheckedAll(): void {
     const [first] = this.#checks;
     if (first === undefined) return;
-    throw new Error(`Index ${first.index} was shown, and the logs have ${this.#index} committed entries`);
+    throw new Error(`A client saw index ${first.index}, but only ${this.#index} entries are committed`);
   }
 
   /** Applies newly published entries. Call this on every step, before the logs are compacted. */
@@ -196,5 +198,5 @@ function differenceOf(
   if (found === undefined) return "it is missing";
   if (found.length !== expected.length) return `it has ${found.length} pages instead of ${expected.length}`;
   const at = expected.findIndex((sum, at) => found[at] !== sum);
-  return at < 0 ? undefined : `page ${at + 1} of ${found.length} has other bytes`;
+  return at < 0 ? undefined : `page ${at + 1} of ${found.length} differs`;
 }

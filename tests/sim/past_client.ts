@@ -122,7 +122,7 @@ export class PastClients {
     ]);
     const mustHaveMoved = (from: string, to: string): void => {
       if (model.stateAt(from, index - 1)?.id === model.stateAt(to, index)?.id) return;
-      throw new Error(`The rollback at index ${index} has not made ${to} of ${from}`);
+      throw new Error(`The rollback at index ${index} did not rename ${from} to ${to}`);
     };
     model.check(index, () => {
       if (keepAs !== to) this.#mustHaveBeenFree(keepAs, index);
@@ -142,7 +142,7 @@ export class PastClients {
 
   #mustHaveBeenFree(name: string, index: LogIndex): void {
     if (this.#model.stateAt(name, index - 1)?.id === undefined) return;
-    throw new Error(`Database ${name} was replaced at index ${index}, and nobody had asked for that`);
+    throw new Error(`Database ${name} was replaced at index ${index}, although no client requested that`);
   }
 
   /** Checks that a new database matches its source at the requested point in time. */
@@ -194,7 +194,7 @@ export class PastClients {
   /** Checks that the machine's copy matches the model. */
   async #compare(machine: Machine, name: string): Promise<{ index: LogIndex; bytes: Uint8Array }> {
     const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
-    const what = `What machine ${machine.slot} has`;
+    const what = `The copy on machine ${machine.slot}`;
     this.#model.check(index, () => this.#model.mustHave(name, index, sumsOfFile(bytes), what));
     return { index, bytes };
   }

@@ -154,10 +154,10 @@ export class ProcedureClients {
     const { rows: [row] } = await this.#site.clients.rows(machine, database, sql);
     const [counter, counted, ticks, pointsInTime] = row as number[];
     if (counter !== counted) {
-      throw new Error(`Procedures have counted to ${counter} in ${database}, in ${counted} calls`);
+      throw new Error(`The counter in ${database} is ${counter} after ${counted} calls`);
     }
     if (ticks !== pointsInTime) {
-      throw new Error(`A timer of ${database} ran ${ticks} times for ${pointsInTime} moments`);
+      throw new Error(`A timer in ${database} ran ${ticks} times for ${pointsInTime} scheduled runs`);
     }
     await this.#checkJobs(machine, database);
   }
@@ -168,8 +168,8 @@ export class ProcedureClients {
     const ordered = new Set(rows.map(([item]) => item as number));
     const done = this.#done.get(database) ?? new Set();
     const lost = ordered.difference(done);
-    if (lost.size > 0) throw new Error(`Jobs of ${database} are lost: ${[...lost]}`);
+    if (lost.size > 0) throw new Error(`Jobs in ${database} were lost: ${[...lost]}`);
     const unknown = done.difference(ordered);
-    if (unknown.size > 0) throw new Error(`Nobody has added jobs of ${database}: ${[...unknown]}`);
+    if (unknown.size > 0) throw new Error(`Jobs in ${database} ran but were never enqueued: ${[...unknown]}`);
   }
 }

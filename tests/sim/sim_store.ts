@@ -57,7 +57,7 @@ export class SimStore {
         if (!this.#hits("lost_answers")) return isNew;
         // An S3 client would retry and find that the name already exists.
         if (this.#random.chance(0.5)) return await put();
-        throw failure("the answer was lost");
+        throw failure("the response was lost");
       },
       get: (name, range) => ask(() => memory.get(name, range)),
       async *list(prefix, after) {
@@ -70,7 +70,7 @@ export class SimStore {
         // S3 deletes each object independently.
         const done = this.#hits("lost_answers") ? names.filter(() => this.#random.chance(0.5)) : names;
         await ask(() => this.#remove(done, slot, cluster));
-        if (done !== names) throw failure("the answer was lost");
+        if (done !== names) throw failure("the response was lost");
       },
     };
   }
@@ -95,7 +95,7 @@ export class SimStore {
       this.#way(this.#clock, SLOW_WAY_MS_MAX).then(request).catch(() => {});
     }
     await this.#way(this.#clock);
-    const response = fails ? Promise.reject(failure("it does not answer")) : request();
+    const response = fails ? Promise.reject(failure("it did not respond")) : request();
     await response.catch(() => {});
     await this.#way(clock);
     return await response;

@@ -220,7 +220,7 @@ class Simulation {
   #mustBeExpected(machine: Machine): void {
     const { fatal } = machine;
     if (fatal === undefined || machine.disk.isDown || isExpected(fatal, this.#plan)) return;
-    throw new Error(`Machine ${machine.slot} ended itself: ${fatal.message}`, { cause: fatal });
+    throw new Error(`Machine ${machine.slot} exited unexpectedly: ${fatal.message}`, { cause: fatal });
   }
 
   async #heal(): Promise<void> {
@@ -228,7 +228,7 @@ class Simulation {
     this.#workload.end();
     // An older version cannot join while the Raft log contains a branch or a rollback.
     if (hasPast(this.#plan)) this.#cluster.network.versions.clear();
-    await this.#until("answer everybody", () => {
+    await this.#until("respond to all clients", () => {
       this.#faults.healAll();
       this.#workload.step();
       return this.#workload.openCount === 0;
@@ -323,11 +323,11 @@ class Simulation {
       });
     }
     for (let step = 0; typeof goal === "function" ? !goal() : !isDone; step++) {
-      if (step === LIVE_STEPS_MAX) throw new Error(`The cluster does not ${what}: ${this.#describe()}`);
+      if (step === LIVE_STEPS_MAX) throw new Error(`The cluster failed to ${what}: ${this.#describe()}`);
       await this.#step();
     }
     if (failure !== undefined) {
-      throw new Error(`The cluster does not ${what}: ${failure}`, { cause: failure });
+      throw new Error(`The cluster failed to ${what}: ${failure}`, { cause: failure });
     }
   }
 
@@ -422,7 +422,7 @@ class Simulation {
       if (count === 0 && fate === "ok" && !(mayBeDeleted && Number(key) % 2 === 0)) {
         throw new Error(`Group ${key} of ${database} was acknowledged and is lost`);
       }
-      if (count > 0 && fate === "no") throw new Error(`Group ${key} of ${database} was refused and is there`);
+      if (count > 0 && fate === "no") throw new Error(`Group ${key} of ${database} was rejected but exists`);
     }
   }
 
@@ -434,12 +434,12 @@ class Simulation {
       const { bytes, index } = await this.#backup(machine, database);
       if (isKnown) this.#pages.noteFile(database, index, bytes, `machine ${machine.slot} at the end`);
       if (hasPast(this.#plan)) {
-        const what = `What machine ${machine.slot} has at the end`;
+        const what = `The final copy on machine ${machine.slot}`;
         this.#model.check(index, () => this.#model.mustHave(database, index, sumsOfFile(bytes), what));
       }
       const sum = crc32(bytes);
       if (expected !== undefined && sum !== expected.sum) {
-        throw new Error(`Machines ${expected.slot} and ${machine.slot} hold other bytes of ${database}`);
+        throw new Error(`${database} differs between machines ${expected.slot} and ${machine.slot}`);
       }
       const { integrity } = expected === undefined ? readList([bytes]) : { integrity: "ok" };
       if (integrity !== "ok") throw new Error(`${database} is malformed: ${integrity}`);
@@ -481,7 +481,7 @@ class Simulation {
         if (entry === null) continue;
         const other = known.get(index);
         if (other !== undefined && (other.term !== entry.term || other.hash !== entry.hash)) {
-          throw new Error(`Machines ${other.slot} and ${slot} have committed other entries at ${index}`);
+          throw new Error(`Machines ${other.slot} and ${slot} committed different entries at ${index}`);
         }
         known.set(index, { term: entry.term, hash: entry.hash, slot });
       }

@@ -153,7 +153,7 @@ export class Workload {
         if (error instanceof NodeError && error.code !== "internal") {
           return this.#history.count(`${operation} ${error.code}`);
         }
-        this.#failure ??= new Error(`A client heard: ${error}`, { cause: error });
+        this.#failure ??= new Error(`A client received an unexpected error: ${error}`, { cause: error });
       },
     ).finally(() => this.#open.delete(done));
     this.#open.add(done);

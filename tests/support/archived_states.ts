@@ -7,14 +7,14 @@ import type { SeededRandom } from "./seeded_random.ts";
 
 const PAGE_SIZE = 512;
 
-/** A state of a made-up database: any bytes. */
+/** One state of a synthetic database whose pages are random bytes. */
 export interface ArchivedState {
   readonly pages: readonly Uint8Array[];
   readonly timeMs: number;
   readonly index: number;
 }
 
-/** Writes made-up databases into an archive, as a leader does. State n is that of file n. */
+/** Writes synthetic databases to an archive, as a leader would. File n holds state n. */
 export class ArchivedStates {
   readonly states: ArchivedState[] = [{ pages: [], timeMs: 0, index: 0 }];
   readonly #store: ObjectStore;
@@ -31,7 +31,7 @@ export class ArchivedStates {
     return this.states.length - 1;
   }
 
-  /** The next state: some pages are other ones, and the database may have another size. */
+  /** Archives a new state, in which some pages differ and the size may have changed. */
   async change(random: SeededRandom, timeMs: number, index: number): Promise<void> {
     const { pages: before } = this.states.at(-1) as ArchivedState;
     const count = random.integer(1, 12);
@@ -43,7 +43,7 @@ export class ArchivedStates {
     await this.write(0, this.last, this.last);
   }
 
-  /** What changed from state `first - 1` to state `last`. */
+  /** Writes a file with the changes from state `first - 1` to state `last`. */
   async write(level: number, first: number, last: number): Promise<string> {
     const { pages, timeMs, index } = this.states[last] as ArchivedState;
     const others = this.states.slice(first - 1, last);

@@ -1,4 +1,7 @@
-/** A cluster that archives, in one thread: what it has written is restored and compared with the databases, byte by byte. */
+/**
+ * A `NodeCluster` with an archive. Tests restore from the archive and compare the result with the live
+ * database byte for byte.
+ */
 import { ok } from "node:assert/strict";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { unpackFile } from "../../core/archive/files/unpack_file.ts";
@@ -17,7 +20,7 @@ import { SimDisk } from "./sim_disk.ts";
 
 export const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
 
-/** Some 5 pages for each 20 rows. */
+/** Returns SQL that inserts rows. Twenty rows take about five pages. */
 export const addRows = (count = 20): string =>
   `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count}) INSERT INTO t (name) SELECT hex(randomblob(500)) FROM n`;
 
@@ -29,7 +32,7 @@ export const SHORT_PERIODS = {
 };
 const STEP_MS = 25;
 
-/** A store whose writes a test can hold up, or let fail before or after they have happened. */
+/** A store whose writes a test can delay, or fail before or after they take effect. */
 export class DisturbedStore extends MemoryObjectStore {
   beforePut: (name: string) => void | Promise<void> = () => {};
   afterPut: (name: string) => void = () => {};
@@ -46,7 +49,7 @@ export function failStore(reason: string): never {
   throw new NodeError("archive_failed", `Cannot write to memory: ${reason}`);
 }
 
-/** `deepStrictEqual` takes minutes and gigabytes to say how two databases differ. */
+/** Compares two databases. `deepStrictEqual` would need minutes and gigabytes to describe a difference. */
 export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
   ok(
     Buffer.compare(actual, expected) === 0,
@@ -56,7 +59,7 @@ export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the
 
 export class ArchivingCluster implements AsyncDisposable {
   readonly store: DisturbedStore;
-  /** Of nodes that start from now on. */
+  /** The options for nodes that start from now on. */
   readonly tuning: { -readonly [Key in keyof NodeTuning]: NodeTuning[Key] };
   cluster!: NodeCluster;
 
@@ -94,7 +97,7 @@ export class ArchivingCluster implements AsyncDisposable {
     return this.cluster.network.clock.wallMs();
   }
 
-  /** The files of a database, and what they say of themselves. */
+  /** Returns a database's archive files with their headers. */
   files(
     database = "main",
   ): (LtxHeader & { readonly name: string; readonly level: number; readonly bytes: number })[] {
@@ -106,7 +109,7 @@ export class ArchivingCluster implements AsyncDisposable {
     }).sort((a, b) => a.last - b.last || a.level - b.level);
   }
 
-  /** The bytes that a restore gives; of the newest state where the moment is left out. */
+  /** Restores a database and returns its bytes. Without `asOf`, it restores the latest state. */
   async restored(database = "main", asOf?: AsOf): Promise<Uint8Array> {
     const disk = new SimDisk({ seed: 1 });
     const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
@@ -134,7 +137,7 @@ export class ArchivingCluster implements AsyncDisposable {
     return this.cluster.until(condition, STEP_MS);
   }
 
-  /** Waits until the leader says that the archive has all that is published now. */
+  /** Waits until the leader reports that everything published so far is archived. */
   async settle(): Promise<void> {
     await this.until(() => this.cluster.leader?.node.isReady() === true);
     const sinceMs = this.wallMs;
@@ -151,7 +154,7 @@ export class ArchivingCluster implements AsyncDisposable {
     return this.cluster.events.filter((event) => event.name === name).map(({ facts }) => facts);
   }
 
-  /** Waits for the end of the next check. With `checkMs` of a day, the wall clock is set a day ahead. */
+  /** Advances the wall clock, by one day by default, and waits for the next archive check to finish. */
   async check(aheadMs = SHORT_PERIODS.checkMs): Promise<Record<string, unknown>> {
     const { length } = this.events("archive_checked");
     this.cluster.network.clock.stepWall(aheadMs);

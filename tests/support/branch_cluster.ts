@@ -5,10 +5,13 @@ import type { PageStore } from "../../core/pages/page_store.ts";
 import type { BranchOptions, RestoreAsOfAnswer } from "../../core/service/databases.ts";
 import { Gate, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
-/** Rows of `main` at the start: half of them in its file, and half in the log. Each takes a page. */
+/**
+ * The initial number of rows in `main`, one per page. Half are checkpointed, and half are only in the Raft
+ * log.
+ */
 export const ROW_COUNT = 40;
 
-/** Members with a database to make branches of. */
+/** A `NodeCluster` with a database to branch from. */
 export class BranchCluster {
   constructor(readonly cluster: NodeCluster) {}
 
@@ -42,7 +45,7 @@ export class BranchCluster {
     return this.write(database, `${numbers} INSERT INTO t (bytes) SELECT randomblob(3000) FROM n`, via);
   }
 
-  /** Writes about so much to the log, and leaves the database as large as it is. */
+  /** Writes about `bytes` to the Raft log without changing the size of the database. */
   async churn(database: string, bytes: number, via = this.leader): Promise<void> {
     for (let done = 0; done < bytes; done += ROW_COUNT * 4_096) {
       await this.write(database, "UPDATE t SET bytes = randomblob(3000)", via);
@@ -54,7 +57,7 @@ export class BranchCluster {
     return this.cluster.finish(this.cluster.node(id).checkpoint(database, "full", 10_000));
   }
 
-  /** Does not move the clock. */
+  /** Starts creating a branch without advancing the clock. */
   begin(from: string, name: string, via = this.leader, options: Partial<BranchOptions> = {}) {
     const made = this.cluster.node(via).branch(from, { name, timeoutMs: 60_000, ...options });
     made.catch(() => {});
@@ -73,7 +76,7 @@ export class BranchCluster {
     for (const id of ids) this.cluster.member(id).branchGate.release();
   }
 
-  /** The power fails. No copy of that process goes on. */
+  /** Simulates a power failure, which also stops the process's branch copies. */
   crash(id: NodeId): void {
     const member = this.cluster.member(id);
     member.branchGate.hold();
@@ -81,13 +84,13 @@ export class BranchCluster {
     member.branchGate = new Gate();
   }
 
-  /** Resolves when the member has published all that is committed. */
+  /** Resolves once the node has published all committed entries. */
   async catchUp(id: NodeId): Promise<void> {
     const { publishedIndex } = this.store(this.leader);
     await this.cluster.until(() => this.store(id).publishedIndex >= publishedIndex);
   }
 
-  /** The checksum of each page as the member has it, but for the header, which names the index. */
+  /** Returns the node's checksum of each page. The database header is excluded because it contains the index. */
   async pages(id: NodeId, database: string): Promise<number[]> {
     const view = await this.cluster.finish(this.cluster.node(id).openPages(database, undefined, 60_000));
     try {
@@ -106,7 +109,7 @@ export class BranchCluster {
     }
   }
 
-  /** No member keeps anything for a branch that is not made yet. */
+  /** Stops the cluster and checks that no node has leftovers from an unfinished branch. */
   async close(): Promise<void> {
     const { cluster } = this;
     const isSettled = (id: NodeId) => this.store(id).uncopied.size + this.store(id).staged().length === 0;

@@ -1,11 +1,11 @@
-/** What a command gets from its process, with everything it prints kept. */
+/** Captures everything that a command prints. */
 import type { CommandContext } from "../../net/cli/command.ts";
 import type { Output } from "../../net/cli/terminal/output.ts";
 
 export class CapturedOutput implements Output {
   out = "";
   err = "";
-  /** What was printed as bytes. */
+  /** The binary output. */
   readonly bytes: Uint8Array[] = [];
   readonly isTerminal: boolean;
   readonly isErrorTerminal: boolean;
@@ -33,7 +33,7 @@ export class CapturedOutput implements Output {
     this.#look();
   }
 
-  /** Resolves when what was printed to either stream matches. */
+  /** Resolves once standard output or standard error matches the pattern. */
   printed(pattern: RegExp): Promise<RegExpExecArray> {
     return new Promise((resolve) => {
       this.#waiting.push({ pattern, resolve });
@@ -72,7 +72,7 @@ export function capturedContext(options: ContextOptions = {}): CapturedContext {
       bytes: () => {
         const { input = "" } = options;
         const bytes = typeof input === "string" ? new TextEncoder().encode(input) : input;
-        // Small pieces, but not a million of them.
+        // Use small chunks, but at most 1,000 of them.
         const size = Math.max(70, Math.ceil(bytes.length / 1_000));
         return ReadableStream.from((function* () {
           for (let at = 0; at < bytes.length; at += size) yield bytes.slice(at, at + size);

@@ -7,12 +7,12 @@ export interface CertificateFiles {
   readonly key: string;
 }
 
-/** A private authority in a folder of its own, which is removed at the end. */
+/** A private certificate authority (CA) in a temporary directory, which is removed on disposal. */
 export class TestAuthority implements Disposable {
   readonly folder: string;
-  /** File with the certificate of the authority. */
+  /** The path of the CA certificate. */
   readonly file: string;
-  /** What the file holds. */
+  /** The CA certificate in PEM format. */
   readonly text: string;
   readonly #authority: CertificateAuthority;
 
@@ -28,7 +28,10 @@ export class TestAuthority implements Disposable {
     return new TestAuthority(await CertificateAuthority.create());
   }
 
-  /** That of a node on loopback, or of a client; another one at each call, in the same files. */
+  /**
+   * Issues a certificate for a loopback node or a client. Signing the same name again overwrites its files
+   * with a new certificate.
+   */
   async sign(name: string, kind: "node" | "client" = "node"): Promise<CertificateFiles> {
     const { certificate, key } = await this.#authority.sign(name, kind === "node" ? ["127.0.0.1"] : [], 90);
     const files = { certificate: `${this.folder}/${name}.pem`, key: `${this.folder}/${name}-key.pem` };
@@ -42,7 +45,7 @@ export class TestAuthority implements Disposable {
   }
 }
 
-/** What a member shows to others, with a certificate of this name. */
+/** Returns a node's peer TLS configuration, with a certificate for the given name. */
 export async function memberTls(
   authority: TestAuthority,
   name: string,

@@ -1,4 +1,4 @@
-/** The client over whole nodes in one thread, whose clock the test moves. */
+/** Connects the TypeScript client to a `NodeCluster`. */
 import { Client } from "../../net/client/client.ts";
 import type { Runtime } from "../../net/client/calls/runtime.ts";
 import type { Database } from "../../net/client/database.ts";
@@ -14,11 +14,11 @@ import { SeededRandom } from "./seeded_random.ts";
 export class ClientCluster {
   readonly cluster: NodeCluster;
   readonly db: Database;
-  /** Of each member, by the port of its HTTP address. */
+  /** Each node's HTTP handler, by port. */
   readonly #apps = new Map<string, HttpHandler>();
-  /** Sees each pipeline request before it is sent, and may fail in its place. */
+  /** Called before each pipeline request is sent. Throwing fails the request. */
   onPipeline: (body: string) => void = () => {};
-  /** The same for answers. */
+  /** Called with the request body after each pipeline request is handled. Throwing loses the response. */
   onResponse: (body: string) => void = () => {};
 
   constructor(cluster: NodeCluster) {
@@ -48,7 +48,7 @@ export class ClientCluster {
     this.db = new Client("http://127.0.0.1:8001", {}, runtime).database("main");
   }
 
-  /** @param schema runs first */
+  /** @param schema SQL to run before the test */
   static async with(
     size: number,
     schema: string,
@@ -61,7 +61,7 @@ export class ClientCluster {
     await cluster.close();
   }
 
-  /** Knows nothing of streams that were opened before. */
+  /** Gives the node a new HTTP handler, which has none of the previously opened streams. */
   serve({ id, node }: Member): HranaService {
     const { clock } = this.cluster.network;
     const access = openAccess(node, clock);

@@ -1,4 +1,4 @@
-/** What nodes say of a cluster, for tests of the console. */
+/** A node's view of the cluster, for console tests. */
 import { toClusterInfo } from "../../net/client/cluster/cluster_types.ts";
 import type { ClusterInfo } from "../../net/client/mod.ts";
 import { type ClusterPicture, type Reply, toPicture } from "../../net/console/cluster/picture.ts";
@@ -7,12 +7,12 @@ interface Said {
   readonly leader: number | undefined;
   readonly tip?: number;
   readonly term?: number;
-  /** Whom the leader has not heard for so long. */
+  /** The milliseconds since the leader's last contact, by node ID. */
   readonly silence?: Readonly<Record<number, number>>;
   readonly size?: number;
 }
 
-/** What node `id` says of a cluster with the nodes 1 to `size`. */
+/** Returns the status that node `id` reports for a cluster of nodes 1 to `size`. */
 export function said(id: number, { leader, tip = 100, term = 2, silence = {}, size = 3 }: Said): ClusterInfo {
   return toClusterInfo({
     node_id: id,
@@ -30,7 +30,7 @@ export function said(id: number, { leader, tip = 100, term = 2, silence = {}, si
   });
 }
 
-/** Of what the nodes 1, 2, … said. Node 3 had 90 entries when it was last heard. */
+/** Combines the replies of nodes 1, 2 and so on. Node 3 was last seen at index 90. */
 export function pictureOf(...replies: readonly Reply[]): ClusterPicture {
   const picture = toPicture(
     new Map(replies.map((reply, i) => [i + 1, reply])),

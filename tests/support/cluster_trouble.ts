@@ -7,7 +7,7 @@ import { openAccess } from "./open_access.ts";
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Asks the members at the addresses they have. @param down members whose processes have ended */
+/** Returns a `fetch` that routes requests to the nodes by address. @param down the IDs of the stopped nodes */
 export function fetchOf(cluster: NodeCluster, down: readonly number[]): Fetch {
   const { clock } = cluster.network;
   const apps = new Map(
@@ -23,7 +23,7 @@ export function fetchOf(cluster: NodeCluster, down: readonly number[]): Fetch {
   };
 }
 
-/** What `walraft status` prints when it asks member `id`. */
+/** Returns the output of `walraft status` against node `id`. */
 export async function statusOf(
   cluster: NodeCluster,
   id: number,
@@ -35,7 +35,7 @@ export async function statusOf(
   return context.output.out;
 }
 
-/** The lines of it that name trouble. */
+/** Returns the lines of `walraft status` that report problems. */
 export async function troubleOf(
   cluster: NodeCluster,
   id: number,

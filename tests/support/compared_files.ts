@@ -1,4 +1,4 @@
-/** Comparisons of databases that a SQLite outside of walraft has made. */
+/** Compares databases that were created by native SQLite. */
 import { DatabaseSync } from "node:sqlite";
 import { compareDatabases } from "../../core/sql/diff/compare_databases.ts";
 import type { DiffResult, DiffTask, SchemaDiff, TableDiff } from "../../core/sql/diff/diff_types.ts";
@@ -33,7 +33,7 @@ export class ComparedFiles {
   readonly #sources: readonly [PageSource, PageSource];
   readonly #options: Parameters<typeof compareDatabases>[2];
 
-  /** Of two scripts. */
+  /** `from` and `to` are the SQL scripts that create the two databases. */
   constructor(from: string, to: string, engine?: EngineName, options: CompareOptions = {}) {
     this.#sources = [pagesOf(from), pagesOf(to)];
     this.#options = {

@@ -1,11 +1,11 @@
-/** Clusters that share one archive and whose data directories can be copied, in one thread. */
+/** In-process clusters that share one archive and whose data directories can be copied. */
 import type { Site } from "../../core/archive/history/site.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { AsOf } from "../../core/service/sql.ts";
 import { ArchivingCluster, DisturbedStore } from "./archiving_cluster.ts";
 import { Gate, type Member, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
-/** Each node runs on a host of its own, so no node can see whether another one is running. */
+/** Each node runs on its own host, so no node can detect whether another one is running. */
 export class CopiedCluster extends ArchivingCluster {
   readonly #name: string;
 
@@ -42,7 +42,10 @@ export class CopiedCluster extends ArchivingCluster {
     return copy;
   }
 
-  /** Each cluster has a clock of its own, which moves only while a test waits on that cluster. */
+  /**
+   * Catches up with the other cluster's wall clock. A cluster's clock advances only while a test waits on
+   * that cluster.
+   */
   syncClock(other: ArchivingCluster): void {
     this.cluster.network.clock.stepWall(Math.max(0, other.wallMs - this.wallMs));
   }
@@ -52,7 +55,7 @@ export class CopiedCluster extends ArchivingCluster {
     await this.until(() => this.cluster.leader?.node.isReady() === true);
   }
 
-  /** A graceful stop of all nodes. */
+  /** Stops all nodes gracefully. */
   async stop(): Promise<void> {
     await this.cluster.close();
     this.kill();
@@ -62,7 +65,7 @@ export class CopiedCluster extends ArchivingCluster {
     for (const { id } of this.cluster.members) this.cluster.crash(id);
   }
 
-  /** Lets both clusters run side by side. */
+  /** Advances both clusters in alternating steps. */
   async runWith(other: ArchivingCluster, milliseconds: number): Promise<void> {
     for (let passed = 0; passed < milliseconds; passed += 250) {
       await this.wait(250);
@@ -74,7 +77,7 @@ export class CopiedCluster extends ArchivingCluster {
     await this.cluster.finish(this.cluster.node(id).takeOverArchive(undefined));
   }
 
-  /** The names in table `t` at a point in time that the Raft log no longer has. */
+  /** Returns the names in table `t` at a point in time that is no longer in the Raft log. */
   async namesAsOf(asOf: AsOf, database = "main", id: NodeId = this.leader.nodeId): Promise<unknown[]> {
     const options = { from: database, asOf, replace: true, timeoutMs: 10_000 };
     const { shows } = await this.cluster.finish(this.cluster.node(id).restoreAsOf("past", options));
@@ -83,7 +86,7 @@ export class CopiedCluster extends ArchivingCluster {
       .flat();
   }
 
-  /** The names of all objects, or of all but the progress notes. */
+  /** Returns the names of the stored objects. Progress notes are included only on request. */
   objectNames(withProgress = false): string[] {
     return [...this.store.objects.keys()].filter((name) => withProgress || !name.includes("/progress/"))
       .sort();

@@ -9,7 +9,7 @@ export function plainColumns(names: readonly string[]): ResultColumn[] {
   return names.map((name) => ({ name, declaredType: undefined }));
 }
 
-/** All parts of a result whose rows are given as tuples; the writer has to find their types by itself. */
+/** Encodes tuples as a dqlite result and returns its frames. The writer must infer the value types. */
 export function encodeRows(
   columns: readonly ResultColumn[],
   rows: readonly Tuple[],

@@ -1,7 +1,7 @@
 /**
- * A program that answers as a node of a development cluster does, for tests of the command that starts such programs.
- * It understands the arguments of `serve` through the real parser, and prints how it was started. Members are all nodes
- * whose ports the environment variable FAKE_HTTP_PORTS lists.
+ * A program that imitates a node, for tests of the command that starts a development cluster. It parses the
+ * `serve` arguments with the real parser and prints how it was started. It reports one member for each port
+ * in FAKE_HTTP_PORTS.
  */
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import { SERVE } from "../../net/cli/node/serve.ts";
@@ -46,6 +46,6 @@ if (Deno.env.get("FAKE_STUBBORN") === undefined) {
   Deno.addSignalListener("SIGTERM", () => void stop("SIGTERM"));
 }
 if (exitWithParent) {
-  for await (const _ of Deno.stdin.readable) { /* only its end matters */ }
+  for await (const _ of Deno.stdin.readable) { /* Wait for the end of the input. */ }
   await stop("the end of its parent");
 }

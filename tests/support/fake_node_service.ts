@@ -41,8 +41,8 @@ import type { EncodedFields, ResultFormat } from "../../core/sql/values.ts";
 import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
 
 /**
- * A node without SQL, log or peers: it remembers what it was asked and answers what it was told to. Only for tests
- * of the HTTP layer, whose other side is the NodeService interface.
+ * A `NodeService` for tests of the HTTP layer. It records requests and returns canned responses, without SQL,
+ * a Raft log or peers.
  */
 export class FakeNodeService implements NodeService {
   readonly nodeId = 1;
@@ -51,18 +51,18 @@ export class FakeNodeService implements NodeService {
   readonly queries: QueryRequest[] = [];
   readonly writes: WriteRequest[] = [];
   readonly members: NewMember[] = [];
-  /** `method(argument, …)` of every other call. */
+  /** All other calls, formatted as `method(argument, …)`. */
   readonly calls: string[] = [];
   readonly databases = new Map<string, Uint8Array>([["main", new Uint8Array(0)]]);
-  /** Thrown by the next call, then forgotten. */
+  /** The next call throws this value and clears it. */
   failure: unknown;
   ready = true;
   replayed = false;
-  /** When the next writes were committed; lets time pass where the test wants it. */
+  /** Returns the commit time of a write. A test can also use it to advance the clock. */
   commit: () => number | undefined = () => undefined;
-  /** Runs instead of the plain answer of `query`. */
+  /** Overrides the default response of `query`. */
   onQuery: ((request: QueryRequest) => Promise<QueryAnswer>) | undefined;
-  /** JSON text of the fields of the next answers, without braces. */
+  /** The fields of the next responses, as JSON without the outer braces. */
   queryFields = `"columns":["a"],"types":["INTEGER"],"rows":[[1]]`;
   writeFields = `"changes":1,"last_insert_rowid":7`;
   batchFields = `"results":[{"changes":1,"last_insert_rowid":7},{"changes":0,"last_insert_rowid":7}]`;
@@ -94,7 +94,7 @@ export class FakeNodeService implements NodeService {
     });
   }
 
-  /** HTTP offers no transactions over several requests. */
+  /** The HTTP API has no interactive transactions. */
   beginTransaction(): Promise<Transaction> {
     return Promise.reject(new NodeError("internal", "No test of the HTTP layer begins a transaction"));
   }
@@ -422,11 +422,11 @@ function notFound(name: string): NodeError {
   return new NodeError("database_not_found", `There is no database ${name}`);
 }
 
-/** JSON fields in the format asked for. */
+/** Encodes JSON fields in the requested format. */
 function encodeFields(text: string, format: ResultFormat): EncodedFields {
   const fields: object = JSON.parse(`{${text}}`);
   const count = Object.keys(fields).length;
   if (format === "json") return { format, count, bytes: new TextEncoder().encode(text) };
-  // Fewer than 16 keys: the map header is one byte.
+  // The header of a map with fewer than 16 keys is one byte.
   return { format, count, bytes: encodeMsgpack(fields).subarray(1) };
 }

@@ -1,11 +1,14 @@
 /**
- * Below the range from which systems take the ports of outgoing connections: one of those could take a port again at once. Above
- * the last port that `fetch` refuses to connect to.
+ * The range starts above the last port that `fetch` blocks. It ends below the ephemeral ports, which an
+ * outgoing connection could take at any time.
  */
 const FIRST = 10_081;
 const COUNT = 20_000;
 
-/** The first of `count` neighbouring ports on loopback that were free a moment ago; drawn, since tests run side by side. */
+/**
+ * Returns the first of `count` consecutive loopback ports that were just free. The choice is random because
+ * tests run in parallel.
+ */
 export function freePorts(count: number): number {
   for (let attempt = 0; attempt < 100; attempt++) {
     const [draw = 0] = crypto.getRandomValues(new Uint32Array(1));
@@ -15,7 +18,7 @@ export function freePorts(count: number): number {
       for (let i = 0; i < count; i++) listeners.push(Deno.listen({ hostname: "127.0.0.1", port: port + i }));
       return port;
     } catch {
-      // One of them is taken: try elsewhere.
+      // One of the ports is in use, so try another range.
     } finally {
       for (const listener of listeners) listener.close();
     }

@@ -13,10 +13,10 @@ import { HttpServer, type HttpServerLimits } from "../../net/server/http/server.
 import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";
 
-/** Longest a test waits for something that must happen. Only a failing test takes this long. */
+/** The timeout for an expected event. Only a failing test waits this long. */
 const WAIT_MS = 5_000;
 
-/** A clock that stands still until a test moves it. */
+/** A clock that advances only when a test advances it. */
 export class FixtureClock implements Clock {
   #nowMs = 0;
   #timers = new Map<number, { readonly dueMs: number; readonly callback: () => void }>();
@@ -36,7 +36,7 @@ export class FixtureClock implements Clock {
     return () => this.#timers.delete(id);
   }
 
-  /** Fires due timers in order, those included that timers set. */
+  /** Fires the due timers in order, including any that those timers set. */
   advance(milliseconds: number): void {
     const endMs = this.#nowMs + milliseconds;
     for (;;) {
@@ -51,7 +51,7 @@ export class FixtureClock implements Clock {
   }
 }
 
-/** Fails instead of hanging. */
+/** Awaits the promise with a timeout, so that a test fails instead of hanging. */
 export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const expired = new Promise<never>((_, reject) => {
@@ -64,7 +64,7 @@ export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
   }
 }
 
-/** Repeats `act` between turns of the event loop until `done`. */
+/** Calls `act` between event loop turns until `done` returns true. */
 export async function until(done: () => boolean, what: string, act: () => void = () => {}): Promise<void> {
   const end = Date.now() + WAIT_MS;
   while (!done()) {
@@ -74,7 +74,7 @@ export async function until(done: () => boolean, what: string, act: () => void =
   }
 }
 
-/** An application over a fake node, called without sockets. */
+/** Creates the HTTP application on a fake node, without sockets. */
 export function appFixture({ token, ...options }: Partial<AppOptions> & { readonly token?: string } = {}) {
   const node = new FakeNodeService();
   const clock = new FixtureClock();
@@ -87,14 +87,14 @@ export function appFixture({ token, ...options }: Partial<AppOptions> & { readon
 export interface RequestParts {
   readonly version?: HttpRequest["version"];
   readonly method?: string;
-  /** Path and query. */
+  /** The path and query string. */
   readonly target?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array | HttpRequest["body"];
   readonly signal?: AbortSignal;
 }
 
-/** A request as the server would hand it over. A string body is JSON. */
+/** Builds a request as the server would pass it to a handler. A string body is sent as JSON. */
 export function request(parts: RequestParts): HttpRequest {
   const [path, query] = (parts.target ?? "/").split("?", 2);
   const headers = new Map(Object.entries({ host: "127.0.0.1:4001", ...parts.headers }));
@@ -113,7 +113,6 @@ export function request(parts: RequestParts): HttpRequest {
   };
 }
 
-/** The whole body of a response. */
 export async function bodyBytes(response: HttpResponse): Promise<Uint8Array> {
   const body = response.body;
   const parts: (Uint8Array | string)[] = [];
@@ -150,14 +149,14 @@ export async function send(fixture: AppFixture, parts: RequestParts) {
   return { status: response.status, text: await bodyText(response), response };
 }
 
-/** The same for a request that must fail. */
+/** Sends a request that must fail, and returns the parsed error. */
 export async function errorOf(fixture: AppFixture, parts: RequestParts) {
   const { status, text, response } = await send(fixture, parts);
   const { error } = ErrorResponse.parse(JSON.parse(text));
   return { status, ...error, response };
 }
 
-/** A server on loopback with a clock that stands still. Call `close` at the end. */
+/** Starts a loopback server with a manual clock. Call `close` when done. */
 export function serverFixture(handler?: HttpHandler, limits: Partial<HttpServerLimits> = {}) {
   const { node, clock, metrics, app } = appFixture();
   const failures: string[] = [];
@@ -197,7 +196,7 @@ export interface RawResponse {
   readonly body: string;
 }
 
-/** A client that sends exactly the bytes it is told to. */
+/** A client that sends raw bytes. */
 export class RawClient {
   readonly #conn: Deno.TcpConn;
   #received = new Uint8Array(0);
@@ -226,12 +225,12 @@ export class RawClient {
     this.#conn.close();
   }
 
-  /** Bytes received and not yet taken by `response`. */
+  /** The received data that `response` has not consumed yet. */
   get pending(): string {
     return new TextDecoder().decode(this.#received);
   }
 
-  /** Reads once; false at the end. */
+  /** Reads once. Returns false if the connection is closed. */
   async read(): Promise<boolean> {
     const into = new Uint8Array(64 * 1024);
     const count = await within(this.#conn.read(into).catch(() => null), "bytes from the server");
@@ -243,13 +242,13 @@ export class RawClient {
     return true;
   }
 
-  /** Reads until the server closes; everything not yet taken. */
+  /** Reads until the server closes the connection, and returns all unconsumed data. */
   async rest(): Promise<string> {
     while (await this.read());
     return this.pending;
   }
 
-  /** The next response. Chunked bodies come with their framing removed. */
+  /** Reads the next response, decoding a chunked body. */
   async response(isHead = false): Promise<RawResponse> {
     let end = -1;
     while ((end = this.pending.indexOf("\r\n\r\n")) < 0) {

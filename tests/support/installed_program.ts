@@ -1,16 +1,15 @@
-/** Programs that tests start and `.ci/run` installs where it can. */
+/** Detects external programs that tests need. `.ci/run` installs them where possible. */
 
-/** How `.ci/run` gets those that no package archive of the system has. */
+/** How `.ci/run` installs a program that has no system package. */
 export interface Installation {
-  /** The program that installs it. */
   readonly installer: "micromamba" | "go";
-  /** What a person types. */
+  /** The command for a manual installation. */
   readonly command: string;
 }
 
 /**
- * Whether tests that need the program are to be ignored, which is told. In CI they run, and fail, where the program could have been
- * installed.
+ * Returns whether to skip the tests that need the program, and prints a notice if it is missing. In CI, the
+ * tests run and fail if the installer was available.
  */
 export async function isMissing(program: string, { installer, command }: Installation): Promise<boolean> {
   if (await canStart(program)) return false;
@@ -23,7 +22,7 @@ export async function isMissing(program: string, { installer, command }: Install
 
 async function canStart(program: string): Promise<boolean> {
   try {
-    // Whatever it makes of the word: it is there.
+    // The exit code is irrelevant: a program that starts is installed.
     await new Deno.Command(program, { args: ["version"], stdin: "null", stdout: "null", stderr: "null" })
       .output();
     return true;

@@ -1,14 +1,14 @@
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 
-/** The database file with tables that a later version of walraft might keep there, one of them behind SQLite's own prefix. */
+/** Adds system tables that a future walraft version might create, including one with SQLite's reserved prefix. */
 export function withLaterTables(file: Uint8Array): Uint8Array {
   const path = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(path, file);
     const database = new DatabaseSync(path);
     database.exec("CREATE TABLE walraft_later(a); CREATE INDEX walraft_later_a ON walraft_later(a)");
-    // SQLite makes no table with its prefix, so that comes afterwards.
+    // SQLite rejects the reserved prefix, so the name is patched in the file afterward.
     database.exec("CREATE TABLE sqlite0walraft_later(a)");
     database.close();
     const bytes = Buffer.from(Deno.readFileSync(path)).toString("latin1");

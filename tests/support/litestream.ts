@@ -1,16 +1,15 @@
-/** Litestream as it is, for tests that its archives and ours are the same. */
+/** Runs unmodified Litestream, for tests of archive compatibility. */
 import { isMissing } from "./installed_program.ts";
 
-/** For `ignore` of tests. */
+/** Pass this as a test's `ignore` option. */
 export const isLitestreamMissing: boolean = await isMissing("litestream", {
   installer: "go",
   command: "go install github.com/benbjohnson/litestream/cmd/litestream@v0.5.18",
 });
 
 /**
- * Runs it to its end and gives what it prints. Throws what it says when it fails.
- *
- * @param environment where a store is, and its keys
+ * Runs Litestream and returns its output. If it fails, the thrown error includes the output.
+ * @param environment the object store's endpoint and credentials
  */
 export async function litestream(
   args: readonly string[],

@@ -5,7 +5,7 @@ import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 
 let compiled: WebAssembly.Module | undefined;
 
-/** What runs procedures, loaded: from then on it takes no time but that of its caller. */
+/** Returns a preloaded procedure engine, so that later calls never wait in real time for it to load. */
 export async function loadedScripts(): Promise<ScriptEngine> {
   const { quickJs } = await import("../../core/sql/procedures/quickjs.ts");
   return {

@@ -3,19 +3,19 @@ import type { Clock } from "../../core/base/ports.ts";
 
 interface Timer {
   readonly dueMs: Milliseconds;
-  /** Breaks ties: timers of one moment fire in the order they were set. */
+  /** Timers with the same due time fire in the order in which they were set. */
   readonly number: number;
   readonly callback: () => void;
 }
 
-/** A clock that stands still until the test moves it. */
+/** A clock that advances only when a test advances it. */
 export class ManualClock implements Clock {
   #wallStartMs: Milliseconds;
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
   #count = 0;
 
-  /** @param wallStartMs wall time at the start; a fixed moment in 2026 by default */
+  /** @param wallStartMs the initial wall time, by default the start of 2026 */
   constructor(wallStartMs: Milliseconds = 1_767_225_600_000) {
     this.#wallStartMs = wallStartMs;
   }
@@ -28,7 +28,7 @@ export class ManualClock implements Clock {
     return this.#wallStartMs + this.#nowMs;
   }
 
-  /** The system sets its clock; nothing else notices. */
+  /** Shifts the wall clock without affecting the monotonic clock or timers. */
   stepWall(byMs: Milliseconds): void {
     this.#wallStartMs += byMs;
   }
@@ -39,12 +39,12 @@ export class ManualClock implements Clock {
     return () => this.#timers.delete(timer);
   }
 
-  /** When the next timer fires; undefined when none is set. */
+  /** Returns the due time of the next timer, or undefined if none is set. */
   nextDueMs(): Milliseconds | undefined {
     return this.#first()?.dueMs;
   }
 
-  /** Moves on and fires what falls due, each timer at its own moment, also timers set on the way. */
+  /** Advances the clock and fires each timer at its due time, including timers that are set along the way. */
   advance(byMs: Milliseconds): void {
     const untilMs = this.#nowMs + byMs;
     for (let timer = this.#first(); timer !== undefined && timer.dueMs <= untilMs; timer = this.#first()) {

@@ -5,11 +5,11 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** A runtime whose time passes only when a test says so, or when the client sleeps. */
+/** A client runtime whose time advances only when a test advances it or the client sleeps. */
 export class ManualRuntime implements Runtime {
   fetch = webRuntime().fetch;
   pageOrigin: string | undefined;
-  /** Every pause the client made, in milliseconds. */
+  /** The duration of each client sleep, in milliseconds. */
   readonly pauses: number[] = [];
   readonly #timers = new Set<Timer>();
   #nowMs = 1_000;
@@ -31,7 +31,7 @@ export class ManualRuntime implements Runtime {
     return Promise.resolve();
   }
 
-  /** Lets time pass and fires what is due, in order. */
+  /** Advances the time and fires the due timers in order. */
   advance(ms: number): void {
     this.#nowMs += ms;
     const due = [...this.#timers].filter((timer) => timer.dueMs <= this.#nowMs).sort((a, b) =>
@@ -43,7 +43,7 @@ export class ManualRuntime implements Runtime {
     }
   }
 
-  /** In how many milliseconds each running timer fires. */
+  /** The remaining milliseconds of each pending timer. */
   get dueInMs(): number[] {
     return Array.from(this.#timers, (timer) => timer.dueMs - this.#nowMs);
   }

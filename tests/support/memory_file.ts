@@ -1,6 +1,6 @@
 import type { FileSource } from "../../net/client/tabular/tabular_types.ts";
 
-/** A file in memory that comes in pieces of any size. */
+/** Returns an in-memory file that is read in chunks of `chunkBytes`. */
 export function memoryFile(
   content: string | Uint8Array,
   name = "people.csv",
@@ -25,5 +25,5 @@ export const utf16 = (text: string, isLittle = true): Uint8Array => {
   return new Uint8Array(view.buffer);
 };
 
-/** One byte for each character: Windows-1252 where no character lies between U+0080 and U+009F. */
+/** Encodes one byte per character. This matches Windows-1252 unless a character is between U+0080 and U+009F. */
 export const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (each) => each.charCodeAt(0));

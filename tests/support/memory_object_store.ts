@@ -7,13 +7,13 @@ interface StoredObject {
   readonly writtenMs: Milliseconds;
 }
 
-/** An object store in memory. A test may change its objects. */
+/** An in-memory object store whose objects a test can modify. */
 export class MemoryObjectStore implements ObjectStore {
   readonly name = "memory";
   readonly objects = new Map<string, StoredObject>();
-  /** What was asked of it, one text a request. */
+  /** A description of each request received. */
   readonly requests: string[] = [];
-  /** Objects that lists gave. */
+  /** The total number of objects that listings have returned. */
   listedCount = 0;
 
   async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {

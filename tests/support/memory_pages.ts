@@ -7,19 +7,19 @@ interface PageVersion {
   readonly bytes: Uint8Array;
 }
 
-/** All versions of all pages of one database, by the log index that wrote them. The simplest thing that has views. */
+/** A minimal page store with views. It keeps every version of every page of one database, by log index. */
 export class MemoryPages {
   readonly pageSize: number;
   readonly #pages = new Map<PageNumber, PageVersion[]>();
   readonly #sizes: { index: LogIndex; pageCount: number }[] = [{ index: 0, pageCount: 0 }];
-  /** Pages read, for tests that count. */
+  /** The number of page reads so far. */
   reads = 0;
 
   constructor(pageSize = 4096) {
     this.pageSize = pageSize;
   }
 
-  /** Takes the whole content of a `.db` file as the state at an index. */
+  /** Creates a store whose state at `index` is the given `.db` file. */
   static fromFile(file: Uint8Array, index: LogIndex): MemoryPages {
     const declared = new DataView(file.buffer, file.byteOffset).getUint16(16);
     const store = new MemoryPages(declared === 1 ? 65_536 : declared);
@@ -59,7 +59,7 @@ export class MemoryPages {
     return this.#pages.get(pageNumber)?.findLast((version) => version.index <= index)?.bytes;
   }
 
-  /** A source of its own position over the shared versions; at the tip until it is moved. */
+  /** Returns a page source with its own position, initially the tip. */
   source(): ViewSource {
     const source: ViewSource = {
       pageSize: this.pageSize,
@@ -76,7 +76,7 @@ export class MemoryPages {
     return source;
   }
 
-  /** The database as a `.db` file; missing pages are zeros. */
+  /** Returns the database as a `.db` file, with zeros for missing pages. */
   toFile(index: LogIndex): Uint8Array {
     const pageCount = this.pageCountAt(index);
     const file = new Uint8Array(pageCount * this.pageSize);

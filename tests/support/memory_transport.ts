@@ -1,6 +1,7 @@
 /**
- * A network in one process, for tests of what uses a Transport: every link's delay, loss, repetition and cut is set by
- * the test, and nothing happens until its clock is advanced. Messages pass through the real codec.
+ * An in-process network for tests of code that uses a `Transport`. A test controls each link's delay, loss,
+ * duplication and partitioning, and nothing is delivered until it advances the clock. Messages pass through
+ * the real codec.
  */
 import { assert } from "../../core/base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../core/base/errors.ts";
@@ -20,10 +21,13 @@ import { readFrames } from "../../net/peer/wire/frame_reader.ts";
 import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.ts";
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 
-/** Members of older versions say by a call, `introduce`, where they are reached. */
+/**
+ * The first protocol version whose handshake includes the node's address. Older nodes send it with the
+ * `introduce` call.
+ */
 const SAYS_ADDRESS = 4;
 
-/** Time stands still until `advance`. */
+/** A clock that moves only when `advance` is called. */
 export class ManualClock implements Clock {
   #nowMs = 0;
   #wallStartMs = 1_700_000_000_000;
@@ -38,7 +42,7 @@ export class ManualClock implements Clock {
     return this.#wallStartMs + this.#nowMs;
   }
 
-  /** The system sets its clock; nothing else notices. */
+  /** Shifts the wall clock without affecting the monotonic clock or timers. */
   stepWall(byMs: Milliseconds): void {
     this.#wallStartMs += byMs;
   }
@@ -51,7 +55,7 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** Runs what is due on the way, in order of time, then of registration. */
+  /** Fires the due timers in order of due time, then of registration. */
   advance(byMs: Milliseconds): void {
     const endMs = this.#nowMs + byMs;
     while (true) {
@@ -65,28 +69,28 @@ export class ManualClock implements Clock {
     this.#nowMs = endMs;
   }
 
-  /** Timers that wait: 0 after everything was closed, or something leaks. */
+  /** The number of pending timers. Any that remain after shutdown have leaked. */
   get timerCount(): number {
     return this.#timers.length;
   }
 }
 
-/** One direction between two members. The test sets the fields at any time; they act on what is sent from then on. */
+/** A one-way link between two nodes. A test can change the fields at any time, which affects later messages. */
 export interface MemoryLink {
   delayMs: Milliseconds;
-  /** Whether to lose this message. Calls are not lost: their connection would send again. */
+  /** Whether to drop this message. Calls are never dropped, because TCP would retransmit them. */
   drop: (message: Message) => boolean;
   /** Whether to deliver this message twice. */
   duplicate: (message: Message) => boolean;
-  /** Nothing passes, and nobody is told: what is under way is lost, too. */
+  /** Whether the link silently drops everything, including messages in flight. */
   cut: boolean;
 }
 
 export class MemoryNetwork {
   readonly clock: ManualClock;
-  /** Sees every message as it leaves, also those that are lost. */
+  /** Called for every message sent, including those that are then dropped. */
   onSend: (message: Message) => void = () => {};
-  /** What members speak that are older than this program. */
+  /** The protocol versions of nodes that simulate an older release. */
   readonly versions = new Map<NodeId, number>();
   readonly #members = new Map<NodeId, MemoryTransport>();
   readonly #links = new Map<string, MemoryLink>();
@@ -95,14 +99,14 @@ export class MemoryNetwork {
     this.clock = clock;
   }
 
-  /** A member that is up from now on. */
+  /** Adds a running node to the network. */
   join(id: NodeId, handler: TransportHandler): MemoryTransport {
     const transport = new MemoryTransport(this, () => Promise.reject(new Error("It is a member")));
     transport.become({ clusterId: "blue", nodeId: id, raftAddress: `member-${id}:1` }, handler);
     return transport;
   }
 
-  /** One of the same id must have been closed before. */
+  /** Registers a transport. Any earlier transport with this ID must be closed. */
   admit(id: NodeId, transport: MemoryTransport): void {
     assert(!this.#members.has(id), () => `Cannot join as member ${id}: it is up`);
     this.#members.set(id, transport);
@@ -117,7 +121,7 @@ export class MemoryNetwork {
     return link;
   }
 
-  /** Cuts or heals every link between the two groups, in both directions. */
+  /** Cuts or restores every link between the two groups, in both directions. */
   partition(left: readonly NodeId[], right: readonly NodeId[], cut = true): void {
     for (const a of left) {
       for (const b of right) {
@@ -127,17 +131,17 @@ export class MemoryNetwork {
     }
   }
 
-  /** Which version two members speak with each other. */
+  /** Returns the protocol version that two nodes negotiate. */
   versionBetween(a: NodeId, b: NodeId): number {
     return Math.min(...[a, b].map((id) => this.versions.get(id) ?? SPOKEN_VERSIONS.max));
   }
 
-  /** The transport of a member that is up and can be reached from `from`. */
+  /** Returns the transport of `to` if it is running and reachable from `from`. */
   reach(from: NodeId, to: NodeId): MemoryTransport | undefined {
     return this.link(from, to).cut ? undefined : this.#members.get(to);
   }
 
-  /** Runs `then` at the other end after the delay of the link, unless the link is cut by then. */
+  /** Calls `then` with the receiver after the link's delay, unless the link has been cut by then. */
   carry(from: NodeId, to: NodeId, then: (receiver: MemoryTransport) => void): void {
     this.clock.after(this.link(from, to).delayMs, () => {
       const receiver = this.reach(from, to);
@@ -145,7 +149,7 @@ export class MemoryNetwork {
     });
   }
 
-  /** The connections between two members that are up are closed, as by a firewall between them. */
+  /** Closes the connections between two running nodes, as a firewall might. */
   disconnect(left: NodeId, right: NodeId): void {
     this.#members.get(left)?.onPeerGone(right);
     this.#members.get(right)?.onPeerGone(left);
@@ -157,7 +161,7 @@ export class MemoryNetwork {
   }
 }
 
-/** A doubted member that is silent for so long counts as dead. */
+/** A peer passed to `doubt` is considered dead if it is still unreachable after this long. */
 const DOUBT_MS: Milliseconds = 750;
 
 interface PendingCall {
@@ -167,21 +171,21 @@ interface PendingCall {
 
 export class MemoryTransport implements Transport {
   readonly #network: MemoryNetwork;
-  /** 0 until this node is a member. */
+  /** The node ID, which is 0 until the node joins a cluster. */
   #id = 0;
   #address = "";
   #handler: TransportHandler | undefined;
   readonly #serveBefore: ServeCall;
-  /** With the addresses that this node knows of them. */
+  /** The address that this node has for each peer. */
   #peers: ReadonlyMap<NodeId, string> = new Map();
   readonly #introduced = new Set<NodeId>();
-  /** Peers that are up behind a link that was cut when a connection should have come up. */
+  /** Running peers that could not connect because their link was cut. */
   readonly #cutOff = new Set<NodeId>();
   readonly #pending = new Set<PendingCall>();
   #isClosed = false;
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
 
-  /** @param serveBefore answers calls as long as this node is no member */
+  /** @param serveBefore handles calls until the node joins a cluster */
   constructor(network: MemoryNetwork, serveBefore: ServeCall) {
     this.#network = network;
     this.#serveBefore = serveBefore;
@@ -293,7 +297,10 @@ export class MemoryTransport implements Transport {
     return others.map((other) => ({ id: other.#id, raftAddress: other.#address }));
   }
 
-  /** A member that is up, when this node knows where, or is known to it: who connects says where it is reached. */
+  /**
+   * Returns the peer's transport if it is reachable. Either this node must know the peer's address, or the
+   * peer must have connected and announced it.
+   */
   #reach(peer: NodeId): MemoryTransport | undefined {
     const other = this.#network.reach(this.#id, peer);
     if (other === undefined || this.#finds(other)) return other;
@@ -315,7 +322,7 @@ export class MemoryTransport implements Transport {
     return false;
   }
 
-  /** Those the node has named, and who is connected here and has said where it is reached. */
+  /** Whether the node was set as a peer, or has connected and announced its address. */
   isPeer(id: NodeId): boolean {
     return this.#peers.has(id) || this.#reach(id) !== undefined;
   }
@@ -332,20 +339,20 @@ export class MemoryTransport implements Transport {
 
   receive(bytes: Uint8Array): void {
     this.traffic.receivedBytes += bytes.length;
-    // No more than arrived: a reader takes a buffer for what it may receive.
+    // Limit the size to the bytes received, because the reader allocates a buffer of the maximum size.
     for (const frame of readFrames(bytes, Math.min(bytes.length, LIMITS.peerFrameBytesMax))) {
       this.#handler?.onMessage(decodeMessage(frame));
     }
   }
 
-  /** @param from 0: a node that is no member */
+  /** @param from the caller's ID, or 0 if it is not a member */
   serve(from: NodeId, method: string, body: Uint8Array): Promise<Uint8Array> {
     this.traffic.receivedBytes += body.length;
     const caller = { id: from };
     return this.#handler?.onCall(caller, method, body) ?? this.#serveBefore(caller, method, body);
   }
 
-  /** The peer came up, or is one from now on. */
+  /** Called when the peer starts or is added. */
   onPeerThere(peer: NodeId): void {
     this.#network.clock.after(0, () => {
       if (this.#isClosed || !this.isPeer(peer)) return;
@@ -355,7 +362,7 @@ export class MemoryTransport implements Transport {
     });
   }
 
-  /** The other side of the connections to `peer` is closed. */
+  /** Called when the peer closes its connections. */
   onPeerGone(peer: NodeId): void {
     for (const { to, reject } of [...this.#pending]) {
       if (to === peer) reject(new NodeError("commit_unknown", `The connection to member ${peer} was lost`));

@@ -1,8 +1,8 @@
-/** MinIO as a program of this machine, for tests that need a real store of objects. */
+/** Runs MinIO locally, for tests that need a real object store. */
 import { freePorts } from "./free_ports.ts";
 import { isMissing } from "./installed_program.ts";
 
-/** For `ignore` of tests. */
+/** Pass this as a test's `ignore` option. */
 export const isMinioMissing: boolean = await isMissing("minio", {
   installer: "micromamba",
   command: "micromamba create -p DIR -c conda-forge minio-server",
@@ -10,25 +10,24 @@ export const isMinioMissing: boolean = await isMissing("minio", {
 
 const [USER, PASSWORD] = ["walraft", "walraft-secret"];
 
-/** A server on this machine alone, with one empty bucket. */
+/** A loopback MinIO server with one empty bucket. */
 export class Minio implements Disposable {
-  /** `s3://archive` */
   readonly url = "s3://archive";
-  /** What programs need to find it, ours and others. */
+  /** The environment variables that walraft and other programs need to connect. */
   readonly environment: Readonly<Record<string, string>>;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft_minio_" });
   readonly #port = freePorts(2);
   #process: Deno.ChildProcess;
 
   constructor() {
-    // A folder is a bucket.
+    // MinIO treats each directory as a bucket.
     Deno.mkdirSync(`${this.#directory}/archive`);
     this.environment = {
       AWS_ACCESS_KEY_ID: USER,
       AWS_SECRET_ACCESS_KEY: PASSWORD,
       AWS_ENDPOINT_URL_S3: `http://127.0.0.1:${this.#port}`,
       AWS_REGION: "us-east-1",
-      // Stock Litestream cannot use S3 at all with one.
+      // Litestream cannot use S3 at all if a CA bundle is set.
       AWS_CA_BUNDLE: "",
     };
     this.#process = this.#spawn();
@@ -40,13 +39,13 @@ export class Minio implements Disposable {
     return minio;
   }
 
-  /** The store is gone, as after a loss of power. */
+  /** Kills the server abruptly, as a power failure would. */
   async kill(): Promise<void> {
     this.#process.kill("SIGKILL");
     await this.#process.status;
   }
 
-  /** After `kill`, at the same address, with the same objects. */
+  /** Restarts the server after `kill`, with the same address and objects. */
   async restart(): Promise<void> {
     this.#process = this.#spawn();
     await this.#responses();
@@ -56,7 +55,7 @@ export class Minio implements Disposable {
     try {
       this.#process.kill("SIGKILL");
     } catch {
-      // A test has killed it already.
+      // The test has already killed the server.
     }
     Deno.removeSync(this.#directory, { recursive: true });
   }

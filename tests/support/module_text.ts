@@ -3,9 +3,9 @@ interface Timers {
 }
 
 /**
- * A module as `walraft deploy` makes it, as small as it can be.
- *
- * @param procedures members of an object whose functions may use `ask(sql, ...values)` and `walraftPrint(line)`
+ * Returns a minimal module in the format that `walraft deploy` produces.
+ * @param procedures the members of an object literal, whose functions may call `ask(sql, ...values)` and
+ * `walraftPrint(line)`
  */
 export function moduleText(procedures: string, reads: readonly string[] = [], timers: Timers = {}): string {
   return `var own = {${procedures}};
@@ -22,7 +22,7 @@ export function moduleText(procedures: string, reads: readonly string[] = [], ti
     }`;
 }
 
-/** The input of `CALL modules.deploy(?)`. */
+/** Returns the argument for `CALL modules.deploy(?)`. */
 export function deployment(
   name: string,
   procedures: string,

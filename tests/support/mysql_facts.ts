@@ -1,6 +1,6 @@
 import type { ServerFacts } from "../../net/protocols/mysql/sql/translate.ts";
 
-/** Of a server that knows nothing: for tests of the translation alone. */
+/** Empty server state, for tests that only translate SQL. */
 export const NO_FACTS: ServerFacts = {
   database: "main",
   variable: () => undefined,

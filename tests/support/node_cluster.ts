@@ -1,6 +1,7 @@
 /**
- * Whole nodes in one thread: the real Raft core, log, page store and SQLite over simulated disks, a network in memory, and a
- * clock that the test moves. executors answer in tasks of their own, as threads would, and can be held up.
+ * Runs complete nodes in one thread: the real Raft core, Raft log, page store and SQLite, on simulated disks
+ * with an in-memory network and a manual clock. Executors respond in separate tasks, as threads would, and
+ * tests can block them.
  */
 import { SQL_ADDITIONS } from "../../net/server/sql_additions.ts";
 import { setImmediate } from "node:timers";
@@ -27,19 +28,19 @@ import { SimDisk } from "./sim_disk.ts";
 
 export const SHORT_WORK = shortWork(enginesOf());
 
-/** Short reads and writes on the thread of the test. */
+/** Returns the options that run inline reads and writes on the test's thread. */
 export function shortWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["shortWork"]> {
   return {
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor, ...SQL_ADDITIONS })),
     cacheKib: 1024,
   };
 }
-/** One step of the clock: shorter than every period of a node. */
+/** The length of a clock step, which is shorter than any interval that a node uses. */
 const STEP_MS = 5;
-/** Ten minutes of the nodes' time: a condition that is not met by then never will be. */
+/** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
 
-/** Lets executors pass, or holds up the next message they take. */
+/** Blocks executors before their next message, from `hold` until `release`. */
 export class Gate {
   #opened: Promise<void> = Promise.resolve();
   #open: () => void = () => {};
@@ -62,20 +63,20 @@ export class Gate {
 export interface Member {
   readonly id: NodeId;
   readonly disk: SimDisk;
-  /** Disks of further groups, which a test adds to the node. */
+  /** The disks of any additional Raft groups that a test adds to the node. */
   readonly groupDisks: Map<GroupId, SimDisk>;
   node: Node;
   readonly writerGate: Gate;
   readonly readerGate: Gate;
-  /** For the copies of branches. A process keeps the one that it was started with. */
+  /** Blocks branch copies. A process keeps the gate that it was started with. */
   branchGate: Gate;
   readonly fatal: Error[];
-  /** Ends what runs now: from then on it reaches nobody. */
+  /** Disconnects the current process from the network. */
   kill: () => void;
 }
 
 type Shell = Omit<Member, "node">;
-/** Where executors run, and what each of their messages waits for. */
+/** The environment of a node's executors, including the gates that their messages wait for. */
 interface ExecutorSite {
   readonly id: NodeId;
   readonly disk: Disk;
@@ -83,11 +84,11 @@ interface ExecutorSite {
   readonly writerGate: Pick<Gate, "opened">;
   readonly readerGate: Pick<Gate, "opened">;
   readonly branchGate?: Pick<Gate, "opened">;
-  /** Called before and after each message: an executor may have to wait, or dies when this throws. */
+  /** Called before and after each message. Returning a promise stalls the executor, and throwing crashes it. */
   readonly disturb?: (() => Promise<void> | void) | undefined;
-  /** Runs procedures. Missing: it is loaded with the first of them, which takes time of this machine. */
+  /** The procedure engine. If omitted, it is loaded on first use, which takes real time. */
   readonly scripts?: ScriptEngine | undefined;
-  /** Whether the statement ends the executor that runs it. */
+  /** Whether the statement crashes its executor. */
   readonly isDeadly?: ((statement: Statement) => boolean) | undefined;
 }
 
@@ -105,7 +106,7 @@ export type NodeTuning = Partial<
     | "leadershipReturnMs"
     | "archive"
   > & {
-    /** The disks are case-insensitive. */
+    /** Whether the disks are case-insensitive. */
     foldsCase: boolean;
   }
 >;
@@ -113,18 +114,18 @@ export type NodeTuning = Partial<
 export class NodeCluster {
   readonly network = new MemoryNetwork();
   readonly members: Member[] = [];
-  /** What members say of themselves at their next start. */
+  /** The role, traits and addresses that each node requests at its next start. */
   readonly wanted = new Map<NodeId, Partial<NewMember>>();
-  /** Where members look for others at their next start; the first member where it is left out. */
+  /** The join addresses for each node's next start. The default is the first node's address. */
   readonly join = new Map<NodeId, readonly string[]>();
-  /** Options of a single node, applied at its next start. */
+  /** Returns per-node options, which apply at the node's next start. */
   tuningOf: (id: NodeId) => NodeTuning = () => ({});
-  /** Statements that end the executor that runs them. */
+  /** Selects the statements that crash their executor. */
   isDeadly: (statement: Statement) => boolean = () => false;
   readonly events: { readonly name: string; readonly facts: Record<string, unknown> }[] = [];
   readonly #random: SeededRandom;
   readonly #tuning: NodeTuning;
-  /** By address, also of nodes that are no members yet. */
+  /** The transports by address, including nodes that have not joined yet. */
   readonly #transports = new Map<string, MemoryTransport>();
 
   constructor(seed: number, tuning: NodeTuning = {}) {
@@ -132,7 +133,7 @@ export class NodeCluster {
     this.#tuning = tuning;
   }
 
-  /** A cluster whose first member leads and whose members all vote. */
+  /** Starts a cluster in which every node is a voter and node 1 is the leader. */
   static async start(size: number, tuning: NodeTuning = {}, seed = 1): Promise<NodeCluster> {
     const cluster = new NodeCluster(seed, tuning);
     for (let id = 1; id <= size; id++) await cluster.add(id);
@@ -151,13 +152,13 @@ export class NodeCluster {
     return this.member(id).node;
   }
 
-  /** The member that leads and knows it, at the highest term. */
+  /** The node with the highest term among those that consider themselves leader. */
   get leader(): Member | undefined {
     return this.members.filter(({ node }) => metric(node, "is_leader") === 1)
       .sort((a, b) => metric(b.node, "raft_term") - metric(a.node, "raft_term"))[0];
   }
 
-  /** @param wanted the role and traits it is started with, and further addresses */
+  /** @param wanted the node's initial role, traits and addresses */
   async add(id: NodeId, wanted: Partial<NewMember> = {}): Promise<Member> {
     this.wanted.set(id, wanted);
     const disk = new (this.#tuning.foldsCase ? CaseFoldingDisk : SimDisk)({ seed: this.#random.word() });
@@ -168,23 +169,23 @@ export class NodeCluster {
     return member;
   }
 
-  /** The power fails and comes back. */
+  /** Simulates a power failure and starts the node again. */
   async restart(id: NodeId): Promise<void> {
     this.crash(id);
     await this.boot(id);
   }
 
-  /** Starts a node whose process has ended. */
+  /** Starts a stopped node. */
   async boot(id: NodeId): Promise<void> {
     const member = this.member(id);
     member.node = await this.finish(this.#open(member));
   }
 
-  /** The process ends without a word. What it still does reaches neither the disk nor anybody else. */
+  /** Kills the node abruptly. Its remaining code can no longer reach the disk or the network. */
   crash(id: NodeId): void {
     this.member(id).kill();
     this.member(id).disk.crash();
-    // The store is the one thing that it would still reach.
+    // The node could otherwise still reach the object store.
     this.member(id).node.member.group.archive.stop();
   }
 
@@ -230,7 +231,7 @@ export class NodeCluster {
       checkpointBytes: 1024 * 1024 * 1024,
       checkpointAgeMs: 300_000,
       retainMs: 0,
-      // Each start writes a sixteenth of it as the reserve of the disk.
+      // Keep this small, because each start writes a sixteenth of it as the disk reserve.
       logBytesMax: 32 * 1024 * 1024,
       createDatabases: true,
       ...this.#tuning,
@@ -241,7 +242,7 @@ export class NodeCluster {
     });
   }
 
-  /** Moves the clock until the condition holds; in longer steps where nothing is to happen for long. */
+  /** Advances the clock until the condition holds. Use a larger `stepMs` for long idle periods. */
   async until(condition: () => boolean, stepMs = STEP_MS): Promise<void> {
     for (let step = 0; !condition(); step++) {
       if (step === STEPS_MAX) throw new Error("The condition was not met");
@@ -249,7 +250,7 @@ export class NodeCluster {
     }
   }
 
-  /** Moves the clock until the promise is settled. */
+  /** Advances the clock until the promise settles. */
   async finish<T>(response: T | Promise<T>): Promise<T> {
     const promise = Promise.resolve(response);
     let isSettled = false;
@@ -277,7 +278,7 @@ export class NodeCluster {
     });
   }
 
-  /** Rows of a query; linearizable unless said otherwise. */
+  /** Returns the rows of a query, which is linearizable by default. */
   async rows(id: NodeId, sql: string, options: Partial<QueryRequest> = {}): Promise<unknown[][]> {
     const response = await this.finish(
       this.node(id).query({
@@ -294,7 +295,10 @@ export class NodeCluster {
     return (JSON.parse(`{${new TextDecoder().decode(response.fields.bytes)}}`) as { rows: unknown[][] }).rows;
   }
 
-  /** Runs a statement until the main thread of the node does, which opens few sessions at once. @returns how often */
+  /**
+   * Repeats a statement until the node runs it inline. This can take several tries, because the main thread
+   * limits how fast it opens sessions. @returns the number of tries
+   */
   async untilShort(
     id: NodeId,
     kind: "reads" | "writes",
@@ -310,7 +314,7 @@ export class NodeCluster {
     throw new Error("The main thread does not run it");
   }
 
-  /** Stops every node; what failed for good makes the test fail. */
+  /** Stops every node, and throws if any of them had a fatal error. */
   async close(): Promise<void> {
     await this.finish(Promise.all(this.members.map(({ node }) => node.stop())));
     for (const { id, fatal } of this.members) {
@@ -344,7 +348,7 @@ function statementsOf(message: MessageToExecutor): readonly Statement[] {
 
 const scripts = scriptsOf();
 
-/** executors on the same thread: messages cross as copies, in tasks of their own. */
+/** Runs executors on the calling thread. Messages are cloned and delivered in separate tasks. */
 export function startExecutor(
   site: ExecutorSite,
   clock: Clock,

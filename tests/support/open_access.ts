@@ -3,7 +3,7 @@ import type { NodeService } from "../../core/service/node_service.ts";
 import { Access } from "../../net/server/service/access.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
-/** Of a node without tokens, or with one. */
+/** Returns access control for a node with no token or a single token. */
 export function openAccess(node: NodeService, clock: Clock, token?: string): Access {
   return new Access(node, { clock, random: new SeededRandom(1), token });
 }

@@ -1,4 +1,4 @@
-/** A module as its author writes it. */
+/** An example module, written as a user would write it. */
 import { procedures, reads, sql } from "walraft/procedures";
 
 // deno-lint-ignore walraft/no-default-export -- So modules are written.

@@ -3,7 +3,7 @@ import type { Frame } from "../../core/pages/entry_body.ts";
 
 const PAGE_BYTES = 4_096;
 
-/** The pages that one transaction of a SQLite outside of walraft changes in a database file. */
+/** Runs a transaction on a database file in native SQLite and returns the changed pages. */
 export function changedPages(file: Uint8Array, sql: string): Frame[] {
   const path = Deno.makeTempFileSync();
   try {

@@ -1,7 +1,7 @@
 import type { Database } from "../../core/pages/database.ts";
 import { PageIndex } from "../../core/pages/page_index.ts";
 
-/** Where the pages of a database lie, as one who has followed it from the start knows it. */
+/** Builds a database's page index from its checkpoint and all later page versions. */
 export function pageIndexOf(database: Database): PageIndex {
   const { checkpoint, feed } = database;
   const pages = new PageIndex(checkpoint.index, checkpoint.pageCount);

@@ -1,4 +1,4 @@
-/** What a command line is understood as, for tests that run nothing. */
+/** A command line with its environment and files, for tests that only parse it. */
 import assert from "node:assert/strict";
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import type { Command } from "../../net/cli/command.ts";
@@ -10,7 +10,7 @@ type Line = readonly [
   files?: Readonly<Record<string, string>>,
 ];
 
-/** Gives the text of help and the version. */
+/** Parses a command line. Returns a string for help and version requests. */
 export function parse(...[line, environment = {}, files = {}]: Line) {
   const readFile = (path: string) => {
     const text = files[path];
@@ -20,7 +20,7 @@ export function parse(...[line, environment = {}, files = {}]: Line) {
   return parseCommandLine(line.split(" ").filter((word) => word !== ""), environment, readFile, "1.2.3");
 }
 
-/** Options of a line that is known to be for this command. */
+/** Parses a command line that must select the given command, and returns its options. */
 export function options<Options>(command: Command<Options>, ...line: Line): Options {
   const parsed = parse(...line);
   assert.ok(typeof parsed !== "string", `${line[0]} asks for a text`);

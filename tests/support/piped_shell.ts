@@ -2,7 +2,7 @@ import { SHELL, type ShellOptions } from "../../net/cli/shell/shell.ts";
 import { capturedContext, type ContextOptions } from "./captured_context.ts";
 import type { SqliteNode } from "./sqlite_node.ts";
 
-/** `walraft shell` with this text as its standard input. */
+/** Runs `walraft shell` with `input` as its standard input. */
 export async function shell(
   node: SqliteNode,
   input: string,

@@ -1,4 +1,4 @@
-/** A `SqlPool` whose executors do what a test says. */
+/** An executor for `SqlPool` tests that responds only when the test makes it. */
 import { encodeCreate, encodePages } from "../../core/pages/entry_body.ts";
 import type { CheckpointOrder } from "../../core/pages/checkpoint_plan.ts";
 import { Database, type View } from "../../core/pages/database.ts";
@@ -27,7 +27,7 @@ export class ScriptedExecutor {
   givesWay = false;
   isUp = false;
   hasReturned = false;
-  /** What each query it answers took. */
+  /** The CPU time reported for each query. */
   cpuMs = 10;
 
   constructor(
@@ -45,7 +45,7 @@ export class ScriptedExecutor {
     return this.messages.filter((message) => message.kind === "write");
   }
 
-  /** Answers its newest write. */
+  /** Responds to the latest write. */
   finishWrite(ending: Partial<WriteResults> = {}): void {
     const { jobId, databaseId } = this.writes.at(-1)!;
     const nothing = {
@@ -59,7 +59,7 @@ export class ScriptedExecutor {
     this.answer({ kind: "write_results", jobId, databaseId, batchNumber: 1, ...nothing });
   }
 
-  /** Answers its newest step of a transaction. */
+  /** Responds to the latest transaction step. */
   finishStep(ending: Partial<TransactionResults> = {}): void {
     const { jobId, databaseId } = this.messages.findLast(({ kind }) =>
       kind === "transaction"
@@ -68,7 +68,7 @@ export class ScriptedExecutor {
     this.answer({ kind: "transaction_results", jobId, databaseId, batchNumber: 1, ...nothing });
   }
 
-  /** Answers every job of its newest read message with the job's SQL. */
+  /** Responds to every job in the latest read message, using the job's SQL as the result. */
   finish(): void {
     const jobs = this.reads.at(-1)?.jobs ?? [];
     this.answer({
@@ -84,14 +84,14 @@ export class ScriptedExecutor {
     });
   }
 
-  /** Answers its newest checkpoint or check of a file. */
+  /** Responds to the latest checkpoint or file check. */
   finishLongJob(): void {
     const { jobId } = this.messages.at(-1) as { jobId: number };
     this.answer({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize: 512, pageCount: 1 } } });
   }
 }
 
-/** A checkpoint of nothing. */
+/** An empty checkpoint. */
 export const COPY: CheckpointOrder = {
   ...{
     groupId: 0,
@@ -108,9 +108,9 @@ export class PoolFixture {
   readonly clock = new ManualClock();
   readonly executors: ScriptedExecutor[] = [];
   readonly store = new PageStore();
-  /** Databases whose writer sessions were opened, one after the other. */
+  /** The IDs of the databases whose writer sessions were opened, in order. */
   readonly opened: number[] = [];
-  /** Work that was lost with its executor. */
+  /** The work that was lost when an executor crashed. */
   readonly lost: [databaseId: number, isCulprit: boolean][] = [];
   readonly fatal: string[] = [];
   readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, tell: () => {} });
@@ -118,7 +118,7 @@ export class PoolFixture {
   readonly #databases = new Map<number, Database>();
   #index = 0;
 
-  /** Others are started when something waits, and have nothing to do before they say that they are ready. */
+  /** Further executors start when work is queued, and receive none until they report that they are ready. */
   constructor(executorCount = 3) {
     this.#append(encodeCreate({ name: "main", staged: false, pageSize: 512, wallMs: 0 }));
     this.store.publish(1);
@@ -152,7 +152,7 @@ export class PoolFixture {
     this.pool.warm();
   }
 
-  /** Three are up and idle. */
+  /** Returns a fixture with three idle executors. */
   static async withAll(): Promise<PoolFixture> {
     const bench = new PoolFixture();
     const responses = ["first", "second"].map((sql) => bench.read(sql));
@@ -162,13 +162,13 @@ export class PoolFixture {
     }
     for (const at of [0, 2]) bench.reader(at).finish();
     await Promise.all(responses);
-    // What new ones take says nothing.
+    // Skip the warm-up period, during which the pool ignores an executor's timings.
     bench.clock.advance(1_000);
     for (const { messages } of bench.executors) messages.length = 0;
     return bench;
   }
 
-  /** What an executor was asked, message by message. */
+  /** Returns the SQL of an executor's reads, grouped by message. */
   sqlOf(at: number): string[][] {
     return this.reader(at).reads.map(({ jobs }) => jobs.map(({ sql }) => sql));
   }
@@ -178,7 +178,7 @@ export class PoolFixture {
     this.store.append({ index: this.#index, body, bodyPosition: this.#index * 10_000 });
   }
 
-  /** Publishes a change of page 1. */
+  /** Publishes a change to page 1. */
   change(): number {
     const frames = [{ pageNumber: 1, bytes: new Uint8Array(512) }];
     const options = { databaseId: 1, pageSize: 512, pageCount: 1, entryBytesMax: 10_000, wallMs: 0 };
@@ -187,7 +187,7 @@ export class PoolFixture {
     return this.#index;
   }
 
-  /** One that the store does not know: the pool does not ask it. */
+  /** Returns a database that is not in the store, which the pool never consults. */
   database(id: number): Database {
     const known = this.#databases.get(id) ?? new Database(id, `database-${id}`, 512, true);
     this.#databases.set(id, known);
@@ -219,7 +219,7 @@ export class PoolFixture {
     Promise.resolve(results).catch(({ isCulprit }: ExecutorLost) => this.lost.push([databaseId, isCulprit]));
   }
 
-  /** The executor that was asked last for a write to the database. */
+  /** Returns the newest executor that received a write for the database. */
   writerOf(databaseId: number): ScriptedExecutor | undefined {
     return this.executors.findLast(({ messages }) =>
       messages.some((one) =>
@@ -232,7 +232,7 @@ export class PoolFixture {
     return this.executors.filter((executor) => executor.name === `executor-${index + 1}`).at(-1)!;
   }
 
-  /** The newest one that was sent such a message. */
+  /** Returns the newest executor that received a message of this kind. */
   executorOf(kind: MessageToExecutor["kind"]): ScriptedExecutor {
     return this.executors.findLast(({ messages }) => messages.some((message) => message.kind === kind))!;
   }

@@ -1,11 +1,11 @@
-/** What must hold in every run of a Raft cluster (paper, figure 3), checked at each output and message. */
+/** Checks Raft's safety properties (Raft paper, figure 3) on every output and message. */
 import { assert } from "../../core/base/assert.ts";
 import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { Output } from "../../core/raft/output.ts";
 import type { RaftNode } from "./raft_node.ts";
 
-/** Events that only a fault of the core explains: nothing damages logs or messages here. */
+/** These events can only indicate a bug in the core, because these tests never corrupt logs or messages. */
 const BAD_EVENTS: ReadonlySet<string> = new Set([
   "two_leaders",
   "append_malformed",
@@ -15,20 +15,23 @@ const BAD_EVENTS: ReadonlySet<string> = new Set([
 
 interface Committed {
   readonly term: Term;
-  /** The term whose leader committed it: later leaders must have it, a late one of an earlier term need not. */
+  /** The term in which the entry was committed. Only leaders of later terms are required to have it. */
   readonly committedIn: Term;
   readonly hash: number;
 }
 
 export class RaftChecker {
   readonly #leaders = new Map<Term, NodeId>();
-  /** Hash by term and index: the hash covers all before it, so equal hashes are log matching. */
+  /**
+   * The entry hashes by term and index. Each hash covers all earlier entries, so equal hashes prove log
+   * matching.
+   */
   readonly #entries = new Map<string, number>();
   readonly #committed: (Committed | undefined)[] = [];
-  /** Candidate by term and voter. */
+  /** The candidate that received each vote, by term and voter. */
   readonly #votes = new Map<string, NodeId>();
   readonly #published = new Map<string, LogIndex>();
-  /** Contexts to the highest commit index known anywhere when the read began. */
+  /** For each read context, the cluster's highest commit index when the read began. */
   readonly #reads = new Map<number, LogIndex>();
   highestCommit: LogIndex = 0;
   readsServed = 0;
@@ -97,7 +100,7 @@ export class RaftChecker {
       () => `Node ${node.id} publishes ${output.commitIndex}, which is not durable`,
     );
     this.#compare(node, output.commitIndex);
-    // Committed is what the core says, published or not.
+    // Also check the entries that the core has committed but not published yet.
     this.#compare(node, node.raft.commitIndex);
   }
 
@@ -148,7 +151,7 @@ export class RaftChecker {
     this.#reads.set(context, this.highestCommit);
   }
 
-  /** Answered at once, under a lease. */
+  /** Checks a read that was served immediately under a lease. */
   readNow(node: RaftNode, index: LogIndex): void {
     this.leaseReads++;
     assert(
@@ -157,7 +160,7 @@ export class RaftChecker {
     );
   }
 
-  /** The node died with its questions. */
+  /** Discards the pending reads of a node that crashed. */
   forgetReads(contexts: Iterable<number>): void {
     for (const context of contexts) this.#reads.delete(context);
   }

@@ -1,4 +1,4 @@
-/** A cluster of Raft cores under faults, all drawn from one seed: the same seed is the same run. */
+/** A cluster of Raft cores with random faults. The same seed always produces the same run. */
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import { encodeMembership, isSpare, type Membership } from "../../core/raft/membership.ts";
@@ -13,7 +13,7 @@ import { SeededRandom } from "./seeded_random.ts";
 const MESSAGES_MAX = 300;
 const MEMBERS_MAX = 6;
 const NODES_MAX = 9;
-/** What a step takes of the time that leases are measured in. */
+/** How far the lease clock advances in each step. */
 const STEP_MS = 2;
 
 interface Install {
@@ -27,13 +27,13 @@ export class RaftCluster {
   readonly random: SeededRandom;
   readonly #faults: [keyof Faults, number][];
   readonly #options: Omit<RaftOptions, "id">;
-  /** 0: nobody has leases in this run. */
+  /** The lease duration, or 0 if this run has no leases. */
   readonly #leaseMs: number;
-  /** What concerns leases, so that runs without them stay as they were. */
+  /** A separate generator for leases, so that they do not affect the other draws. */
   readonly #leaseRandom: SeededRandom;
   #nowMs = 0;
   #messages: Message[] = [];
-  /** Links `from>to` that carry nothing. */
+  /** The links that drop all messages, as `from>to`. */
   readonly #cut = new Set<string>();
   readonly #installs = new Map<NodeId, Install>();
   readonly #reads = new Map<number, NodeId>();
@@ -46,7 +46,7 @@ export class RaftCluster {
     const { random } = this;
     const churn = random.chance(0.5);
     const faults = churn ? CHURN_FAULTS : MIXED_FAULTS;
-    // Each run has its own mix: some are calm, some lose a third of everything.
+    // Each run scales the weights differently, so some are calm and others lose a third of their messages.
     const scale = (name: string) =>
       ["tick", "deliver", "sync"].includes(name) ? 0.5 + random.next() : random.next() * 2;
     let sum = 0;
@@ -96,7 +96,7 @@ export class RaftCluster {
     this.nodes.set(id, node);
   }
 
-  /** Some members have leases off; clocks begin anywhere and differ in how fast they go. */
+  /** Returns lease options. Some nodes have leases disabled, and clocks have random offsets and rates. */
   #lease(mayHavePromised: boolean): Pick<RaftOptions, "lease"> {
     if (this.#leaseMs === 0) return {};
     const random = this.#leaseRandom;
@@ -179,7 +179,7 @@ export class RaftCluster {
     return alive.length === 0 ? undefined : this.random.pick(alive);
   }
 
-  /** Any that believes to lead: there may be an old one, too. */
+  /** Returns a random node that considers itself leader, possibly a deposed one. */
   #leader(): RaftNode | undefined {
     const leaders = [...this.nodes.values()].filter((node) => node.alive && node.raft.role === "leader");
     return leaders.length === 0 ? undefined : this.random.pick(leaders);
@@ -191,7 +191,7 @@ export class RaftCluster {
     this.#maybeRun(node);
   }
 
-  /** Drivers gather inputs before they take an output. */
+  /** Sometimes defers the output, because real drivers batch their inputs. */
   #maybeRun(node: RaftNode): void {
     if (this.random.chance(0.7)) node.run();
   }
@@ -221,7 +221,7 @@ export class RaftCluster {
     const context = this.#nextContext++;
     this.checker.readBegins(context);
     this.#reads.set(context, node.id);
-    // Of many reads a round asks only as many members as it needs.
+    // For a large batch of reads, the leader contacts only as many nodes as it needs for a quorum.
     const count = this.random.chance(0.3) ? 5 : 1;
     this.#input(node, (raft) => raft.readIndex(context, count));
   }
@@ -238,7 +238,7 @@ export class RaftCluster {
     const lost = [...this.#reads].filter(([, id]) => id === node.id).map(([context]) => context);
     this.checker.forgetReads(lost);
     for (const context of lost) this.#reads.delete(context);
-    // What it sent may still be on the way.
+    // The crashed node's messages usually remain in flight.
     if (random.chance(0.3)) this.#messages = this.#messages.filter(({ from }) => from !== node.id);
   }
 
@@ -256,7 +256,7 @@ export class RaftCluster {
     const ids = [...this.nodes.keys()];
     const oneWay = random.chance(0.3);
     const side = new Set(ids.filter(() => random.chance(0.4)));
-    // Cutting off the leader is what makes an old one.
+    // Isolate the leader often, to produce deposed leaders.
     const leader = this.#leader()?.id;
     if (leader !== undefined && random.chance(0.5)) {
       this.#cut.clear();
@@ -273,7 +273,10 @@ export class RaftCluster {
     if (random.chance(0.6)) this.#pause(side);
   }
 
-  /** Time passes for all but these: whoever leads there finds out late that it does not any more. */
+  /**
+   * Advances time for all nodes except the paused ones, so that a paused leader learns late that it was
+   * deposed.
+   */
   #pause(paused: ReadonlySet<NodeId>): void {
     for (let tick = 0; tick < 3 * this.#options.electionTicks; tick++) {
       for (const node of this.nodes.values()) {
@@ -288,7 +291,10 @@ export class RaftCluster {
     }
   }
 
-  /** Connections to a leader close although it lives, some members start again, and the others elect another one at once. */
+  /**
+   * Disconnects a running leader and restarts some followers. The followers then start an election
+   * immediately.
+   */
   #desert(): void {
     const random = this.#leaseRandom;
     const leader = [...this.nodes.values()].find(({ alive, raft }) => alive && raft.leaseLeftMs > 0);
@@ -331,7 +337,7 @@ export class RaftCluster {
     for (let i = 0; i < count; i++) changes.push(this.#anyChange(node.raft.membership));
     const proposed = node.raft.proposeMembership(changes.length === 1 ? changes[0]! : changes);
     if (proposed.refused === undefined) {
-      // An id is given out again when its entry was lost before it was committed: nobody runs under it then.
+      // An ID can be assigned again if the entry that first assigned it was lost before it committed.
       for (const id of proposed.added) if (!this.nodes.has(id)) this.#addNode(id);
       this.counts["changed"] = (this.counts["changed"] ?? 0) + 1;
     }
@@ -389,11 +395,11 @@ export class RaftCluster {
     );
   }
 
-  /** Ends all faults; throws unless the members then agree on a leader and commit something new. */
+  /** Ends all faults. Throws unless the nodes then elect a leader and commit a new entry. */
   healAndFinish(ticksMax = 150): void {
     this.#cut.clear();
     for (const node of this.nodes.values()) if (!node.alive) node.restart();
-    // Nobody has a promise left to keep.
+    // Let all leases expire.
     this.#nowMs += 1_000;
     let proposed: number | undefined;
     for (let tick = 0; tick < ticksMax; tick++) {
@@ -431,7 +437,7 @@ export class RaftCluster {
       );
   }
 
-  /** A spare is sent heartbeats, whatever is written. */
+  /** Checks that spares receive only heartbeats, even when entries are appended. */
   #leavesSparesAlone(leader: RaftNode): void {
     const { raft } = leader;
     if (raft.membership.spares.length > 0) this.counts["spare"] = (this.counts["spare"] ?? 0) + 1;

@@ -1,6 +1,6 @@
-/** How often what happens to a cluster of cores; see raft_cluster.ts. */
+/** The event frequencies for `RaftCluster`. */
 
-/** Probabilities per step, out of their sum. */
+/** The relative weight of each event in a step. */
 export interface Faults {
   readonly tick: number;
   readonly deliver: number;
@@ -39,7 +39,10 @@ export const MIXED_FAULTS: Faults = {
   hint: 6,
 };
 
-/** Leaders come and go all the time, members and logs stay as they are: old leaders, old tails, old answers. */
+/**
+ * Frequent leader changes with fixed membership and little compaction. This produces deposed leaders, stale
+ * log tails and late replies.
+ */
 export const CHURN_FAULTS: Faults = {
   ...MIXED_FAULTS,
   tick: 700,

@@ -1,4 +1,4 @@
-/** One node on the bench: inputs by hand, what it says in a list. */
+/** A single Raft node for unit tests. The test supplies its inputs and inspects the messages that it sends. */
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Membership } from "../../core/raft/membership.ts";
 import type { AppendMessage, Entry, Message } from "../../core/raft/message.ts";
@@ -20,13 +20,13 @@ export const BENCH_OPTIONS: RaftOptions = {
 
 export interface BenchStart extends Partial<RaftOptions> {
   readonly membership?: Membership;
-  /** Terms of the data entries behind the first entry. */
+  /** The terms of the data entries that follow the first entry. */
   readonly terms?: readonly number[];
   readonly log?: MemoryLog;
   readonly term?: number;
   readonly vote?: NodeId;
   readonly commitIndex?: number;
-  /** Draws election timeouts; 0 draws the shortest. */
+  /** Randomizes the election timeout. Returning 0 selects the shortest. */
   readonly random?: () => number;
 }
 
@@ -37,7 +37,7 @@ export class RaftFixture {
   readonly outputs: Output[] = [];
   #sent: Message[] = [];
 
-  /** Node 1 of three, unless told otherwise; term and log durable, the first entry committed. */
+  /** Creates node 1 of three by default. Its term and log are durable, and the first entry is committed. */
   constructor(start: BenchStart = {}) {
     const { membership, terms, log, term, vote, commitIndex, random, ...options } = start;
     const held = log ?? logOf(membership ?? membershipOf([1, 2, 3]), terms ?? []);
@@ -68,7 +68,7 @@ export class RaftFixture {
     }
   }
 
-  /** A message to this node; what is on disk stays behind until `sync`. */
+  /** Delivers a message. The resulting writes are not durable until `sync`. */
   receive(message: Message): void {
     this.raft.step(message);
     this.node.run();
@@ -80,7 +80,7 @@ export class RaftFixture {
     this.node.run();
   }
 
-  /** Everything said since the last call, of one kind when told so. */
+  /** Removes and returns the sent messages of this kind. */
   sent<K extends Kind>(kind: K): Extract<Message, { kind: K }>[] {
     const isKind = (message: Message): message is Extract<Message, { kind: K }> => message.kind === kind;
     const found = this.#sent.filter(isKind);
@@ -109,7 +109,10 @@ export class RaftFixture {
     return this.outputs.find((output) => output.fork !== undefined)?.fork;
   }
 
-  /** Wins an election with everybody's vote; its first entry is durable here, nothing is acknowledged by others. */
+  /**
+   * Wins an election unanimously. The leader's first entry is then durable locally, but not acknowledged by
+   * any follower.
+   */
   lead(): void {
     const { id } = this.node;
     this.raft.campaign();
@@ -130,7 +133,7 @@ export class RaftFixture {
     this.sync();
   }
 
-  /** A follower has everything up to `index`. */
+  /** Delivers a follower's acknowledgment of all entries up to `index`. */
   acknowledge(from: NodeId, index: number): void {
     const { id } = this.node;
     const { term } = this.raft;
@@ -152,7 +155,7 @@ export class RaftFixture {
   }
 }
 
-/** As a leader whose log is `log` sends what follows `previousIndex`. */
+/** Builds the append message that a leader with this log would send for the entries after `previousIndex`. */
 export function appendFrom(
   log: MemoryLog,
   from: NodeId,

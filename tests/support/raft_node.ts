@@ -1,4 +1,4 @@
-/** One Raft core with a log in memory and a disk that keeps what was synced: what a driver does, without a driver. */
+/** A Raft core with a minimal test driver: an in-memory log and a disk that keeps only synced writes. */
 import { assert } from "../../core/base/assert.ts";
 import type { LogIndex, NodeId } from "../../core/base/ids.ts";
 import {
@@ -12,7 +12,7 @@ import type { ChainHash, RaftOptions } from "../../core/raft/options.ts";
 import type { HardState, LogReader, Output } from "../../core/raft/output.ts";
 import { Raft } from "../../core/raft/raft.ts";
 
-/** FNV-1a over all that identifies an entry; the core only needs it to be the same everywhere. */
+/** An FNV-1a hash of the entry's fields. The core only requires all nodes to use the same function. */
 export const testChainHash: ChainHash = (previousHash, term, index, type, data) => {
   let hash = previousHash ^ 0x811c_9dc5;
   const mix = (value: number) => hash = Math.imul(hash ^ value, 0x0100_0193);
@@ -47,7 +47,7 @@ export function firstEntry(membership: Membership): Entry {
   return { index: 1, term: 1, type, data, hash: testChainHash(0, 1, 1, type, data) };
 }
 
-/** Data entries of these terms behind the first entry, which holds the membership. */
+/** Builds a log with a membership entry followed by data entries with these terms. */
 export function logOf(membership: Membership, terms: readonly number[]): MemoryLog {
   const log = new MemoryLog();
   log.append([firstEntry(membership)]);
@@ -62,7 +62,7 @@ export function nextEntry(log: MemoryLog, term: number, text: string): Entry {
   return { index, term, type, data, hash: testChainHash(log.hashAt(index - 1)!, term, index, type, data) };
 }
 
-/** A log that begins after `base`; entries are replaced from the first new index on. */
+/** An in-memory log that starts after `base`. An append replaces any entries from its first index onward. */
 export class MemoryLog implements LogReader {
   base: SnapshotMetadata | undefined;
   list: Entry[] = [];
@@ -115,7 +115,7 @@ export class MemoryLog implements LogReader {
     this.list.push(...entries);
   }
 
-  /** The latest membership at or below `index`. */
+  /** Returns the latest membership at or before `index`. */
   membershipAt(index: LogIndex): Membership {
     for (let at = Math.min(index, this.lastIndex()); at >= this.firstIndex(); at--) {
       const entry = this.at(at)!;
@@ -129,7 +129,7 @@ export class MemoryLog implements LogReader {
     this.list = [];
   }
 
-  /** Forgets everything up to `base`, which lies inside the log. */
+  /** Discards the entries up to `base`, which must be within the log. */
   compact(base: SnapshotMetadata): void {
     const list = this.list.filter((entry) => entry.index > base.index);
     this.base = base;
@@ -140,39 +140,39 @@ export class MemoryLog implements LogReader {
 export interface Disk {
   hardState: HardState;
   log: MemoryLog;
-  /** Highest commit index noted with a durable append. */
+  /** The highest commit index stored with a durable append. */
   commitIndex: LogIndex;
 }
 
 export interface RaftNodeHooks {
   send(message: Message): void;
-  /** After the output's writes were started and `sendNow` was sent. */
+  /** Called after the output's writes have started and its `sendNow` messages have been sent. */
   onOutput?(node: RaftNode, output: Output): void;
 }
 
-/** Where a crash falls within the writes under way: how many outputs reached the disk, each kind in its order. */
+/** How many pending hard states and appends reach the disk before a crash. Each kind is written in order. */
 export interface CrashPoint {
   readonly hardStates: number;
   readonly appends: number;
-  /** Entries of the next append that got there. */
+  /** How many entries of the next, torn append reach the disk. */
   readonly entries: number;
 }
 
 export class RaftNode {
   readonly id: NodeId;
   readonly disk: Disk;
-  /** What the core reads: every append, synced or not. */
+  /** The log that the core reads, including unsynced appends. */
   log: MemoryLog;
   raft: Raft;
-  /** Not persisted yet, oldest first. */
+  /** The outputs that are not persisted yet, oldest first. */
   outstanding: Output[] = [];
   alive = true;
-  /** Life by life: outputs of an earlier one must not be acted on. */
+  /** Increases with each restart. Outputs from before a restart must be ignored. */
   life = 1;
-  /** What the newest output said is committed and durable. */
+  /** The committed and durable index according to the latest output. */
   publishedIndex: LogIndex;
   #durableHardState: HardState;
-  /** Those of the next life may be others. */
+  /** Changes to these options take effect at the next restart. */
   options: RaftOptions;
   readonly #random: () => number;
   readonly #hooks: RaftNodeHooks;
@@ -205,7 +205,7 @@ export class RaftNode {
     });
   }
 
-  /** Takes outputs until there is nothing to do; the syncs they start end in `sync`. Returns how many there were. */
+  /** Processes all available outputs and returns their count. Their writes stay pending until `sync`. */
   run(): number {
     let count = 0;
     for (let output = this.raft.takeOutput(); output !== undefined; output = this.raft.takeOutput()) {
@@ -230,7 +230,7 @@ export class RaftNode {
     this.#hooks.onOutput?.(this, output);
   }
 
-  /** The oldest `count` outputs become durable; one call to the core stands for all of them. */
+  /** Makes the oldest `count` outputs durable and reports them to the core in one call. */
   sync(count = this.outstanding.length): void {
     const done = this.outstanding.splice(0, count);
     const newest = done.at(-1);
@@ -254,7 +254,7 @@ export class RaftNode {
     this.disk.commitIndex = Math.max(this.disk.commitIndex, output.commitIndex);
   }
 
-  /** Everything in memory is lost, and of the writes under way what `point` does not save. */
+  /** Discards all in-memory state, and all pending writes beyond `point`. */
   crash(point: CrashPoint): void {
     assert(this.alive, `Node ${this.id} is down already`);
     const states = this.outstanding.filter((output) => output.hardState !== undefined);
@@ -276,7 +276,7 @@ export class RaftNode {
     this.life++;
   }
 
-  /** What the log after a compaction at `index`, or a snapshot of it, begins with. */
+  /** Returns the snapshot metadata for a compaction or snapshot at `index`. */
   baseAt(index: LogIndex, encode: (membership: Membership) => Uint8Array): SnapshotMetadata {
     const term = this.log.termAt(index);
     const hash = this.log.hashAt(index);
@@ -284,7 +284,7 @@ export class RaftNode {
     return { index, term, hash, membership: encode(this.log.membershipAt(index)) };
   }
 
-  /** The checkpoint is durable: the log may forget what it holds. Only durable, published entries. */
+  /** Compacts the log, as after a durable checkpoint. The discarded entries must be durable and published. */
   compact(base: SnapshotMetadata): void {
     assert(base.index <= this.disk.log.lastIndex(), `Entry ${base.index} is not durable`);
     this.log.compact(base);
@@ -292,7 +292,7 @@ export class RaftNode {
     this.disk.commitIndex = Math.max(this.disk.commitIndex, base.index);
   }
 
-  /** The snapshot has arrived and is durable. */
+  /** Installs a snapshot that has been received and synced. */
   install(snapshot: SnapshotMetadata): void {
     this.run();
     this.sync();

@@ -4,13 +4,13 @@ import { readNodeIdentity } from "../../core/log/node_identity.ts";
 import type { RollbackAnswer, RollbackOptions } from "../../core/service/databases.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
-/** A cluster whose database `main` had the row 1 at the index `past`, and has the rows 1 and 2. */
+/** A `NodeCluster` whose database `main` contains rows 1 and 2. At index `past`, it contained only row 1. */
 export class RollbackCluster {
   past: LogIndex = 0;
 
   constructor(readonly cluster: NodeCluster) {}
 
-  /** The first row is in the `.db` files. */
+  /** Starts the cluster with the first row checkpointed into the `.db` files. */
   static async start(size: number, tuning: NodeTuning = {}): Promise<RollbackCluster> {
     const bench = new RollbackCluster(await NodeCluster.start(size, { retainMs: 20_000, ...tuning }));
     await bench.write("CREATE TABLE t (a)");
@@ -39,7 +39,7 @@ export class RollbackCluster {
     }
   }
 
-  /** By default: to `past`, and the present is kept as `undone`. */
+  /** Starts a rollback. By default it targets `past` and keeps the current state as `undone`. */
   begin(options: Partial<RollbackOptions> = {}, id = this.leader, name = "main"): Promise<RollbackAnswer> {
     const usual = { target: { index: this.past }, keepAs: "undone", timeoutMs: 10_000 };
     return this.cluster.node(id).rollback(name, { ...usual, ...options });
@@ -49,7 +49,7 @@ export class RollbackCluster {
     return this.cluster.finish(this.begin(options, id, name));
   }
 
-  /** The rows of each database, as a member has them. */
+  /** Returns the rows of each database on one node. */
   async contents(id: NodeId): Promise<Record<string, unknown[]>> {
     const { cluster } = this;
     await cluster.until(() => cluster.node(id).isReady());
@@ -67,7 +67,7 @@ export class RollbackCluster {
     }
   }
 
-  /** Writes more than a log of 2 MiB holds. */
+  /** Writes enough to overflow a 2 MiB Raft log. */
   async fillLog(): Promise<void> {
     await this.write("CREATE TABLE IF NOT EXISTS t (a)", "filler");
     for (let i = 0; i < 40; i++) {
@@ -77,7 +77,7 @@ export class RollbackCluster {
     ok(this.cluster.node(this.leader).member.group.options.log.firstIndex() > this.past);
   }
 
-  /** A node that has crashed goes on ticking, and would look for files under the names that they had. */
+  /** Also disables the crashed node's tick, which would otherwise look for files under their old names. */
   crash(id: NodeId): void {
     this.cluster.crash(id);
     this.cluster.node(id).member.group.tick = () => {};
@@ -92,7 +92,7 @@ export class RollbackCluster {
     return this.cluster.member(id).disk.list("db").filter((name) => name.endsWith(".db")).sort();
   }
 
-  /** Whether older versions refuse the folder. */
+  /** Whether the data directory is marked so that older versions reject it. */
   isMarked(id: NodeId): boolean {
     return readNodeIdentity(this.cluster.member(id).disk)?.hasNewEntries === true;
   }

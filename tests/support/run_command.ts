@@ -1,7 +1,7 @@
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { capturedContext } from "./captured_context.ts";
 
-/** Runs a command that only talks to nodes, within this process. */
+/** Runs a client command in this process. */
 export async function runCommand(
   ...words: readonly string[]
 ): Promise<{ code: number; out: string; err: string }> {

@@ -1,9 +1,9 @@
-/** How scenarios write messages, entries and nodes: one line each. */
+/** Formats messages, entries and nodes as single lines for scenario transcripts. */
 import { decodeMembership, type Membership } from "../../core/raft/membership.ts";
 import { type Entry, EntryType, type Message } from "../../core/raft/message.ts";
 import type { RaftNode } from "./raft_node.ts";
 
-/** `index/term` and what is in it. */
+/** Formats an entry as `index/term` followed by its content. */
 export function formatEntry(entry: Entry): string {
   const place = `${entry.index}/${entry.term}`;
   if (entry.type === EntryType.empty) return `${place}:empty`;

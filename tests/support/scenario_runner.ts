@@ -1,6 +1,6 @@
 /**
- * Plays text scenarios on Raft cores. A scenario is a list of blocks: comments that tell the story, commands, a line
- * `----`, and what they led to. tests/scenarios/README.md lists the commands.
+ * Runs text scenarios on Raft cores. A scenario is a list of blocks, each with comments, commands, a `----`
+ * line and the expected transcript. tests/README.md lists the commands.
  */
 import type { NodeId } from "../../core/base/ids.ts";
 import { encodeMembership } from "../../core/raft/membership.ts";
@@ -12,7 +12,7 @@ import { BENCH_OPTIONS } from "./raft_fixture.ts";
 import { logOf, membershipOf, MemoryLog, RaftNode } from "./raft_node.ts";
 import { formatEntry, formatMessage, formatStatus } from "./scenario_format.ts";
 
-/** Words of `change` that take or change a role. */
+/** The keywords of the `change` command that assign a role. */
 const ASSIGNED: Readonly<Record<string, AssignableRole>> = {
   learn: "learner",
   stand_by: "stand_by",
@@ -41,7 +41,7 @@ export function parseScenario(text: string): Block[] {
   });
 }
 
-/** The scenario with what really happened in place of what was expected. */
+/** Runs the scenario and returns its text with the actual transcripts in place of the expected ones. */
 export function playScenario(blocks: readonly Block[]): string {
   const player = new ScenarioPlayer();
   const played = blocks.map(({ comments, commands }) => {
@@ -58,12 +58,12 @@ export class ScenarioPlayer {
   readonly #snapshots = new Map<NodeId, SnapshotMetadata>();
   #queue: Message[] = [];
   #lines: string[] = [];
-  /** Within `settle` messages are not worth a line each. */
+  /** Whether to omit individual messages from the transcript, as `settle` does. */
   #isQuiet = false;
-  /** Links `from>to` that lose everything. */
+  /** The links that drop all messages, as `from>to`. */
   #cut = new Set<string>();
   #options: RaftOptions = { ...BENCH_OPTIONS, electionTicks: 4, appendBytesMax: 100_000 };
-  /** Of all clocks; leases are measured in it. */
+  /** The time on every node's lease clock. */
   #nowMs = 0;
 
   command(line: string): string[] {
@@ -242,7 +242,7 @@ export class ScenarioPlayer {
 
   readonly #published = new Map<string, number>();
 
-  /** The last word may be `last`: of all that match only the newest one. */
+  /** Removes and returns the matching messages. A trailing `last` selects only the newest match. */
   #take(words: string[]): Message[] {
     const onlyLast = words.at(-1) === "last";
     const filter = onlyLast ? words.slice(0, -1) : words;
@@ -271,8 +271,8 @@ export class ScenarioPlayer {
     }
   }
 
-  /** Everything is delivered and written until nobody has anything to say. */
-  /** @param tells as drivers do, leaders tell of commits of which no entries have told for a while */
+  /** Delivers messages and persists writes until all nodes are idle. */
+  /** @param tells whether leaders announce commits that no append has carried, as real drivers do */
   #settle(tells: boolean): void {
     for (let round = 0; round < 100; round++) {
       for (const node of this.#nodes.values()) {
@@ -301,7 +301,7 @@ export class ScenarioPlayer {
     }
   }
 
-  /** `promote 4, remove 1`, or `add` */
+  /** Parses and proposes a membership change, such as `promote 4, remove 1` or `add`. */
   #change(node: RaftNode, text: string): void {
     const changes = text.split(",").map((each): MembershipChange => {
       const [kind, id] = each.trim().split(" ");
@@ -329,7 +329,10 @@ export class ScenarioPlayer {
     this.#queue = this.#queue.filter(({ from, to }) => !this.#cut.has(`${from}>${to}`));
   }
 
-  /** As if the log had been written wrongly from the entry on; checksums are the log's business, not Raft's. */
+  /**
+   * Corrupts the running hashes from `index` onward. Checksums are not simulated, because the log verifies
+   * those, not Raft.
+   */
   #corruption(node: RaftNode, index: number): void {
     const spoil = (entry: Entry): Entry =>
       entry.index < index || entry.type !== EntryType.data ? entry : { ...entry, hash: entry.hash ^ 1 };
@@ -345,7 +348,7 @@ export class ScenarioPlayer {
   }
 }
 
-/** A filter is any of `1>2`, `1>`, `>2`, and a kind of message. */
+/** Whether the message matches every filter word. A word is a link (`1>2`, `1>` or `>2`) or a message kind. */
 function matches(message: Message, filter: readonly string[]): boolean {
   return filter.every((word) => {
     const link = /^(\d*)>(\d*)$/.exec(word);

@@ -2,7 +2,7 @@ import { callText } from "../../core/base/call_statement.ts";
 import type { WriteJob } from "../../core/sql/writer/writer_session.ts";
 import type { SqlDatabase } from "./sql_database.ts";
 
-/** @param code as of `moduleText` */
+/** @param code a module in the format that `moduleText` returns */
 export function deployModule(database: SqlDatabase, name: string, code: string): unknown {
   const { rows } = database.execute("CALL modules.deploy(?)", [JSON.stringify({ name, hash: code, code })]);
   return JSON.parse(rows![0]![0] as string);

@@ -1,26 +1,29 @@
-/** A node for tests of everything that speaks to nodes over HTTP: real sockets on loopback, answers by script. */
+/** A fake node for tests of HTTP clients. It listens on loopback and returns scripted responses. */
 import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 
 export interface SeenRequest {
   readonly method: string;
-  /** Path with the query string. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly headers: Headers;
   readonly bytes: Uint8Array;
-  /** The body as JSON; undefined when it is none. */
+  /** The parsed body, or undefined if it is not JSON. */
   readonly json: { readonly [name: string]: unknown } | undefined;
-  /** Aborted when the client went away. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 }
 
 export type Script = (request: SeenRequest, node: ScriptedNode) => Response | Promise<Response>;
 
-/** An answer with the status 200. */
+/** Returns a JSON response, with status 200 by default. */
 export function answer(body: unknown, init?: ResponseInit): Response {
   return Response.json(body, init);
 }
 
-/** An error as nodes send it, with retry and may_have_committed from the one list. */
+/**
+ * Returns an error response in the node's format, with `retry` and `may_have_committed` taken from
+ * `ERROR_CODES`.
+ */
 export function failure(code: ErrorCode, details: object = {}, status = 503): Response {
   const { retry, mayHaveCommitted } = ERROR_CODES[code];
   const error = {
@@ -33,7 +36,7 @@ export function failure(code: ErrorCode, details: object = {}, status = 503): Re
   return Response.json({ error }, { status });
 }
 
-/** The answer of `/v1/cluster` for these nodes, the first of them leading. */
+/** Returns the `/v1/cluster` response for these nodes. */
 export function clusterResponse(nodes: readonly ScriptedNode[], leader: ScriptedNode | undefined): Response {
   return answer({
     cluster_id: "c1",
@@ -59,7 +62,7 @@ export function clusterResponse(nodes: readonly ScriptedNode[], leader: Scripted
 
 export class ScriptedNode implements AsyncDisposable {
   readonly requests: SeenRequest[] = [];
-  /** Replace it to change what the node does. */
+  /** Replace this function to change the node's behavior. */
   script: Script;
   readonly #server: Deno.HttpServer<Deno.NetAddr>;
   readonly #waiting: { readonly path: string; readonly resolve: (request: SeenRequest) => void }[] = [];
@@ -85,12 +88,12 @@ export class ScriptedNode implements AsyncDisposable {
     return `http://${this.address}`;
   }
 
-  /** Requests for this path, in order; a path without a query string also fits one that has one. */
+  /** Returns the requests for this path, in order. A path without a query string matches any query string. */
   seen(path: string): SeenRequest[] {
     return this.requests.filter((request) => fits(request, path));
   }
 
-  /** Resolves when the next request for this path has arrived. */
+  /** Resolves when the next request for this path arrives. */
   next(path: string): Promise<SeenRequest> {
     return new Promise((resolve) => this.#waiting.push({ path, resolve }));
   }
@@ -108,7 +111,7 @@ export class ScriptedNode implements AsyncDisposable {
       headers: request.headers,
       bytes,
       json: parse(bytes),
-      // Read on demand: Deno prints a notice for each program that looks at it.
+      // This is a getter because Deno prints a notice in any program that reads the signal.
       get signal() {
         return request.signal;
       },
@@ -134,13 +137,13 @@ function parse(bytes: Uint8Array): { readonly [name: string]: unknown } | undefi
   }
 }
 
-/** A URL nothing listens on. */
+/** Returns a URL with no listener. */
 export async function deadUrl(): Promise<string> {
   await using node = new ScriptedNode();
   return node.url;
 }
 
-/** Never answers, but ends when the client goes away, so that the server can be shut down. */
+/** Hangs until the client disconnects, and then returns so that the server can shut down. */
 export function silence(request: SeenRequest): Promise<Response> {
   return new Promise((resolve) => {
     if (request.signal.aborted) return resolve(new Response(null, { status: 499 }));

@@ -1,6 +1,6 @@
 import type { Random } from "../../core/base/ports.ts";
 
-/** Random numbers that a seed repeats: the generator sfc32 (small fast chaotic, by Chris Doty-Humphrey). */
+/** A reproducible random number generator: sfc32 (Small Fast Chaotic, by Chris Doty-Humphrey). */
 export class SeededRandom implements Random {
   readonly seed: number;
   #a: number;
@@ -16,7 +16,7 @@ export class SeededRandom implements Random {
     for (let i = 0; i < 15; i++) this.word();
   }
 
-  /** Unsigned 32 bits. */
+  /** Returns an unsigned 32-bit integer. */
   word(): number {
     const sum = (this.#a + this.#b + this.#counter) >>> 0;
     this.#counter = (this.#counter + 1) >>> 0;
@@ -36,7 +36,7 @@ export class SeededRandom implements Random {
     return bytes;
   }
 
-  /** A whole number from `min` to `max`, both included. */
+  /** Returns an integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number {
     return min + Math.floor(this.next() * (max - min + 1));
   }
@@ -51,7 +51,7 @@ export class SeededRandom implements Random {
     return picked;
   }
 
-  /** A generator of its own, so that one part's use of random numbers does not shift another's. */
+  /** Returns an independent generator, so that one component's draws do not affect another's. */
   fork(): SeededRandom {
     return new SeededRandom(this.word() * 0x20_0000 + (this.word() >>> 11));
   }

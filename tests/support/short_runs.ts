@@ -1,4 +1,7 @@
-/** Short statements at their worst: random ones over tables made to hold up the main thread, in sessions like those it has. */
+/**
+ * Runs random inline statements against worst-case tables designed to block the main thread, in sessions
+ * configured like the main thread's.
+ */
 import process from "node:process";
 import { RunGuard, SHORT_SESSION_LIMITS } from "../../core/executor/run_guard.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
@@ -12,18 +15,18 @@ const count = (rows: number) =>
   `(WITH RECURSIVE i (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < ${rows}) SELECT i FROM i)`;
 const WIDE = Array.from({ length: 450 }, (_, column) => `c${column}`);
 
-/** All tables have `id`, `k` and `v`. */
+/** Every table has the columns `id`, `k` and `v`. */
 const SCHEMA = [
-  // Many duplicates in an index, and a deep tree.
+  // This table has a deep B-tree and an index with many duplicates.
   "CREATE TABLE same (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO same SELECT i, i % 3, 'v' || i FROM ${count(50_000)}`,
   "CREATE INDEX same_k ON same (k)",
   "CREATE INDEX same_v ON same (k, v)",
-  // As large as values may be here.
+  // These values are as large as inline statements allow.
   "CREATE TABLE large (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO large SELECT i, i % 50, hex(zeroblob(8000)) || i FROM ${count(300)}`,
   "CREATE INDEX large_v ON large (v)",
-  // Thousands of pages in a row, before what is asked for; and as the key of an index.
+  // These values span thousands of overflow pages, ahead of the requested column or within an index key.
   "CREATE TABLE huge (id INTEGER PRIMARY KEY, v, k)",
   `INSERT INTO huge SELECT i, zeroblob(i * 400000), i FROM ${count(8)}`,
   "CREATE TABLE long_keys (k PRIMARY KEY, id, v) WITHOUT ROWID",
@@ -31,7 +34,7 @@ const SCHEMA = [
   `CREATE TABLE wide (id INTEGER PRIMARY KEY, k, v, ${WIDE.join()})`,
   `INSERT INTO wide (id, k, v, c449) SELECT i, i, i, i FROM ${count(500)}`,
   ...WIDE.slice(0, 30).map((column) => `CREATE INDEX wide_${column} ON wide (${column}, k)`),
-  // To delete a row of the first, the second is read as a whole.
+  // Deleting a parent row scans the whole child table.
   "CREATE TABLE parent (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO parent SELECT i, i, i FROM ${count(100)}`,
   "CREATE TABLE child (id INTEGER PRIMARY KEY, k REFERENCES parent, v)",
@@ -65,16 +68,16 @@ const VALUES: readonly SqlParameter[] = [0, 1, 2, 5, 300, 40_000, "0", "0".repea
 
 export interface ShortRun {
   readonly sql: string;
-  /** Of processor time, which other processes do not change. */
+  /** The CPU time, which other processes do not affect. */
   readonly milliseconds: number;
   readonly pageReads: number;
-  /** `ok` or the code of its error. */
+  /** `ok` or the error code. */
   readonly outcome: string;
 }
 
 export class ShortRuns {
   readonly #database: SqlDatabase;
-  /** Of an executor. */
+  /** A session configured like an executor's. */
   readonly #reader: ReaderSession;
   readonly #known = new Map<string, boolean>();
   readonly #guard = new RunGuard();
@@ -101,7 +104,7 @@ export class ShortRuns {
     return isShort;
   }
 
-  /** Some statements in a row, in a session of their own: what one has read, the next finds in the cache. */
+  /** Runs several statements in one new session, so that later ones find earlier pages in the cache. */
   async run(seed: number, length = 5): Promise<ShortRun[]> {
     const random = new SeededRandom(seed);
     const make = random.integer(0, 1) === 0 ? queryText : writeText;
@@ -162,7 +165,7 @@ function pick<T>(random: SeededRandom, from: readonly T[]): T {
   return from[random.integer(0, from.length - 1)]!;
 }
 
-/** Compares its long texts with each other. */
+/** This query compares long strings with each other. */
 const RECURSIVE = "WITH RECURSIVE r (v, n) AS (SELECT ?, 1 UNION SELECT v || 'x', n + 1 FROM r ORDER BY 2) " +
   "SELECT count(v) FROM r";
 

@@ -4,13 +4,13 @@ import { DiskFullError } from "../../core/host/deno_disk.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { SimFile, type SyncCapture } from "./sim_file.ts";
 
-/** Every call after the simulated power failure, until `crash()` has brought the disk back. */
+/** Thrown by every call after a simulated power failure, until `crash()` restores the disk. */
 export class SimCrash extends Error {
   override name = "SimCrash";
 }
 
 export interface SimOperation {
-  /** Counts all operations that change something, from 1. */
+  /** The position among all modifying operations, starting at 1. */
   readonly number: number;
   readonly kind:
     | "create"
@@ -26,13 +26,13 @@ export interface SimOperation {
 
 export interface SimDiskOptions {
   readonly seed: number;
-  /** What is kept or lost as a whole; 512 by default. */
+  /** The size of the units that a crash keeps or loses atomically. The default is 512. */
   readonly unitBytes?: 512 | 4096;
-  /** Bytes all files together may have. */
+  /** The maximum total size of all files. */
   readonly capacityBytes?: number;
-  /** `manual`: a sync waits until the test calls `completeSync`. */
+  /** With `manual`, a sync stays pending until the test calls `completeSync`. */
   readonly syncMode?: "immediate" | "manual";
-  /** Called after an operation took effect (before, for syncs). What it throws, the operation throws. */
+  /** Called after an operation takes effect, or before a sync does. If it throws, the operation throws. */
   readonly onOperation?: (operation: SimOperation) => void;
 }
 
@@ -42,8 +42,8 @@ interface DirectoryChange {
 }
 
 /**
- * Where a write ends up instead of at `offset` in a file of `size` bytes: another offset, or nowhere. The disk spoils one
- * write; a path it leaves where it is does not count.
+ * Returns the offset at which a write actually lands, or undefined to drop it. Returning `offset` leaves the
+ * write intact, and the function is then called again for the next write.
  */
 export type SpoilWrite = (path: string, offset: number, size: number) => number | undefined;
 
@@ -54,14 +54,14 @@ interface PendingSync {
 }
 
 /**
- * A disk with a cache and a device, deterministic for a seed. Files, and the names in folders, survive a crash for
- * certain only when they were synced; everything else survives or not by chance.
+ * A deterministic simulated disk with a page cache. Synced file contents and directory entries always survive
+ * a crash; unsynced ones survive at random.
  */
 export class SimDisk implements Disk {
   readonly #random: SeededRandom;
   readonly #unitBytes: number;
   readonly #syncMode: "immediate" | "manual";
-  /** Names as programs see them, and on the device. */
+  /** The directory entries that programs see. The `durable` fields hold the entries on the device. */
   #files = new Map<string, SimFile>();
   #durableFiles = new Map<string, SimFile>();
   #directories = new Set<string>([""]);
@@ -75,7 +75,7 @@ export class SimDisk implements Disk {
   #operations = 0;
   #crashAt: number | undefined;
   #isDown = false;
-  /** Handles of an earlier life of the machine are dead. */
+  /** Increases with each crash, which invalidates all open handles. */
   #life = 1;
   capacityBytes: number;
   onOperation: ((operation: SimOperation) => void) | undefined;
@@ -88,7 +88,6 @@ export class SimDisk implements Disk {
     this.onOperation = options.onOperation;
   }
 
-  /** Operations so far. */
   get operationCount(): number {
     return this.#operations;
   }
@@ -97,19 +96,19 @@ export class SimDisk implements Disk {
     return this.#isDown;
   }
 
-  /** Bytes of all files. */
+  /** The total size of all files. */
   get usedBytes(): number {
     let sum = 0;
     for (const file of new Set(this.#files.values())) sum += file.size;
     return sum;
   }
 
-  /** The power fails at the operation of this number. */
+  /** Schedules a power failure at the operation with this number. */
   crashAtOperation(number: number | undefined): void {
     this.#crashAt = number;
   }
 
-  /** Power failure, and power back: what was not synced is subject to chance, open files are dead. */
+  /** Simulates a power cycle. Unsynced changes survive at random, and open handles become invalid. */
   crash(): void {
     this.#isDown = false;
     this.#crashAt = undefined;
@@ -126,7 +125,7 @@ export class SimDisk implements Disk {
     for (const file of new Set(this.#files.values())) file.crash(this.#random);
   }
 
-  /** Ends the oldest pending sync, or the oldest of the path; false when there is none. */
+  /** Completes the oldest pending sync, optionally for one path. Returns false if there is none. */
   completeSync(path?: string): boolean {
     return this.#takePending(path, (pending) => pending.complete());
   }
@@ -135,18 +134,18 @@ export class SimDisk implements Disk {
     while (this.completeSync());
   }
 
-  /** Lets the oldest pending sync fail, or the oldest of the path; false when there is none. */
+  /** Fails the oldest pending sync, optionally for one path. Returns false if there is none. */
   failSync(path?: string): boolean {
     return this.#takePending(path, (pending) => pending.fail(new Error("Input/output error")));
   }
 
-  /** The next `count` syncs fail: `full` for want of room, as on file systems that look for it only then. */
+  /** Fails the next `count` syncs. `full` reports a full disk, as file systems with delayed allocation do. */
   failNextSyncs(count: number, why: "broken" | "full" = "broken"): void {
     this.#failingSyncs = count;
     this.#syncError = why === "full" ? () => new DiskFullError("a file") : ioError;
   }
 
-  /** One of the next writes is misdirected or lost, and reported as done. */
+  /** Misdirects or drops one upcoming write, which still reports success. */
   spoilNextWrite(spoil: SpoilWrite | undefined): void {
     this.#spoilWrite = spoil;
   }
@@ -155,7 +154,7 @@ export class SimDisk implements Disk {
     return this.#pending.map(({ path }) => path);
   }
 
-  /** Reads of these bytes fail from now on. */
+  /** Makes all later reads of this byte range fail. */
   failReads(path: string, from: number, to: number): void {
     this.#unreadable.push({ path, from, to });
   }
@@ -164,12 +163,12 @@ export class SimDisk implements Disk {
     this.#file(path).flipBit(offset, bit);
   }
 
-  /** The whole file as programs see it. */
+  /** Returns the file's content, including unsynced writes. */
   contentOf(path: string): Uint8Array {
     return this.#file(path).content();
   }
 
-  /** A disk with the same durable state and a seed of its own. Unsynced state must not exist. */
+  /** Returns a disk with the same content and its own seed. All changes must have been synced. */
   clone(seed: number): SimDisk {
     const copy = new SimDisk({ seed, unitBytes: this.#unitBytes === 4096 ? 4096 : 512 });
     for (const folder of this.#directories) copy.#keepDirectory(folder);
@@ -178,7 +177,7 @@ export class SimDisk implements Disk {
     return copy;
   }
 
-  /** Puts a durable file there, with its folders: for golden files and for damage. */
+  /** Creates a durable file and its parent directories, such as a golden file or a corrupt one. */
   putFile(path: string, bytes: Uint8Array): void {
     const file = new SimFile(this.#unitBytes);
     file.write(bytes, 0);
@@ -323,7 +322,7 @@ export class SimDisk implements Disk {
     if (place !== undefined) file.write(bytes, place);
   }
 
-  /** Async, so that what goes wrong at the call is a rejection as on a real disk. */
+  /** This is async so that errors become rejections, as they do with a real disk. */
   async #sync(path: string, complete: () => void, fail: () => void): Promise<void> {
     this.#checkUp();
     this.#count("sync", path);

@@ -14,7 +14,7 @@ async function sync(disk: Disk, path: string): Promise<void> {
   file.close();
 }
 
-/** The outcomes of one experiment over many seeds. */
+/** Returns the distinct outcomes of an experiment across many seeds. */
 async function outcomes(experiment: (disk: SimDisk) => Promise<string>): Promise<Set<string>> {
   const seen = new Set<string>();
   for (let seed = 0; seed < 200; seed++) seen.add(await experiment(new SimDisk({ seed })));

@@ -1,6 +1,6 @@
 import { SeededRandom } from "./seeded_random.ts";
 
-/** Bytes that grow by doubling. */
+/** A byte buffer that doubles its capacity as it grows. */
 class GrowingBytes {
   bytes = new Uint8Array(0);
   size = 0;
@@ -28,15 +28,15 @@ class GrowingBytes {
   }
 }
 
-/** Bytes that no sync has made durable: offsets inside the file, within one unit. */
+/** A range of unsynced bytes within one unit, as file offsets. */
 interface DirtyRange {
   from: number;
   to: number;
-  /** Number of the newest change in it. */
+  /** The number of the latest change in the range. */
   change: number;
 }
 
-/** What a sync takes with it when it begins. */
+/** The data that a sync captures when it begins. */
 export interface SyncCapture {
   readonly change: number;
   readonly size: number;
@@ -44,15 +44,18 @@ export interface SyncCapture {
 }
 
 /**
- * The content of one simulated file, twice: as programs see it (the operating system's cache), and as it is on the
- * device. What was written and not synced is lost, kept or turned into garbage by a crash, each unit by itself, in any
- * order; bytes of a unit that were not written are left alone (powersafe overwrite, see core/log/README.md).
+ * A simulated file with two copies of its content: the operating system's cache and the device. A crash
+ * independently drops, keeps or garbles each unit of unsynced data. Unwritten bytes in a unit are never
+ * affected (powersafe overwrite).
  */
 export class SimFile {
   readonly #unitBytes: number;
   #cached = new GrowingBytes();
   #durable = new GrowingBytes();
-  /** By unit. What a sync under way has captured and what came later are ranges of their own. */
+  /**
+   * The dirty ranges by unit. Writes made after a sync began are kept separate from the ranges that it
+   * captured.
+   */
   readonly #dirty = new Map<number, DirtyRange[]>();
   #changes = 0;
   #capturedChange = 0;
@@ -65,12 +68,12 @@ export class SimFile {
     return this.#cached.size;
   }
 
-  /** Bytes on the device. */
+  /** The file's size on the device. */
   get durableSize(): number {
     return this.#durable.size;
   }
 
-  /** A copy of what programs see. */
+  /** Returns a copy of the cached content. */
   content(): Uint8Array {
     return this.#cached.bytes.slice(0, this.size);
   }
@@ -124,12 +127,15 @@ export class SimFile {
     this.#forget(capture);
   }
 
-  /** As Linux does after a failed write-back: what was captured counts as clean, stays readable, and is not on the device. */
+  /**
+   * Imitates Linux after a failed writeback: the captured data is marked clean and stays readable, but never
+   * reaches the device.
+   */
   failSync(capture: SyncCapture): void {
     this.#forget(capture);
   }
 
-  /** Changes a bit on the device and in the cache. */
+  /** Flips a bit both on the device and in the cache. */
   flipBit(offset: number, bit: number): void {
     for (const { bytes, size } of [this.#cached, this.#durable]) {
       if (offset < size) bytes[offset] = (bytes[offset] as number) ^ (1 << bit);
@@ -147,7 +153,7 @@ export class SimFile {
         survivor.write(fate < 8 ? seen.bytes.slice(from, to) : random.bytes(to - from), from);
       }
     }
-    // The size may reach the device without the bytes: they read as zeros.
+    // The new size may reach the device without the data, which then reads as zeros.
     if (seen.size > survivor.size && random.chance(0.3)) {
       survivor.resize(random.integer(survivor.size, seen.size));
     }

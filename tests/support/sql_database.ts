@@ -14,7 +14,7 @@ import { SeededRandom } from "./seeded_random.ts";
 
 const scripts = scriptsOf();
 
-/** A clock that goes on by `stepMs` with each look. */
+/** A clock that advances by `stepMs` each time it is read. */
 export class SteppingClock extends ManualClock {
   stepMs = 0;
 
@@ -24,12 +24,12 @@ export class SteppingClock extends ManualClock {
   }
 }
 
-/** JSON answers as JavaScript values, the marked objects left as they are. */
+/** A parsed JSON response. Tagged values are not converted. */
 export type Fields = Record<string, unknown> & { columns?: string[]; types?: string[]; rows?: unknown[][] };
 
 /**
- * One database of a node without the node: a writer over a versioned page store, and readers at views. Every batch that
- * wrote is appended as the next index.
+ * A standalone database: one writer and any number of readers over a versioned page store. Each batch that
+ * changes pages is appended at the next index.
  */
 export class SqlDatabase {
   readonly pages: MemoryPages;
@@ -39,7 +39,7 @@ export class SqlDatabase {
   readonly engine: EngineName;
   isCancelled = false;
   onLoading: (isLoading: boolean) => void = () => {};
-  /** The page source is told about batches at once; a test may hold it back. */
+  /** Whether the writer is notified as soon as a batch's pages are stored. If false, the test calls `located`. */
   locatesAtOnce = true;
   writer!: WriterSession;
   #reader: ReaderSession | undefined;
@@ -94,7 +94,7 @@ export class SqlDatabase {
     };
   }
 
-  /** Runs a batch and, like a node, appends its pages; a dead writer's pages never get that far. */
+  /** Runs a batch and appends its pages, as a node would. A writer that crashed returns no pages. */
   runBatch(jobs: readonly WriteJob[]): WriteBatch {
     this.#batchNumber += 1;
     const batch = this.writer.runBatch(jobs, this.#batchNumber);
@@ -109,7 +109,7 @@ export class SqlDatabase {
     this.writer.pagesLocated(this.#batchNumber);
   }
 
-  /** One write alone in its batch. @throws NodeError */
+  /** Runs one write in its own batch. @throws NodeError */
   execute(sql: string, parameters: SqlParameters = [], options: Partial<WriteJob> = {}): Fields {
     return this.run({ ...job(sql, parameters), ...options });
   }
@@ -128,7 +128,7 @@ export class SqlDatabase {
     return decodeJson(result.fields.bytes);
   }
 
-  /** At the tip, or at an index. */
+  /** Runs a query at `viewIndex`, which defaults to the tip. */
   async query(
     sql: string,
     parameters: SqlParameters = [],
@@ -191,7 +191,7 @@ export function decodeJson(bytes: Uint8Array): Fields {
   return JSON.parse(`{${new TextDecoder().decode(bytes)}}`) as Fields;
 }
 
-/** The code of the error a call fails with; fails itself when it succeeds. */
+/** Returns the code of the error that the call throws. Throws if the call succeeds. */
 export function codeOf(call: () => unknown): string {
   return errorOf(call).code;
 }

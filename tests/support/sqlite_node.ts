@@ -1,4 +1,7 @@
-/** A node for tests of the shell and of `load`: the HTTP API over native SQLite databases in memory. */
+/**
+ * A fake node for tests of the shell and `load`. It serves the HTTP API from in-memory native SQLite
+ * databases.
+ */
 import { DatabaseSync, type SQLInputValue, type SQLOutputValue } from "node:sqlite";
 import { answer, clusterResponse, failure, ScriptedNode, type SeenRequest } from "./scripted_node.ts";
 
@@ -22,13 +25,13 @@ function toJson(value: SQLOutputValue): unknown {
     return Number.isSafeInteger(Number(value)) ? Number(value) : { int64: `${value}` };
   }
   if (value instanceof Uint8Array) return { base64: value.toBase64() };
-  // JSON.stringify would drop its point.
+  // JSON.stringify would drop the decimal point.
   return Number.isInteger(value) ? { real: value } : value;
 }
 
 function run(db: DatabaseSync, body: StatementBody): object {
   const statement = db.prepare(body.sql);
-  // Missing from the types of this Deno.
+  // This method is missing from Deno's type declarations.
   (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
   statement.setReadBigInts(true);
   const columns = statement.columns();
@@ -47,7 +50,7 @@ function run(db: DatabaseSync, body: StatementBody): object {
   };
 }
 
-/** As on a node, where requests know nothing of each other. */
+/** Resets the last insert ID, because requests to a real node share no connection state. */
 function forgetInsertId(db: DatabaseSync): void {
   db.exec("CREATE TEMP TABLE IF NOT EXISTS request (a); INSERT INTO temp.request (rowid) VALUES (0)");
   db.exec("DELETE FROM temp.request; DELETE FROM temp.request");
@@ -63,14 +66,14 @@ function toFailure(error: unknown, details: object = {}): Response {
 export class SqliteNode extends ScriptedNode {
   readonly databases = new Map<string, DatabaseSync>();
   #index = 10;
-  /** Restored databases are files here. */
+  /** The temporary directory for restored databases. */
   #directory: string | undefined;
 
   constructor() {
     super((request) => this.#respond(request));
   }
 
-  /** Rows of a database as native SQLite gives them. */
+  /** Queries a database directly with native SQLite. */
   rows(database: string, sql: string): unknown[] {
     return (this.databases.get(database)?.prepare(sql).all() ?? []).map((row) => ({ ...row }));
   }

@@ -1,6 +1,6 @@
 /**
- * A node without Raft and network, in one thread: log, page store, checkpoints and an executor over a simulated disk. What a
- * leader would commit is committed when the test says so.
+ * A node's storage stack without Raft or a network: the log, page store, checkpoints and an executor on a
+ * simulated disk. The test decides when entries commit.
  */
 import { fromErrorRecord } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
@@ -41,7 +41,7 @@ export class StoreFixture {
   #term: number;
   #nextJobId = 1;
   #batchNumber = 0;
-  /** Of the writer session; undefined when none is open. */
+  /** The writer session's cursor, or undefined if no session is open. */
   #writer: FeedCursor | undefined;
   #reader: FeedCursor | undefined;
   readonly #pageSize: number;
@@ -55,7 +55,7 @@ export class StoreFixture {
     this.#executor = this.#newExecutor();
   }
 
-  /** Opens what the disk holds; everything in the log counts as committed up to `commitIndex`. */
+  /** Opens the disk's contents and treats every entry in the log as committed. */
   static async open(disk: SimDisk, pageSize = 4_096): Promise<StoreFixture> {
     disk.makeDirectory("db");
     const store = new PageStore(readCheckpoints(disk));
@@ -77,7 +77,7 @@ export class StoreFixture {
       clock: this.clock,
       random,
       jobToStop: () => 0,
-      // So small that the writer's WAL is moved out of the way all the time.
+      // This limit is small enough that the writer's WAL is reset constantly.
       limits: { walBytesMax: 64 * 1024 },
       post: (message) => {
         if (message.kind === "page_damaged") this.#corruption.push(structuredClone(message.damage));
@@ -94,13 +94,13 @@ export class StoreFixture {
     return this.store.findAtTip("main") as Database;
   }
 
-  /** Runs statements as requests of one batch at the tip and appends what they changed. Nothing is committed yet. */
+  /** Runs the statements as one batch at the tip and appends the changes without committing them. */
   async write(...statements: string[]): Promise<WriteResults> {
     const { database } = this;
     this.#batchNumber++;
     const isNew = this.#writer === undefined;
     this.#writer ??= new FeedCursor(database, "tip");
-    // What is new is told only with every other batch, as if the entries were late in the log.
+    // Send updates only with every other batch, to simulate entries that reach the log late.
     const updates = isNew || this.#batchNumber % 2 === 0 ? this.#writer.readAll() : [];
     await this.#executor.handle({
       kind: "write",
@@ -131,7 +131,7 @@ export class StoreFixture {
     return this.log.lastIndex();
   }
 
-  /** Another leader's log replaces the uncommitted tail. */
+  /** Replaces the uncommitted tail, as a new leader would. */
   async loseTail(): Promise<void> {
     const from = this.store.publishedIndex + 1;
     if (this.log.lastIndex() < from) return;
@@ -150,12 +150,12 @@ export class StoreFixture {
     return (this.store.find("main") as Database).openView();
   }
 
-  /** @throws NodeError what the query earns */
+  /** @throws NodeError if the query fails */
   async read(view: View, sql: string): Promise<BenchRow> {
     return JSON.parse(`{${new TextDecoder().decode(await this.#run(view, { sql }))}}`);
   }
 
-  /** What an executor does with whole pages. */
+  /** Runs a page-level job on the executor. */
   async runPagesJob(view: View, pages: PagesJob): Promise<Uint8Array> {
     return await this.#run(view, { sql: "", pages });
   }
@@ -186,7 +186,7 @@ export class StoreFixture {
     return outcome.value.bytes;
   }
 
-  /** Brings a `.db` file to the state of a file of an archive, both on the disk. */
+  /** Applies an archive file to a `.db` file. Both are paths on the simulated disk. */
   async unpack(ltx: string, into: string): Promise<unknown> {
     await this.#executor.handle({ kind: "unpack", groupId: 0, jobId: this.#nextJobId++, ltx, into });
     const response = this.#responses.pop();
@@ -195,15 +195,14 @@ export class StoreFixture {
     return response.outcome.value;
   }
 
-  /** Damaged pages the executor met since the last call. */
+  /** Returns the corrupt pages that the executor has found since the last call. */
   takeCorruption(): PageCorruption[] {
     return this.#corruption.splice(0);
   }
 
   /**
-   * Copies up to the oldest view, as `core/group/storage/checkpoints.ts` does.
-   *
-   * @throws NodeError `data_damaged` when a page of the log is
+   * Checkpoints up to the oldest view, as `core/group/storage/checkpoints.ts` does.
+   * @throws NodeError `data_damaged` if a page in the log is corrupt
    */
   async checkpoint(): Promise<void> {
     const { database } = this;

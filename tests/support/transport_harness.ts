@@ -1,4 +1,4 @@
-/** Members on one transport implementation whose time is in the hands of the test. */
+/** Runs nodes on a transport implementation with a manual clock. */
 import { equal, fail } from "node:assert/strict";
 import { assert, mustHave } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
@@ -9,7 +9,7 @@ import { ManualClock, MemoryNetwork } from "./memory_transport.ts";
 
 const STEPS_MAX = 5_000;
 
-/** A macrotask: sockets and promises get their turn. */
+/** Waits for one macrotask, so that sockets and promises can make progress. */
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 
 export const TEST_RANDOM: Random = {
@@ -34,7 +34,7 @@ abstract class ClockedHarness implements TransportHarness {
     mustHave(this.transports.get(id), "transport").setPeers(addresses);
   }
 
-  /** @param stepMs how far time moves before each look */
+  /** @param stepMs how far the clock advances between checks */
   async until(what: string, condition: () => boolean, stepMs = 1): Promise<void> {
     for (let step = 0; step < STEPS_MAX; step++) {
       if (condition()) return;
@@ -72,7 +72,7 @@ export class MemoryHarness extends ClockedHarness {
 }
 
 export class TcpHarness extends ClockedHarness {
-  /** What all members told, in order. */
+  /** The events from all nodes, in order. */
   readonly events: NotedEvent[] = [];
   readonly #ports = new Map<NodeId, number>();
   readonly #options: Partial<TcpTransportOptions>;
@@ -82,7 +82,7 @@ export class TcpHarness extends ClockedHarness {
     this.#options = options;
   }
 
-  /** @param options what this member has different from the others */
+  /** @param options overrides for this node */
   override start(
     id: NodeId,
     handler: TransportHandler,
@@ -97,7 +97,7 @@ export class TcpHarness extends ClockedHarness {
       ...this.#options,
       ...options,
     });
-    // A member that comes back must be found where it was.
+    // A restarted node must listen on its previous port.
     const port = transport.listen(`127.0.0.1:${this.#ports.get(id) ?? 0}`);
     this.#ports.set(id, port);
     transport.become({ ...identity, raftAddress: this.addressOf(id) }, handler);
@@ -115,7 +115,7 @@ export class TcpHarness extends ClockedHarness {
     return mustHave(this.#ports.get(id), "port");
   }
 
-  /** Lets `id` be found at a port that is not its own: a proxy, or a test that plays the member. */
+  /** Routes connections for node `id` to another port, such as a proxy or a test that imitates the node. */
   setPort(id: NodeId, port: number): void {
     this.#ports.set(id, port);
   }

@@ -1,6 +1,6 @@
 import { DatabaseSync } from "node:sqlite";
 
-/** A database whose texts are stored as UTF-16, as other programs make it: one table `t(a)`. */
+/** Returns a UTF-16 database file, as other programs may create, with one table `t(a)`. */
 export function utf16File(encoding: "UTF-16le" | "UTF-16be" = "UTF-16le"): Uint8Array {
   const path = Deno.makeTempFileSync();
   try {

@@ -11,35 +11,35 @@ import { ExecutorLost, type Running, type TransactionWork, type WriteWork } from
 
 const FIELDS = { format: "json", count: 1, bytes: new Uint8Array(0) } as const;
 
-/** A leader whose log is an array; commits happen when the test says so. */
+/** A `DatabaseWriter` on a fake leader whose log is an array. The test decides when entries commit. */
 export class WriterFixture {
   nowMs = 0;
   readonly sent: WriteWork[] = [];
   readonly steps: TransactionWork[] = [];
-  /** Steps that were asked to stop, by number. */
+  /** The batch numbers of the steps that were asked to stop. */
   readonly stopped: number[] = [];
   readonly proposed: Uint8Array[] = [];
-  /** How many entries each proposal had. */
+  /** The number of entries in each proposal. */
   readonly proposals: number[] = [];
   refusal: NodeError | undefined;
-  /** The writer has a session; if not, the log is brought up to date before the next one. */
+  /** Whether the writer has a session. Proposed entries are appended to the log before a new session opens. */
   hasSession = false;
-  /** Why the log cannot be. */
+  /** The error to return when proposed entries are appended. */
   appendRejection: NodeError | undefined;
-  /** What happens meanwhile. */
+  /** Called when proposed entries are appended. */
   onAppend = () => {};
   appends = 0;
   closedSessions = 0;
   readonly #waiting: ((failure?: NodeError) => void)[] = [];
   #batchNumber = 0;
-  /** Answers without an entry that asked whether this node still leads. */
+  /** The number of leadership confirmations for responses that had no log entry. */
   confirmedCount = 0;
   readonly commits = new CommitQueue({
     clock: { nowMs: () => this.nowMs },
     store: { publishedIndex: 0 },
     log: { termAt: () => 1 },
   });
-  /** What the writer waits for. */
+  /** The executor result that the writer is waiting for. */
   #running = Promise.withResolvers<WriteResults | TransactionResults>();
   readonly writer = new DatabaseWriter(new Database(1, "main", 512, true), {
     quotas: { of: () => ({}), countWrite: () => {}, mustFit: () => {} },
@@ -104,7 +104,7 @@ export class WriterFixture {
     return { results: running.promise as Promise<R>, stop: () => this.stopped.push(work.batchNumber) };
   }
 
-  /** @returns when the writer has heard of it */
+  /** Resolves once the writer has received the results. */
   async #respond(results: WriteResults | TransactionResults): Promise<void> {
     this.#running.resolve(results);
     await this.#running.promise;
@@ -142,7 +142,7 @@ export class WriterFixture {
     });
   }
 
-  /** The executor answers the newest batch. */
+  /** Responds to the latest batch as the executor. */
   answer(results: Partial<WriteResults> = {}): Promise<void> {
     const message = this.sent.at(-1)!;
     const ok = { ok: true, value: FIELDS } as const;
@@ -172,12 +172,12 @@ export class WriterFixture {
     );
   }
 
-  /** Kinds of all steps sent so far. */
+  /** The kinds of all steps sent so far. */
   get stepKinds(): string[] {
     return this.steps.map(({ step }) => step.kind);
   }
 
-  /** The executor answers the newest step. */
+  /** Responds to the latest step as the executor. */
   respondToStep(results: Partial<TransactionResults> = {}): Promise<void> {
     const message = this.steps.at(-1)!;
     const { kind } = message.step;
@@ -194,7 +194,7 @@ export class WriterFixture {
     });
   }
 
-  /** @param failure why nothing was committed */
+  /** @param failure if given, the pending commits fail with this error */
   commit(failure?: NodeError): void {
     if (failure === undefined) this.commits.published(this.proposed.length);
     else this.commits.expire(this.nowMs, failure);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "./seeded_random.ts";
 
-Deno.test("SeededRandom repeats itself for a seed and differs between seeds", () => {
+Deno.test("SeededRandom gives the same sequence for the same seed and different ones for different seeds", () => {
   const draw = (seed: number) => {
     const random = new SeededRandom(seed);
     return [...random.bytes(8), random.next(), random.integer(1, 1000), random.fork().word()];
@@ -11,7 +11,7 @@ Deno.test("SeededRandom repeats itself for a seed and differs between seeds", ()
   assert.notDeepEqual(draw(1), draw(1 + 2 ** 32));
 });
 
-Deno.test("SeededRandom is uniform enough", () => {
+Deno.test("SeededRandom is approximately uniform", () => {
   const random = new SeededRandom(3);
   const counts = new Array<number>(10).fill(0);
   for (let i = 0; i < 100_000; i++) {

@@ -21,7 +21,7 @@ async function outcomes(experiment: (disk: SimDisk) => Promise<string>): Promise
   return seen;
 }
 
-Deno.test("SimDisk keeps what was synced, file and name, through a crash", async () => {
+Deno.test("SimDisk keeps synced contents and names across a crash", async () => {
   const seen = await outcomes(async (disk) => {
     write(disk, "a", new Uint8Array(2000).fill(1));
     await sync(disk, "a");
@@ -32,7 +32,7 @@ Deno.test("SimDisk keeps what was synced, file and name, through a crash", async
   assert.deepEqual([...seen], ["whole"]);
 });
 
-Deno.test("SimDisk loses a name that was not synced, or not", async () => {
+Deno.test("SimDisk may lose an unsynced name in a crash", async () => {
   const seen = await outcomes(async (disk) => {
     write(disk, "a", new Uint8Array(10));
     await sync(disk, "a");
@@ -42,7 +42,7 @@ Deno.test("SimDisk loses a name that was not synced, or not", async () => {
   assert.deepEqual(seen, new Set(["", "a"]));
 });
 
-Deno.test("SimDisk keeps, drops or garbles each unit of unsynced bytes by itself", async () => {
+Deno.test("SimDisk keeps, drops or garbles each unsynced unit independently", async () => {
   const seen = await outcomes(async (disk) => {
     write(disk, "a", new Uint8Array(1536).fill(1));
     await sync(disk, "a");
@@ -64,7 +64,7 @@ Deno.test("SimDisk keeps, drops or garbles each unit of unsynced bytes by itself
   assert.equal(seen.size, 27);
 });
 
-Deno.test("SimDisk syncs only what was written before the call", async () => {
+Deno.test("SimDisk syncs only the writes made before the call", async () => {
   const disk = new SimDisk({ seed: 5, syncMode: "manual" });
   const file = disk.openFile("a", "write");
   file.writeAt(new Uint8Array(100).fill(1), 0);
@@ -88,7 +88,7 @@ Deno.test("SimDisk syncs only what was written before the call", async () => {
   assert.ok(lost.has(100) && lost.has(200));
 });
 
-Deno.test("SimDisk: after a failed sync the bytes are readable, count as clean, and are gone after a crash", async () => {
+Deno.test("SimDisk: after a failed sync, the bytes stay readable but are lost in a crash", async () => {
   const disk = new SimDisk({ seed: 6 });
   write(disk, "a", new Uint8Array(10).fill(1));
   await sync(disk, "a");
@@ -102,7 +102,7 @@ Deno.test("SimDisk: after a failed sync the bytes are readable, count as clean, 
   assert.equal(disk.contentOf("a")[0], 1);
 });
 
-Deno.test("SimDisk fails at the operation asked for and stays down until the crash", async () => {
+Deno.test("SimDisk fails at the scheduled operation and stays down until crash() is called", async () => {
   const disk = new SimDisk({ seed: 7 });
   const file = disk.openFile("a", "write");
   disk.crashAtOperation(disk.operationCount + 2);
@@ -116,7 +116,7 @@ Deno.test("SimDisk fails at the operation asked for and stays down until the cra
   disk.list("");
 });
 
-Deno.test("SimDisk repeats itself for a seed", () => {
+Deno.test("SimDisk is deterministic for a seed", () => {
   const run = () => {
     const disk = new SimDisk({ seed: 8, unitBytes: 4096 });
     for (let i = 0; i < 20; i++) write(disk, `f${i}`, new Uint8Array(10_000).fill(i));
@@ -126,7 +126,7 @@ Deno.test("SimDisk repeats itself for a seed", () => {
   assert.deepEqual(run(), run());
 });
 
-Deno.test("SimDisk has a bound, flips bits and refuses reads", () => {
+Deno.test("SimDisk enforces its capacity, flips bits and fails reads", () => {
   const disk = new SimDisk({ seed: 9, capacityBytes: 100 });
   assert.throws(() => write(disk, "a", new Uint8Array(150).fill(1)), { code: "disk_full" });
   assert.equal(disk.contentOf("a").length, 100, "what fits is written");
@@ -138,7 +138,7 @@ Deno.test("SimDisk has a bound, flips bits and refuses reads", () => {
   assert.throws(() => file.readAt(new Uint8Array(51), 0), /input\/output error/);
 });
 
-Deno.test("SimDisk puts a spoiled write elsewhere or nowhere, once, and reports it as done", async () => {
+Deno.test("SimDisk misdirects or drops one write and reports success", async () => {
   const disk = new SimDisk({ seed: 10 });
   await write(disk, "a", new Uint8Array(4).fill(1));
   const file = disk.openFile("a", "write");

@@ -53,7 +53,7 @@ export function failStore(reason: string): never {
 export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
   ok(
     Buffer.compare(actual, expected) === 0,
-    `${what} has other bytes: ${actual.length}, expected ${expected.length}`,
+    `${what} differs: it has ${actual.length} bytes, and the expected one has ${expected.length}`,
   );
 }
 

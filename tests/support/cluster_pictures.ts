@@ -36,6 +36,6 @@ export function pictureOf(...replies: readonly Reply[]): ClusterPicture {
     new Map(replies.map((reply, i) => [i + 1, reply])),
     new Map([[3, { state: "follows", index: 90 }]]),
   );
-  if (picture === undefined) throw new Error("No node says anything in this test");
+  if (picture === undefined) throw new Error("The test needs at least one node that replies");
   return picture;
 }

@@ -23,5 +23,5 @@ export function freePorts(count: number): number {
       for (const listener of listeners) listener.close();
     }
   }
-  throw new Error(`There are no ${count} free ports in a row`);
+  throw new Error(`Cannot find ${count} consecutive free ports`);
 }

@@ -55,7 +55,7 @@ export class FixtureClock implements Clock {
 export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const expired = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`Waited too long for ${what}`)), WAIT_MS);
+    timer = setTimeout(() => reject(new Error(`Timed out waiting for ${what}`)), WAIT_MS);
   });
   try {
     return await Promise.race([promise, expired]);
@@ -68,7 +68,7 @@ export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
 export async function until(done: () => boolean, what: string, act: () => void = () => {}): Promise<void> {
   const end = Date.now() + WAIT_MS;
   while (!done()) {
-    if (Date.now() > end) throw new Error(`Waited too long for ${what}`);
+    if (Date.now() > end) throw new Error(`Timed out waiting for ${what}`);
     act();
     await new Promise((resolve) => setTimeout(resolve, 1));
   }

@@ -15,7 +15,7 @@ export async function isMissing(program: string, { installer, command }: Install
   if (await canStart(program)) return false;
   const isFault = Deno.env.get("CI") === "true" && await canStart(installer);
   console.error(
-    `${isFault ? "MISSING" : "SKIPPED"}: ${program} is not installed; "${command}" would bring it`,
+    `${isFault ? "MISSING" : "SKIPPED"}: ${program} is not installed; install it with "${command}"`,
   );
   return !isFault;
 }

@@ -41,7 +41,7 @@ export class MemoryPages {
     for (const { pageNumber, bytes } of pages) {
       if (bytes.length !== this.pageSize) throw new Error(`Page ${pageNumber} has ${bytes.length} bytes`);
       if (pageNumber > pageCount) {
-        throw new Error(`Page ${pageNumber} lies beyond the ${pageCount} of the database`);
+        throw new Error(`Page ${pageNumber} is beyond the database's ${pageCount} pages`);
       }
       const versions = this.#pages.get(pageNumber);
       const version = { index, bytes: bytes.slice() };

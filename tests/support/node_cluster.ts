@@ -311,14 +311,14 @@ export class NodeCluster {
       if (count() > before) return round;
       await this.advance(200);
     }
-    throw new Error("The main thread does not run it");
+    throw new Error("The statement never ran inline");
   }
 
   /** Stops every node, and throws if any of them had a fatal error. */
   async close(): Promise<void> {
     await this.finish(Promise.all(this.members.map(({ node }) => node.stop())));
     for (const { id, fatal } of this.members) {
-      if (fatal.length > 0) throw new Error(`Node ${id} failed for good`, { cause: fatal[0] });
+      if (fatal.length > 0) throw new Error(`Node ${id} had a fatal error`, { cause: fatal[0] });
     }
   }
 }

@@ -23,7 +23,7 @@ export function parse(...[line, environment = {}, files = {}]: Line) {
 /** Parses a command line that must select the given command, and returns its options. */
 export function options<Options>(command: Command<Options>, ...line: Line): Options {
   const parsed = parse(...line);
-  assert.ok(typeof parsed !== "string", `${line[0]} asks for a text`);
+  assert.ok(typeof parsed !== "string", `${line[0]} printed help or the version`);
   assert.equal(parsed.command, command);
   return parsed.options as Options;
 }

@@ -57,7 +57,7 @@ export class RaftChecker {
     this.#onCommit(node, output);
     for (const { context, index, rejected } of output.readStates) {
       const floor = this.#reads.get(context);
-      assert(floor !== undefined, () => `Read ${context} was answered twice or never asked`);
+      assert(floor !== undefined, () => `Read ${context} was completed twice or never requested`);
       this.#reads.delete(context);
       if (rejected) this.readsRejected++;
       else {
@@ -92,7 +92,7 @@ export class RaftChecker {
   #onCommit(node: RaftNode, output: Output): void {
     const key = `${node.id}/${node.life}`;
     const before = this.#published.get(key) ?? 0;
-    assert(output.commitIndex >= before, () => `Commit of ${node.id} went from ${before} back`);
+    assert(output.commitIndex >= before, () => `The commit index of ${node.id} fell below ${before}`);
     this.#published.set(key, output.commitIndex);
     const durable = output.entries.length === 0 ? node.log.lastIndex() : output.entries[0]!.index - 1;
     assert(
@@ -137,7 +137,10 @@ export class RaftChecker {
         () => `Node ${message.from} votes for ${known} and ${message.to} in ${message.term}`,
       );
       this.#votes.set(key, message.to);
-      assert(node.disk.hardState.term >= message.term, () => `Vote of ${node.id} left before it was durable`);
+      assert(
+        node.disk.hardState.term >= message.term,
+        () => `Node ${node.id} sent its vote before it was durable`,
+      );
     }
     if (message.kind === "append_reply" && !message.rejected && message.term === node.raft.status().term) {
       assert(

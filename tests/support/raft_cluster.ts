@@ -467,7 +467,7 @@ export class RaftCluster {
       }
       if (this.#messages.length === 0 && this.#installs.size === 0) return;
     }
-    throw new Error(`Messages without end: ${this.describe()}`);
+    throw new Error(`The nodes never stopped sending messages: ${this.describe()}`);
   }
 
   describe(): string {

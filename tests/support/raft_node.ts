@@ -211,7 +211,7 @@ export class RaftNode {
     for (let output = this.raft.takeOutput(); output !== undefined; output = this.raft.takeOutput()) {
       this.#carryOut(output);
       count++;
-      assert(count < 100, `Node ${this.id} does not come to rest`);
+      assert(count < 100, `Node ${this.id} never stops producing outputs`);
     }
     return count;
   }
@@ -256,7 +256,7 @@ export class RaftNode {
 
   /** Discards all in-memory state, and all pending writes beyond `point`. */
   crash(point: CrashPoint): void {
-    assert(this.alive, `Node ${this.id} is down already`);
+    assert(this.alive, `Node ${this.id} is already down`);
     const states = this.outstanding.filter((output) => output.hardState !== undefined);
     const appends = this.outstanding.filter((output) => output.entries.length > 0);
     const state = states[Math.min(point.hardStates, states.length) - 1];
@@ -269,7 +269,7 @@ export class RaftNode {
   }
 
   restart(): void {
-    assert(!this.alive, `Node ${this.id} runs already`);
+    assert(!this.alive, `Node ${this.id} is already running`);
     this.raft = this.#start();
     this.publishedIndex = this.raft.commitIndex;
     this.alive = true;

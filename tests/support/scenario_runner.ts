@@ -284,7 +284,7 @@ export class ScenarioPlayer {
       if (this.#queue.length === 0 && !(tells && this.#reportNews())) return;
       this.#deliver([]);
     }
-    throw new Error("The nodes do not come to rest");
+    throw new Error("The nodes never became idle");
   }
 
   #reportNews(): boolean {

@@ -52,7 +52,7 @@ Deno.test("SimDisk keeps, drops or garbles each unsynced unit independently", as
     const after = disk.contentOf("a");
     assert.ok(
       after.subarray(0, 256).every((byte) => byte === 1),
-      "bytes that were not written are left alone",
+      "unwritten bytes are unchanged",
     );
     assert.ok(after.subarray(1280).every((byte) => byte === 1));
     const state = (from: number, to: number) => {
@@ -129,7 +129,7 @@ Deno.test("SimDisk is deterministic for a seed", () => {
 Deno.test("SimDisk enforces its capacity, flips bits and fails reads", () => {
   const disk = new SimDisk({ seed: 9, capacityBytes: 100 });
   assert.throws(() => write(disk, "a", new Uint8Array(150).fill(1)), { code: "disk_full" });
-  assert.equal(disk.contentOf("a").length, 100, "what fits is written");
+  assert.equal(disk.contentOf("a").length, 100, "the bytes that fit are written");
   disk.flipBit("a", 5, 2);
   assert.equal(disk.contentOf("a")[5], 1 ^ 4);
   disk.failReads("a", 50, 60);

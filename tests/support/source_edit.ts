@@ -11,6 +11,9 @@ export interface SourceEdit {
 
 /** @throws AssertionError if the edit no longer applies */
 export function editedSource(source: string, { file, find, replace }: SourceEdit): string {
-  assert(source.split(find).length === 2, () => `Cannot plant a bug in ${file}: "${find}" is not there once`);
+  assert(
+    source.split(find).length === 2,
+    () => `Cannot plant a bug in ${file}: "${find}" must occur exactly once`,
+  );
   return source.replace(find, () => replace);
 }

@@ -190,7 +190,7 @@ export class StoreFixture {
   async unpack(ltx: string, into: string): Promise<unknown> {
     await this.#executor.handle({ kind: "unpack", groupId: 0, jobId: this.#nextJobId++, ltx, into });
     const response = this.#responses.pop();
-    if (response?.kind !== "job_done") throw new Error(`Expected an end, got ${response?.kind}`);
+    if (response?.kind !== "job_done") throw new Error(`Expected job_done, got ${response?.kind}`);
     if (!response.outcome.ok) throw fromErrorRecord(response.outcome.error);
     return response.outcome.value;
   }

@@ -41,7 +41,7 @@ abstract class ClockedHarness implements TransportHarness {
       this.clock.advance(stepMs);
       await turn();
     }
-    fail(`It did not happen that ${what}`);
+    fail(`Timed out waiting until ${what}`);
   }
 
   async pass(ms: number): Promise<void> {
@@ -53,7 +53,7 @@ abstract class ClockedHarness implements TransportHarness {
     for (const transport of this.transports.values()) await transport.close();
     await turn();
     this.clock.advance(60_000);
-    equal(this.clock.timerCount, 0, "timers are left");
+    equal(this.clock.timerCount, 0, "timers leaked");
   }
 }
 

@@ -1,11 +1,11 @@
 /**
- * `deno task check:pure`: checks the types of the pure folders with the options of `pure.json`, where Deno and timers
- * are unknown names. Files are listed one by one, because `deno check` cannot leave out the tests of a folder.
+ * `deno task check:pure`: type-checks the pure directories with `pure.json`, which declares neither Deno nor
+ * timers. Files are listed individually because `deno check` cannot exclude a directory's tests.
  */
 import { isTest } from "./import_rules.ts";
 
 const ROOT = new URL("../../", import.meta.url);
-/** Each in a check of its own: a `node:` import in one folder brings Node's globals into the whole check. */
+/** Each directory is checked separately, because one `node:` import adds Node's globals to the whole check. */
 const PURE_DIRECTORIES = ["core/base", "core/raft", "core/codec", "core/archive/ltx"];
 
 let isPure = true;

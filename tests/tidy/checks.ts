@@ -1,7 +1,4 @@
-/**
- * House rules about the repository as a whole. Each check is a function from files to problems, one line each that
- * says where, what, and what to do; none means tidy.
- */
+/** A repository-wide rule. It returns one line per problem, with the location and a fix. */
 import { isTest, isTestRun, resolvePath } from "./import_rules.ts";
 import { reachableFrom } from "./import_graph.ts";
 import { directoryOf, type RepositoryFiles } from "./repository_files.ts";
@@ -12,7 +9,7 @@ const PROMISE_COUNT = 7;
 
 const BANNED_NAMES: ReadonlySet<string> = new Set(["utils", "util", "helpers", "common", "manager", "misc"]);
 
-/** Each in two parts, or this file would break its own rule. */
+/** Each string is split in two so that this file passes its own check. */
 const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }[] = [
   { text: "/wo" + "rk/", instead: "a path from the repository's root" },
   { text: "/ro" + "ot/", instead: "a path from the repository's root" },
@@ -27,7 +24,7 @@ const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }
 ];
 
 const isSource = (path: string): boolean => /\.tsx?$/.test(path) && !isTest(path);
-/** The console's page is a program of its own, which browsers run. */
+/** The entry points. The console is a separate program that runs in the browser. */
 const PROGRAMS = ["main.ts", "net/console/main.tsx"];
 
 export const linksAlive: Check = (files) => {
@@ -49,13 +46,16 @@ export const linksAlive: Check = (files) => {
   return problems;
 };
 
-/** As GitHub makes them from headings. */
+/** Returns the anchors that GitHub generates from the headings. */
 const anchorsOf = (markdown: string): string[] =>
   [...markdown.matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
     heading.toLowerCase().replace(/[^\w\- ]/g, "").replaceAll(" ", "-")
   );
 
-/** A first column names files from the page's folder or from the repository's root. */
+/**
+ * Checks the files named in the first column of a table. Paths are relative to the page or to the repository
+ * root.
+ */
 export const listedFilesExist: Check = (files) => {
   const problems: string[] = [];
   for (const [path, text] of files) {
@@ -70,12 +70,15 @@ export const listedFilesExist: Check = (files) => {
   return problems;
 };
 
-/** Golden files, which are not among the texts of the repository. */
+/** Golden files are binary, so `RepositoryFiles` does not include them. */
 const GOLDEN = /^tests\/formats\/v\d+\//;
-/** `x.ts` stands for any file. */
+/** A single-letter name such as `x.ts` is a placeholder. */
 const PLACEHOLDER = /(^|\/)[a-z](_test|_soak)?(\.d)?\.ts$/;
 
-/** Files and folders that pages and comments name, in prose and in diagrams: by their path from the root, or in backticks. */
+/**
+ * Checks the files and directories that Markdown pages and comments mention, either by full path or in
+ * backticks.
+ */
 export const namedFilesExist: Check = (files) => {
   const known = new Set([...files.keys()].flatMap((path) => [path, ...parentDirectories(path)]));
   const ends = new Set(
@@ -111,7 +114,7 @@ function withoutCode(markdown: string): string {
   return markdown.replace(/^```.*?^```/gms, "").replace(/`[^`\n]*`/g, "");
 }
 
-/** @param names of the entries of LIMITS */
+/** @param names the keys of LIMITS */
 export const limitsUsed = (names: readonly string[]): Check => (files) => {
   const sources = [...files].filter(([path]) => isSource(path) && path !== "core/base/limits.ts");
   const used = new Set(sources.flatMap(([, text]) => text.match(/\b[a-z][A-Za-z]+\b/g) ?? []));
@@ -121,7 +124,7 @@ export const limitsUsed = (names: readonly string[]): Check => (files) => {
 };
 
 export const noOrphans: Check = (files) => {
-  // What its tasks run and what it exports.
+  // Task scripts and package exports are entry points too.
   const named = [...(files.get("deno.json") ?? "").matchAll(/\w[\w/]*\.ts\b/g)].map(([path]) => path);
   const crossTests = [...files.keys()].filter((path) => /^(tests|bench)\/.*\.ts$/.test(path));
   const reached = reachableFrom([...PROGRAMS, ...named, ...crossTests], files);
@@ -149,7 +152,7 @@ export const promisesCited: Check = (files) => {
   return problems;
 };
 
-/** A module that declares tests for several files is run where one of those imports it. */
+/** Checks that a task runs every file that declares tests, either directly or through an import. */
 export const testsRun: Check = (files) => {
   const run = reachableFrom([...files.keys()].filter(isTestRun), files);
   return [...files].filter(([path, text]) =>
@@ -159,7 +162,7 @@ export const testsRun: Check = (files) => {
   );
 };
 
-/** Numbers after "promise" or "promises", in any of the forms `promise 4`, `promises 2 and 3`, `promises 1, 5`. */
+/** Returns the numbers cited in forms such as `promise 4`, `promises 2 and 3` or `promises 1, 5`. */
 function promisesIn(text: string): Set<number> {
   const groups = [...text.matchAll(/\bpromises?\s+(\d+(?:(?:,|,? and)\s+\d+)*)/gi)];
   return new Set(groups.flatMap(([, numbers = ""]) => (numbers.match(/\d+/g) ?? []).map(Number)));
@@ -186,7 +189,7 @@ export const namesKept: Check = (files) =>
     return [];
   });
 
-/** @param tasks of deno.json */
+/** @param tasks the task names in deno.json */
 export const tasksExist = (tasks: readonly string[]): Check => (files) => {
   const problems: string[] = [];
   for (const [path, text] of files) {
@@ -200,7 +203,7 @@ export const tasksExist = (tasks: readonly string[]): Check => (files) => {
   return problems;
 };
 
-/** The commands that a person with nothing but Node is told to type, and that `.ci/run` is measured by. */
+/** Checks that the README gives the commands for a machine that has only Node. */
 export const readmeCommands = (commands: readonly string[]): Check => (files) =>
   commands.filter((command) => !(files.get("README.md") ?? "").includes(command)).map((command) =>
     `README.md does not give the command "${command}"`

@@ -1,7 +1,7 @@
 import { resolvePath } from "./import_rules.ts";
 import type { RepositoryFiles } from "./repository_files.ts";
 
-/** `from "x"`, `import "x"`, `import("x")`, and an executor or asset that is named by `new URL("x", import.meta.url)`. */
+/** Matches `from "x"`, `import "x"`, `import("x")`, and `new URL("x", import.meta.url)` for workers and assets. */
 const REFERENCES = [
   /\bfrom\s+"(\.[^"\n]+)"/g,
   /\bimport\s+"(\.[^"\n]+)"/g,
@@ -9,14 +9,14 @@ const REFERENCES = [
   /\bnew URL\(\s*"(\.[^"\n]+)",\s*import\.meta\.url/g,
 ];
 
-/** Paths that the module at `path` names, resolved from the root; some may not exist. */
+/** Returns the paths that a module references, relative to the repository root. They may not exist. */
 export function referencesOf(path: string, source: string): string[] {
   return REFERENCES.flatMap((pattern) =>
     [...source.matchAll(pattern)].map((match) => resolvePath(path, match[1] ?? ""))
   );
 }
 
-/** Every module that is loaded, directly or through others, when the `roots` are. */
+/** Returns every module that the `roots` load, directly or indirectly. */
 export function reachableFrom(roots: readonly string[], files: RepositoryFiles): Set<string> {
   const reached = new Set<string>();
   const waiting = [...roots];

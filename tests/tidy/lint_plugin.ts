@@ -1,6 +1,6 @@
 /**
- * House rules that `deno lint` enforces under the prefix `walraft/`. Each rule reports the fact and what to do.
- * The default export is what the plugin interface of Deno asks for.
+ * The project's `deno lint` rules, with the prefix `walraft/`. Deno's plugin interface requires the default
+ * export.
  */
 import { importRejection, isTest } from "./import_rules.ts";
 
@@ -9,7 +9,7 @@ const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 const FILE_LINES_MAX = 600;
 const FUNCTION_LINES_MAX = 70;
 
-/** Names by which time, chance and the machine would enter the core past its ports. */
+/** The globals that would let the core bypass its ports, each with its replacement. */
 const IMPURE_NAMES: ReadonlyMap<string, string> = new Map([
   ["Date", "the Clock port"],
   ["performance", "the Clock port"],
@@ -103,7 +103,7 @@ const pureCore: Deno.lint.Rule = {
   },
 };
 
-/** Whether the identifier stands for the global of that name, and not for a member or key that is called the same. */
+/** Whether the identifier refers to a global, as opposed to a property or key with the same name. */
 function isReference(node: Deno.lint.Identifier): boolean {
   const parent = node.parent;
   switch (parent.type) {
@@ -134,7 +134,7 @@ function isReference(node: Deno.lint.Identifier): boolean {
 const noPrivateKeyword: Deno.lint.Rule = {
   create(context) {
     const check = (node: Deno.lint.Node) => {
-      // The text, because the tree does not carry the keyword of constructor parameters.
+      // Check the source text, because the AST omits this keyword for constructor parameters.
       if (!/^(static\s+|override\s+)*private\b/.test(context.sourceCode.getText(node))) return;
       context.report({
         node,

@@ -13,7 +13,7 @@ const longFile = `export const a = 1;\n${"// line\n".repeat(600)}`;
 const note = (word: string): string => `// ${word}: later\nexport const a = 1;\n`;
 const doNow = ["TO", "DO"].join("");
 
-/** Each rule fails on these. */
+/** Code that each rule must reject. */
 const BROKEN: readonly RuleCase[] = [
   { rule: "import-direction", file: "core/base/ids.ts", source: `import { a } from "../codec/a.ts"; a();` },
   {
@@ -121,7 +121,7 @@ const BROKEN: readonly RuleCase[] = [
   },
 ];
 
-/** The nearest lawful neighbours: rules that fired here would forbid what the design asks for. */
+/** Similar code that each rule must allow. */
 const INTACT: readonly RuleCase[] = [
   {
     rule: "import-direction",

@@ -2,7 +2,7 @@
 import type { Check } from "./checks.ts";
 
 const HITS_PER_10_000_WORDS_MAX = 8;
-/** The number of places that a failure lists. */
+/** The maximum number of locations that a failure lists. */
 const EXAMPLES_MAX = 20;
 
 /** Prefer: receives, again, fix, unencrypted, continues, automatically, in progress, strings, immediately, next to, CPU time, blocks. */
@@ -14,7 +14,7 @@ const RETIRED_WORDS = new RegExp(
     String.raw`for\sgood|for\swant\sof|a\sstranger|own\stables)\b`,
   "gi",
 );
-/** Sentences without a subject. */
+/** Matches sentences that lack a subject. */
 const RETIRED_OPENINGS = /(?:^|[.:;]\s)(?:Who\s[a-z]+s\b[^?]*$|Of\s(?:the|an?)\b|So\s(?:many|long|much)\b)/g;
 
 const COMMENT = /(?:^\s*\*|\/\*\*?|(?:^|\s)\/\/+)\s+(.*)/;

@@ -1,8 +1,8 @@
-/** Every text file of the repository by its path from the root. */
+/** The content of every text file in the repository, by path from the root. */
 export type RepositoryFiles = ReadonlyMap<string, string>;
 
 const ROOT = new URL("../../", import.meta.url);
-/** Made by tools, not written by people; those of the root are in `.gitignore`. */
+/** These top-level directories contain only generated files. */
 const SKIPPED_DIRECTORIES: ReadonlySet<string> = new Set([
   ".git",
   "dist",
@@ -10,7 +10,7 @@ const SKIPPED_DIRECTORIES: ReadonlySet<string> = new Set([
   "coverage",
   "node_modules",
 ]);
-/** Binary golden files would only look like text by chance. */
+/** Text files are selected by name, because a binary golden file could happen to be valid UTF-8. */
 const TEXT_EXTENSIONS =
   /\.(tsx?|js|json|md|txt|sh|html|css|lock|yml)$|\/?(LICENSE|run|pre-push|\.gitignore)$/;
 
@@ -29,7 +29,7 @@ export async function repositoryFiles(): Promise<RepositoryFiles> {
   return new Map([...files].sort(([left], [right]) => left < right ? -1 : 1));
 }
 
-/** `core/raft/` for `core/raft/raft.ts`; empty for files of the root. */
+/** Returns `core/raft/` for `core/raft/raft.ts`, and an empty string for a top-level file. */
 export function directoryOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/") + 1);
 }

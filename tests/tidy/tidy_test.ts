@@ -15,7 +15,7 @@ const NPX_DENO = "npx -y deno@2.9.6";
 interface TidyRule {
   readonly name: string;
   readonly check: checks.Check;
-  /** Files that break the rule, laid over an empty repository, and what is said about them. */
+  /** A sample repository that breaks the rule. The resulting problem must match `complaint`. */
   readonly broken: Readonly<Record<string, string>>;
   readonly complaint: RegExp;
 }

@@ -211,7 +211,7 @@ for (const each of INTACT) {
   });
 }
 
-Deno.test("every rule of the plugin is seen to fail and to pass", () => {
+Deno.test("every lint rule has a failing and a passing example", () => {
   const rules = new Set(Object.keys(plugin.rules));
   assert.deepEqual(new Set(BROKEN.map((each) => each.rule)), rules);
   assert.deepEqual(new Set(INTACT.map((each) => each.rule)), rules);
@@ -233,7 +233,7 @@ Deno.test("deno lint loads the plugin through deno.json", async () => {
   }
 });
 
-Deno.test("importRejection() names the folder, the target and what is allowed", () => {
+Deno.test("importRejection() names the directory, the target and the allowed imports", () => {
   assert.equal(
     importRejection("core/host/deno_disk.ts", "../log/log.ts", false),
     "core/host/ may not import core/log/log.ts; it may import core/host/, core/base/, core/codec/, types of core/executor/, types of core/sql/",

@@ -149,13 +149,13 @@ Deno.test("tidy: pure.json checks as strictly as deno.json", () => {
   assert.deepEqual(options, strictness);
 });
 
-Deno.test("tidy: the bugs that soaks plant fit the sources", async () => {
+Deno.test("tidy: the planted bugs still apply to the source code", async () => {
   const files = await filesOnce;
   const edits = [...CANARIES.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
   for (const edit of edits) editedSource(files.get(edit.file) ?? "", edit);
 });
 
-Deno.test("tidy: the version of Deno in .ci/run and in the pages is one", async () => {
+Deno.test("tidy: .ci/run and the docs use the same Deno version", async () => {
   const versions = new Map<string, string>();
   for (const [path, text] of await filesOnce) {
     for (const [, version = ""] of text.matchAll(/\bdeno@(\d+\.\d+\.\d+)/g)) versions.set(version, path);
@@ -163,6 +163,6 @@ Deno.test("tidy: the version of Deno in .ci/run and in the pages is one", async 
   assert.ok(versions.size <= 1, `Different versions: ${JSON.stringify([...versions])}`);
 });
 
-Deno.test("tidy: npm and Deno know the same name, version and license", () => {
+Deno.test("tidy: package.json and deno.json have the same name, version and license", () => {
   for (const key of ["name", "version", "license"] as const) assert.equal(manifest[key], project[key], key);
 });

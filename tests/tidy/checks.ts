@@ -13,13 +13,13 @@ const BANNED_NAMES: ReadonlySet<string> = new Set(["utils", "util", "helpers", "
 const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }[] = [
   { text: "/wo" + "rk/", instead: "a path from the repository's root" },
   { text: "/ro" + "ot/", instead: "a path from the repository's root" },
-  { text: "assis" + "tant", instead: "what is so, not who wrote it" },
-  { text: "language mo" + "del", instead: "what is so, not who wrote it" },
-  { text: "clau" + "de", instead: "what is so, not who wrote it" },
-  { text: "anthro" + "pic", instead: "what is so, not who wrote it" },
-  { text: "chat" + "bot", instead: "what is so, not who wrote it" },
-  { text: "work" + "place", instead: "what is so, not where it was written" },
-  { text: "this sess" + "ion of", instead: "what is so, not when it was written" },
+  { text: "assis" + "tant", instead: "the facts without naming an author" },
+  { text: "language mo" + "del", instead: "the facts without naming an author" },
+  { text: "clau" + "de", instead: "the facts without naming an author" },
+  { text: "anthro" + "pic", instead: "the facts without naming an author" },
+  { text: "chat" + "bot", instead: "the facts without naming an author" },
+  { text: "work" + "place", instead: "the facts without saying where they were written" },
+  { text: "this sess" + "ion of", instead: "the facts without saying when they were written" },
   { text: "the bri" + "ef says", instead: "the reason itself" },
 ];
 
@@ -99,7 +99,7 @@ export const namedFilesExist: Check = (files) => {
       if (!ends.has(name)) dead.push(name);
     }
     for (const name of new Set(dead)) {
-      if (!PLACEHOLDER.test(name)) problems.push(`${path} names ${name}, which is not there`);
+      if (!PLACEHOLDER.test(name)) problems.push(`${path} mentions ${name}, which does not exist`);
     }
   }
   return problems;
@@ -119,7 +119,7 @@ export const limitsUsed = (names: readonly string[]): Check => (files) => {
   const sources = [...files].filter(([path]) => isSource(path) && path !== "core/base/limits.ts");
   const used = new Set(sources.flatMap(([, text]) => text.match(/\b[a-z][A-Za-z]+\b/g) ?? []));
   return names.filter((name) => !used.has(name)).map((name) =>
-    `core/base/limits.ts: nothing keeps to ${name}; use it where the bound applies, or remove it`
+    `core/base/limits.ts: ${name} is unused; enforce it or remove it`
   );
 };
 
@@ -129,7 +129,7 @@ export const noOrphans: Check = (files) => {
   const crossTests = [...files.keys()].filter((path) => /^(tests|bench)\/.*\.ts$/.test(path));
   const reached = reachableFrom([...PROGRAMS, ...named, ...crossTests], files);
   return [...files.keys()].filter((path) => isSource(path) && !reached.has(path)).map((path) =>
-    `${path}: nothing that runs imports it (a test beside it does not count); use it or remove it`
+    `${path}: no entry point imports it (unit tests do not count); use it or remove it`
   );
 };
 
@@ -147,7 +147,9 @@ export const promisesCited: Check = (files) => {
     }
   }
   for (const number of cited) {
-    if (number > PROMISE_COUNT) problems.push(`a test cites promise ${number}, there are ${PROMISE_COUNT}`);
+    if (number > PROMISE_COUNT) {
+      problems.push(`a test cites promise ${number}, but there are only ${PROMISE_COUNT}`);
+    }
   }
   return problems;
 };
@@ -184,8 +186,10 @@ export const noBannedText: Check = (files) => {
 export const namesKept: Check = (files) =>
   [...files.keys()].filter((path) => /\.tsx?$/.test(path)).flatMap((path) => {
     const name = path.slice(directoryOf(path).length).replace(/\.tsx?$/, "");
-    if (!/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/.test(name)) return [`${path}: files are named in snake_case`];
-    if (BANNED_NAMES.has(name)) return [`${path}: "${name}" says nothing; name it after its main export`];
+    if (!/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/.test(name)) return [`${path}: use snake_case for file names`];
+    if (BANNED_NAMES.has(name)) {
+      return [`${path}: "${name}" is too vague; name the file after its main export`];
+    }
     return [];
   });
 
@@ -196,7 +200,7 @@ export const tasksExist = (tasks: readonly string[]): Check => (files) => {
     if (!path.endsWith(".md")) continue;
     for (const [command, name = ""] of text.matchAll(/\b(?:deno(?:@[\d.]+)?) task ([a-z][a-z:]*)/g)) {
       if (!tasks.includes(name)) {
-        problems.push(`${path}: there is no task behind "${command}"; see deno.json`);
+        problems.push(`${path}: "${command}" is not a task in deno.json`);
       }
     }
   }

@@ -138,7 +138,7 @@ const noPrivateKeyword: Deno.lint.Rule = {
       if (!/^(static\s+|override\s+)*private\b/.test(context.sourceCode.getText(node))) return;
       context.report({
         node,
-        message: "The private keyword is checked by the compiler only; use a #private name",
+        message: "The private keyword is not enforced at run time; use a #private name",
       });
     };
     return { PropertyDefinition: check, MethodDefinition: check, TSParameterProperty: check };
@@ -148,7 +148,7 @@ const noPrivateKeyword: Deno.lint.Rule = {
 const noDefaultExport: Deno.lint.Rule = {
   create(context) {
     if (pathOf(context) === PLUGIN_FILE) return {};
-    const message = "Default exports lose their name at the import; export by name";
+    const message = "A default export can be imported under any name; use a named export";
     return {
       ExportDefaultDeclaration: (node) => context.report({ node, message }),
       ExportSpecifier(node) {
@@ -163,7 +163,7 @@ const noDefaultExport: Deno.lint.Rule = {
 const noBarrel: Deno.lint.Rule = {
   create(context) {
     if (BARRELS.includes(pathOf(context))) return {};
-    const message = `Only ${BARRELS.join(", ")} re-export; import from the file that declares the name`;
+    const message = `Only ${BARRELS.join(", ")} may re-export; import from the file that declares the name`;
     return {
       ExportAllDeclaration: (node) => context.report({ node, message }),
       ExportNamedDeclaration(node) {
@@ -177,7 +177,7 @@ const noAny: Deno.lint.Rule = {
   create(context) {
     return {
       TSAnyKeyword: (node) =>
-        context.report({ node, message: "any switches the compiler off; use unknown and narrow it" }),
+        context.report({ node, message: "The any type disables type checking; use unknown and narrow it" }),
     };
   },
 };
@@ -222,7 +222,7 @@ const noUnfinishedNote: Deno.lint.Rule = {
           if (mark === null) continue;
           context.report({
             range: comment.range,
-            message: `${mark[1]} in a comment: do it, or file an issue and say nothing here`,
+            message: `${mark[1]} in a comment: finish the work, or track it outside the code`,
           });
         }
       },
@@ -238,7 +238,7 @@ const fileLength: Deno.lint.Rule = {
         if (lines <= FILE_LINES_MAX) return;
         context.report({
           range: [node.range[0], node.range[0]],
-          message: `File has ${lines} lines, more than ${FILE_LINES_MAX}; split it by idea`,
+          message: `File has ${lines} lines, more than ${FILE_LINES_MAX}; split it by topic`,
         });
       },
     };
@@ -253,7 +253,7 @@ const functionLength: Deno.lint.Rule = {
       if (lines <= FUNCTION_LINES_MAX) return;
       context.report({
         range: [node.range[0], node.range[0] + 1],
-        message: `Function has ${lines} lines, more than ${FUNCTION_LINES_MAX}; move a step into its own`,
+        message: `Function has ${lines} lines, more than ${FUNCTION_LINES_MAX}; extract part of it`,
       });
     };
     return { FunctionDeclaration: check, FunctionExpression: check, ArrowFunctionExpression: check };

@@ -200,7 +200,7 @@ function firedRules(each: RuleCase): string[] {
 const describeCase = (each: RuleCase): string => `${each.file}: ${each.source.slice(0, 60).split("\n")[0]}`;
 
 for (const each of BROKEN) {
-  Deno.test(`walraft/${each.rule} refuses ${describeCase(each)}`, () => {
+  Deno.test(`walraft/${each.rule} rejects ${describeCase(each)}`, () => {
     assert.deepEqual(new Set(firedRules(each)), new Set([`walraft/${each.rule}`]));
   });
 }

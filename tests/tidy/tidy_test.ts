@@ -22,13 +22,13 @@ interface TidyRule {
 
 const RULES: readonly TidyRule[] = [
   {
-    name: "relative links in pages are alive",
+    name: "relative links in pages resolve",
     check: checks.linksAlive,
     broken: { "core/README.md": "[log](log/README.md) [gone](raft/README.md)", "core/log/README.md": "" },
     complaint: /^core\/README\.md: link to raft\/README\.md is dead; there is no core\/raft\/README\.md$/,
   },
   {
-    name: "links to headings are alive",
+    name: "links to headings resolve",
     check: checks.linksAlive,
     broken: {
       "core/README.md": "# The `log` here\n[log](#the-log-here) [gone](../README.md#gone)",
@@ -53,7 +53,7 @@ const RULES: readonly TidyRule[] = [
     complaint: /^core\/README\.md names core\/sql\/pool, which is not there$/,
   },
   {
-    name: "every limit is kept somewhere",
+    name: "every limit is used",
     check: checks.limitsUsed(Object.keys(LIMITS)),
     broken: {
       "core/a.ts": Object.keys(LIMITS).filter((name) => name !== "segmentBytesMax").join(" "),
@@ -63,7 +63,7 @@ const RULES: readonly TidyRule[] = [
     complaint: /segmentBytesMax/,
   },
   {
-    name: "every source file is reachable from something that runs",
+    name: "every source file is reachable from an entry point",
     check: checks.noOrphans,
     broken: {
       "main.ts": `import { a } from "./core/a.ts"; new Executor(new URL("./core/w.ts", import.meta.url));`,
@@ -96,7 +96,7 @@ const RULES: readonly TidyRule[] = [
     complaint: /^tests\/upgrade\/upgrade\.ts: name it /,
   },
   {
-    name: "no file names the machine or the way it was written on",
+    name: "no file mentions the machine or tools used to write it",
     check: checks.noBannedText,
     broken: { "core/a.ts": `\nconst path = "${"/wo" + "rk"}/main";` },
     complaint: /^core\/a\.ts:2: /,
@@ -108,7 +108,7 @@ const RULES: readonly TidyRule[] = [
     complaint: /^comments have 5000 retired phrases per 10,000 words.*core\/a\.ts:1/s,
   },
   {
-    name: "files are named in snake_case after what they hold",
+    name: "file names are descriptive and in snake_case",
     check: checks.namesKept,
     broken: { "core/pageStore.ts": "", "core/page_store_test.ts": "" },
     complaint: /^core\/pageStore\.ts/,
@@ -132,10 +132,10 @@ const filesOnce = repositoryFiles();
 for (const rule of RULES) {
   Deno.test(`tidy: ${rule.name}`, async () => {
     const problems = rule.check(await filesOnce);
-    assert.ok(problems.length === 0, `${problems.length} to put right:\n  ${problems.join("\n  ")}`);
+    assert.ok(problems.length === 0, `${problems.length} problems:\n  ${problems.join("\n  ")}`);
   });
 
-  Deno.test(`tidy can complain: ${rule.name}`, () => {
+  Deno.test(`tidy detects a violation: ${rule.name}`, () => {
     const problems = rule.check(new Map(Object.entries(rule.broken)));
     assert.equal(problems.length, 1, problems.join("\n"));
     assert.match(problems[0] ?? "", rule.complaint);

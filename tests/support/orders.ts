@@ -1,7 +1,7 @@
 /** An example module, written as a user would write it. */
 import { procedures, reads, sql } from "walraft/procedures";
 
-// deno-lint-ignore walraft/no-default-export -- So modules are written.
+// deno-lint-ignore walraft/no-default-export -- Modules use a default export.
 export default procedures({
   buy(db, input: { item: number }) {
     const item = db.first<{ stock: number }>(sql`SELECT stock FROM item WHERE id = ${input.item}`);

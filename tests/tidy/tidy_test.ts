@@ -50,7 +50,7 @@ const RULES: readonly TidyRule[] = [
         "```\ncore/log ── core/sql/pool\n```\n`x_test.ts` is beside `x.ts`, as in `log/log.ts`",
       "core/log/log.ts": "// core/log/log.ts and `log.ts`\nconst path = `gone.ts`;",
     },
-    complaint: /^core\/README\.md names core\/sql\/pool, which is not there$/,
+    complaint: /^core\/README\.md mentions core\/sql\/pool, which does not exist$/,
   },
   {
     name: "every limit is used",
@@ -72,7 +72,7 @@ const RULES: readonly TidyRule[] = [
       "core/b.ts": "",
       "core/b_test.ts": `import { b } from "./b.ts";`,
     },
-    complaint: /^core\/b\.ts: nothing that runs imports it/,
+    complaint: /^core\/b\.ts: no entry point imports it/,
   },
   {
     name: "every promise of core/README.md is cited by a test",
@@ -117,7 +117,7 @@ const RULES: readonly TidyRule[] = [
     name: "tasks named in pages exist",
     check: checks.tasksExist(Object.keys(project.tasks)),
     broken: { "README.md": "`deno task ok`, `npx -y deno@2.9.6 task gone`" },
-    complaint: /^README\.md: there is no task behind "deno@2\.9\.6 task gone"/,
+    complaint: /^README\.md: "deno@2\.9\.6 task gone" is not a task/,
   },
   {
     name: "README.md gives the commands for a machine with Node only",

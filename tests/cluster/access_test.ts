@@ -28,7 +28,7 @@ Deno.test("a customer's key opens its own database on every node, over HTTP and 
       () => client.database("shop").execute("INSERT INTO item VALUES ('pen')"),
       () => client.database("blog").query("SELECT * FROM post"),
       () => client.tokens(),
-      // Over libSQL's protocol, which followers pass on to the leader.
+      // Transactions use libSQL's protocol, which followers forward to the leader.
       () =>
         client.database("shop").transaction(async (t) => {
           await t.execute("INSERT INTO item VALUES ('pen')");

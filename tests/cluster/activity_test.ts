@@ -1,4 +1,4 @@
-/** What goes on in a real cluster, as an operator sees it and puts an end to it. */
+/** Tests listing and canceling statements on a real cluster. */
 import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
 import { type ActivityEntry, connect, type Database } from "../../net/client/mod.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";

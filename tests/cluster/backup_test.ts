@@ -13,7 +13,7 @@ async function documentedCommands(): Promise<[string, string]> {
   return [backup, restore];
 }
 
-/** A shell in a folder, with `walraft` on its path. */
+/** A shell in a temporary directory, with `walraft` on its PATH. */
 class Shell {
   readonly folder = Deno.makeTempDirSync({ prefix: "walraft-test-" });
 
@@ -24,7 +24,7 @@ class Shell {
     });
   }
 
-  /** @param url of the node that is named once for all commands */
+  /** @param url the node address, passed to all commands as WALRAFT_URL */
   async run(commands: string, url: string): Promise<{ code: number; printed: string }> {
     const { code, stdout, stderr } = await new Deno.Command("sh", {
       args: ["-ec", commands],
@@ -39,7 +39,7 @@ class Shell {
   }
 }
 
-/** What the databases hold, as each node of a cluster tells it. */
+/** Returns the contents of each database as seen by each node. */
 async function contentsOf(cluster: ProcessCluster): Promise<unknown[]> {
   const queries = {
     main: "SELECT id, text, hex(data) FROM note ORDER BY id",
@@ -57,11 +57,11 @@ async function contentsOf(cluster: ProcessCluster): Promise<unknown[]> {
   );
 }
 
-/** Two databases with rows, and one without anything. */
+/** Creates two databases with rows and one empty database. */
 async function fill(node: NodeProcess): Promise<void> {
   const write = async (database: string, ...statements: string[]) => {
     const body = { statements: statements.map((sql) => ({ sql })) };
-    // The table of the keys is in the backup too.
+    // The key makes the backup include the idempotency table.
     const headers = { "idempotency-key": "filled" };
     const response = await node.request("POST", `/v1/databases/${database}/batch`, body, headers);
     strictEqual(response.status, 200, JSON.stringify(response.body));

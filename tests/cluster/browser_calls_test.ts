@@ -1,4 +1,7 @@
-/** What the console asks of a cluster, as its page does: with a token, across members. `tests/clients` has the browser. */
+/**
+ * Tests the authenticated, cross-node requests that the console makes. The browser tests are in
+ * `tests/clients`.
+ */
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { RELEASES, writeOlderProgram } from "./older_program.ts";

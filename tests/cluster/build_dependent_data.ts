@@ -1,6 +1,6 @@
 /**
- * Data that a build of SQLite finds sound only if it computes indexed expressions as the one that wrote it: texts of real
- * numbers in JSON, and blobs under LIKE.
+ * Data that passes an integrity check only if the SQLite build evaluates indexed expressions exactly like the
+ * build that wrote it. It covers real numbers formatted as JSON, and LIKE on blobs.
  */
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import type { NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -15,9 +15,9 @@ const SCHEMA: readonly string[] = [
 ];
 const INSERT =
   "INSERT INTO j (r, b) VALUES (524070.74581621727, x'616263'), (0.5, 'abc'), (1e300 / 7, x'61')";
-/** The constraint takes this blob or not, as the build sees it. */
+/** Whether this blob passes the CHECK constraint depends on the build. */
 const INSERT_DOUBTFUL = "INSERT OR IGNORE INTO j (r, b) VALUES (0.1, x'7a7a7a')";
-/** Finds the old entry of each index, and makes a new one; the oldest row goes. */
+/** These statements look up and replace the existing entries of every index, and delete the oldest row. */
 const CHANGES: readonly string[] = [
   "UPDATE j SET r = r * 1.1, b = CAST(b || 'x' AS BLOB)",
   "DELETE FROM j WHERE id = (SELECT min(id) FROM j)",
@@ -48,7 +48,7 @@ export async function changeComputed(node: NodeProcess, database = "computed"): 
   for (const sql of CHANGES) await run(node, database, sql);
 }
 
-/** Each node finds it sound, and the same. */
+/** Checks that the data is intact and identical on all nodes. */
 export async function checkComputed(
   { running }: Pick<ProcessCluster, "running">,
   database = "computed",

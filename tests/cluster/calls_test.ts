@@ -1,4 +1,4 @@
-/** Calls of procedures on three processes, of which one dies. */
+/** Tests procedure calls on a three-node cluster while the leader is killed. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { deployment } from "../support/module_text.ts";

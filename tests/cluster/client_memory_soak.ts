@@ -11,13 +11,13 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const MIB = 1024 * 1024;
 const CLIENTS = 40;
-/** 50 MiB, which no client reads: 2 GB for all of them. */
+/** Produces a 50 MiB response that the client never reads, or 2 GB across all clients. */
 const LONG_RESPONSE = `SELECT hex(zeroblob(${25 * MIB}))`;
-/** A value that just fits into a body: 640 MB for all clients. */
+/** A value just below the request body limit, or 640 MB across all clients. */
 const LARGE = "x".repeat(LIMITS.requestBodyBytesMax - 1_000);
-/** The budgets of `ClientMemory`, some of whose bytes exist two or three times for a moment. */
+/** Allows for the `ClientMemory` budgets, plus the two or three short-lived copies of some of those bytes. */
 const MEMORY_MIB_MAX = 1_500;
-/** Nothing has grown for so long. */
+/** Memory use counts as stable after this long without growth. */
 const REST_MS = 5_000;
 
 interface Visitor {
@@ -35,7 +35,7 @@ Deno.test("what clients send and do not take costs a node no more than its budge
       await using cluster = await ProcessCluster.start(1, ["--listen", ...listen]);
       const node = cluster.nodes[0]!;
       await node.execute("CREATE TABLE t (a)");
-      // Some are refused in the middle of what they send.
+      // Some clients are rejected while they are still sending.
       const visits = Array.from({ length: CLIENTS }, async () => await visit(node));
       const visitors = await Promise.allSettled(visits);
       const peak = await finalMemory(node);
@@ -90,7 +90,7 @@ Deno.test("what clients send and do not take costs a node no more than its budge
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
     await client.prepare("SELECT length(?)");
-    // For the first parameter of statement 1.
+    // The header addresses the first parameter of statement 1.
     const chunk = new Uint8Array(10 * MIB);
     chunk[0] = 1;
     for (let count = 0; count < 5; count++) await client.send(commandOf(Command.sendLongData, chunk));
@@ -103,7 +103,7 @@ Deno.test("what clients send and do not take costs a node no more than its budge
   });
 });
 
-/** Peak of the node's main process in MiB, when it does not grow any more. */
+/** Waits until the peak memory of the node's main process stops growing, and returns it in MiB. */
 async function finalMemory({ processId }: NodeProcess): Promise<number> {
   for (let last = 0;;) {
     await new Promise((resolve) => setTimeout(resolve, REST_MS));

@@ -4,7 +4,7 @@ import { freePorts } from "../support/free_ports.ts";
 import { PRESENT_PROGRAM } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
-/** `walraft cluster` as a process, from its `ready` line to its end. */
+/** A running `walraft cluster` process. */
 class RunningCluster {
   readonly #child: Deno.ChildProcess;
   readonly #ended: Promise<unknown>;
@@ -129,7 +129,7 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
     const env = { WALRAFT_CONFIG: `${directory}/config.json`, WALRAFT_MODE: "line" };
     const command = ["shell", "-c", "SELECT 1", "--timeout-ms", "2000"];
     const { code, stderr } = await walraft(command, { env });
-    // The cluster is stopped: that the URL of the file is tried shows that the file was read.
+    // The cluster is stopped, so an error that mentions its port shows that the URL was read from the file.
     strictEqual(code, 1, stderr);
     match(stderr, new RegExp(`${port}`));
     await Deno.writeTextFile(`${directory}/config.json`, '{"no-such-flag":1}');

@@ -1,4 +1,4 @@
-/** Compares what the nodes hold with the reference model, while no call is under way. */
+/** Compares the nodes' data with the reference model while no request is in flight. */
 import { fail, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { DATABASES } from "./crash_connection.ts";
@@ -19,7 +19,10 @@ async function backupOf(node: NodeProcess, database: string): Promise<Backup> {
   return { index: Number(response.headers.get("walraft-index")), bytes };
 }
 
-/** One backup of each node, all at the same index: a write that waited in a slow node may still come in between. */
+/**
+ * Returns one backup per node, all at the same index. Retries because a write delayed on a slow node can
+ * still commit between two backups.
+ */
 async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Promise<Backup[]> {
   let backups: Backup[] = [];
   await eventually(`all nodes give a backup of ${database} at one index`, async () => {
@@ -29,7 +32,7 @@ async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Pro
   return backups;
 }
 
-/** What the file holds, read by native SQLite. */
+/** Reads a database file with native SQLite. */
 function readContent(path: string): DatabaseContent {
   const native = new DatabaseSync(path, { readOnly: true });
   try {
@@ -48,14 +51,17 @@ function readContent(path: string): DatabaseContent {
   }
 }
 
-/** The way of a query: the node's own view through its own SQLite. */
+/** Runs a query on the node, to exercise its own read path and SQLite build. */
 async function queryNode(node: NodeProcess, database: string, sql: string): Promise<unknown[][]> {
   const { status, body } = await node.request("POST", `/v1/databases/${database}/query`, { sql });
   if (status !== 200) fail(`${node.name}: ${sql}: ${JSON.stringify(body)}`);
   return body.rows;
 }
 
-/** All nodes must run and be ready. @throws AssertionError that lists what is wrong */
+/**
+ * All nodes must be running and ready.
+ * @throws AssertionError listing the discrepancies
+ */
 export async function checkCluster(cluster: ProcessCluster, model: CrashModel): Promise<void> {
   for (const database of DATABASES) {
     const backups = await backupsAtOneIndex(cluster, database);

@@ -1,4 +1,4 @@
-/** One connection of the crash test: makes calls one after the other and tells the model what came of each. */
+/** A crash test client. It sends one request at a time and records each outcome in the model. */
 import { connect } from "../../net/client/client.ts";
 import type { Client } from "../../net/client/client.ts";
 import type { Database } from "../../net/client/database.ts";
@@ -16,7 +16,7 @@ import {
 
 export const DATABASES = ["red", "green", "blue"] as const;
 
-/** What both kinds of write answer with, as far as it is looked at here. */
+/** The fields that the test checks in `execute` and `batch` responses. */
 interface Response {
   readonly rows: string;
   readonly replayed: boolean;
@@ -40,22 +40,22 @@ export interface ConnectionOptions {
   readonly urls: readonly string[];
   readonly model: CrashModel;
   readonly random: SeededRandom;
-  /** Ends the call that is under way. */
+  /** Aborts the request in flight. */
   readonly signal: AbortSignal;
   readonly onAcknowledged: () => void;
 }
 
-/** A repeat must be the same request, time limit included. */
+/** The timeout is fixed because a retry must be identical to the original request. */
 const WRITE_MS_MAX = 10_000;
 const READ_MS_MAX = 5_000;
-/** A write with a key must succeed within this whatever happens to the nodes: they are always started again. */
+/** Killed nodes are always restarted, so a write with an idempotency key must succeed within this time. */
 const DEFINITE_MS_MAX = 60_000;
-/** After a failure, so that a cluster that is down is not asked in a tight loop. */
+/** Maximum delay after a failure, to avoid retrying in a tight loop while the cluster is down. */
 const PAUSE_MS_MAX = 30;
 const GROUPS_HELD_MAX = 120;
 const KEYED_CALLS_HELD_MAX = 50;
 
-/** An answer that no crash explains. */
+/** A response that cannot be explained by a crash. */
 export class CrashViolation extends Error {
   override name = "CrashViolation";
 }
@@ -63,9 +63,9 @@ export class CrashViolation extends Error {
 export class CrashConnection {
   readonly #options: ConnectionOptions;
   readonly #client: Client;
-  /** One for each node, which alone it asks. */
+  /** One client per node, each pinned to that node. */
   readonly #nodes: readonly Client[];
-  /** Acknowledged, and nobody asked to remove them. */
+  /** Groups whose insert was acknowledged and that have not been deleted. */
   readonly #held: Group[] = [];
   readonly #keyedCalls: KeyedCall[] = [];
   #keyNumber = 0;
@@ -80,7 +80,10 @@ export class CrashConnection {
     );
   }
 
-  /** One call. @throws CrashViolation */
+  /**
+   * Sends one random request.
+   * @throws CrashViolation
+   */
   async step(): Promise<void> {
     const { random } = this.#options;
     const database = this.#client.database(random.pick(DATABASES));
@@ -103,7 +106,7 @@ export class CrashConnection {
     this.#noteInsert(group, outcome);
   }
 
-  /** Rows, a transfer between accounts and a counter in one transaction. */
+  /** Inserts rows, transfers money between accounts and increments a counter in one transaction. */
   async #batch(database: Database, keyed: boolean): Promise<void> {
     const { model, random } = this.#options;
     const group = model.newGroup(database.name, random.integer(2, 5));
@@ -121,7 +124,7 @@ export class CrashConnection {
     this.#noteIncrement(database.name, "batches", outcome, answer, before);
   }
 
-  /** Its last statement breaks a constraint: nothing of it may be there. */
+  /** Sends a batch whose last statement violates a constraint, so none of its rows may be stored. */
   async #rejectedBatch(database: Database): Promise<void> {
     const { model, signal } = this.#options;
     const group = model.newGroup(database.name, 2);
@@ -129,7 +132,7 @@ export class CrashConnection {
     try {
       await database.batch(statements, { idempotencyKey: false, signal });
     } catch (error) {
-      // The statement cannot succeed: whatever became of the call, it has changed nothing.
+      // The batch can never commit, so even a transient error means that it changed nothing.
       if (isWalraftError(error, "constraint_failed") || isPassing(error)) {
         group.insert = "refused";
         model.tally.refused++;
@@ -157,7 +160,7 @@ export class CrashConnection {
     if (outcome === "refused") this.#held.push(group);
   }
 
-  /** The same request with the same key gives the first answer. */
+  /** Checks that retrying a request with the same key returns the original response. */
   async #repeat(): Promise<void> {
     const call = this.#keyedCalls.length === 0 ? undefined : this.#options.random.pick(this.#keyedCalls);
     if (call === undefined) return;
@@ -170,7 +173,7 @@ export class CrashConnection {
     this.replayCount++;
   }
 
-  /** A linearizable read at any node sees what was acknowledged before it, to whichever connection. */
+  /** Checks that a linearizable read on any node sees all earlier acknowledged writes, from any connection. */
   async #readCounter(database: string): Promise<void> {
     const { model, random } = this.#options;
     const name = random.pick(["keyed", "plain", "batches"] as const);
@@ -188,7 +191,7 @@ export class CrashConnection {
     });
   }
 
-  /** A read at the index of the last answer sees the rows acknowledged until then, at any node. */
+  /** Checks that a read at the last response's index, on any node, sees the rows acknowledged up to then. */
   async #readGroup(): Promise<void> {
     const { random } = this.#options;
     const group = this.#held.at(-1);
@@ -283,7 +286,7 @@ export class CrashConnection {
   }
 }
 
-/** An error that a crash or a change of leader explains. */
+/** Whether a crash or a leader change can explain the error. */
 function isPassing(error: unknown): error is WalraftError {
   return isWalraftError(error) && error.retry !== "never";
 }

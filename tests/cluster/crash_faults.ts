@@ -1,16 +1,19 @@
-/** Carries out what `crash_plan.ts` has drawn: which node is ended when, and when it is started again. */
+/** Kills and restarts nodes according to the plans from `crash_plan.ts`. */
 import type { CrashLoad } from "./crash_load.ts";
 import type { RoundPlan } from "./crash_plan.ts";
 import { eventually, type NodeProcess, type ProcessCluster } from "./process_cluster.ts";
 
-/** Acknowledged writes that show that the others serve. */
+/** Number of acknowledged writes that shows that the cluster is available. */
 const SERVING_WRITES = 10;
-/** A checkpoint that does not come within these many writes is not waited for. */
+/** A round stops waiting for a checkpoint after this many writes. */
 const CHECKPOINT_WRITES_MAX = 300;
-/** What a follower misses when it is away: the smallest log limit (16 MiB) lets go of it, so that it gets a snapshot. */
+/**
+ * Amount written while a follower is down. At the minimum log size (16 MiB), this forces the follower to
+ * catch up from a snapshot.
+ */
 const AWAY_MEGABYTES = 14;
 
-/** What the nodes say they did while they were being killed, as far as it shows what the rounds have covered. */
+/** Server log events that are counted to show which code paths the rounds covered. */
 export type CoveredEvent =
   | "checkpoint_done"
   | "log_trimmed"
@@ -18,7 +21,7 @@ export type CoveredEvent =
   | "log_truncated"
   | "snapshot_begun"
   | "snapshot_installed";
-/** What no kill explains. */
+/** Server log events that always indicate a bug, even after a kill. */
 const FORBIDDEN = [
   "fork_detected",
   "two_leaders",
@@ -49,7 +52,7 @@ export class CrashFaults {
     this.#load = load;
   }
 
-  /** One round; afterwards all nodes run. */
+  /** Runs one round. All nodes are running again when it returns. */
   async run(plan: RoundPlan, round: number): Promise<void> {
     this.#round = round;
     await this.#load.moreAcknowledged(plan.writesBefore);
@@ -61,7 +64,7 @@ export class CrashFaults {
     else await this.#load.moreAcknowledged(SERVING_WRITES);
   }
 
-  /** For good: a round that is under way starts none of them again. */
+  /** Kills all nodes permanently: a round in progress will not restart them. */
   async end(): Promise<void> {
     this.#ended = true;
     await this.#killAll();
@@ -77,7 +80,7 @@ export class CrashFaults {
     for (const node of this.#cluster.nodes) this.#start(node);
   }
 
-  /** A node that ends without being told to has found or made a fault. */
+  /** Fails the test if a node exited without being killed, which means that it detected or hit a bug. */
   failIfEnded(): void {
     for (const node of this.#cluster.nodes) {
       if (!node.endedByItself) continue;
@@ -87,7 +90,7 @@ export class CrashFaults {
     }
   }
 
-  /** The node to begin with is the first. */
+  /** Returns the nodes to kill, starting with the first target. */
   async #chooseVictims(plan: RoundPlan): Promise<NodeProcess[]> {
     const { nodes } = this.#cluster;
     const leader = await this.#cluster.leader();
@@ -106,7 +109,7 @@ export class CrashFaults {
         return [all[1], plan.choice % 4 < 2 ? all[0] : all[1]] as NodeProcess[];
       case "starting":
       case "two":
-        // Two times of three the leader is one of them.
+        // The leader is included two times out of three.
         return plan.choice % 3 === 0 ? [all[1], all[2]] as NodeProcess[] : all.slice(0, 2);
     }
   }
@@ -141,7 +144,7 @@ export class CrashFaults {
     this.#start(node);
   }
 
-  /** Without a majority nothing is acknowledged, so only time can pass between the starts. */
+  /** No write is acknowledged without a majority, so the starts are spaced by time instead of by writes. */
   async #startInTurn(plan: RoundPlan, nodes: readonly NodeProcess[]): Promise<void> {
     const order = plan.choice % 5 < 2 ? nodes : [...nodes].reverse();
     for (const node of order) {
@@ -165,7 +168,8 @@ export class CrashFaults {
     const watches = others.map((node) => new DirectoryWatch(`${node.dataDirectory}/raft`, node));
     try {
       await this.#kill(first);
-      // Votes come within milliseconds; where they were there before the watch, the election is over by now.
+      // Votes arrive within milliseconds. If the watch missed them, the election is over and acknowledged
+      // writes end the wait.
       const voted = Promise.race(watches.map((watch) => watch.changed));
       const voter = await this.#load.moreAcknowledged(SERVING_WRITES, voted) ?? others[0] as NodeProcess;
       await this.#kill(voter);
@@ -184,7 +188,7 @@ export class CrashFaults {
     await this.#startAgain({ ...plan, restart: "after_pause" }, victim);
   }
 
-  /** A leader that does not know that another one was elected wakes up with writes and reads under way. */
+  /** Pauses the leader until it is replaced, so that it resumes as a stale leader with requests in flight. */
   async #freeze(plan: RoundPlan, leader: NodeProcess): Promise<void> {
     leader.pause();
     await eventually("another node leads", async () => {
@@ -214,7 +218,7 @@ export class CrashFaults {
     if (!this.#ended) node.start();
   }
 
-  /** All at the same moment. What they printed goes into a file beside their folders. */
+  /** Kills the nodes simultaneously and appends their output to log files next to their data directories. */
   async #kill(...nodes: readonly NodeProcess[]): Promise<void> {
     this.kills += nodes.filter((node) => node.isRunning).length;
     await Promise.all(nodes.map((node) => node.kill()));
@@ -235,7 +239,7 @@ export class CrashFaults {
   }
 }
 
-/** Notices the first change of a file in a folder, at any depth. */
+/** Detects the first file change anywhere below a directory. */
 class DirectoryWatch {
   readonly changed: Promise<NodeProcess>;
   readonly #watcher: Deno.FsWatcher;
@@ -247,7 +251,7 @@ class DirectoryWatch {
 
   async #first(node: NodeProcess): Promise<NodeProcess> {
     for await (const { kind } of this.#watcher) if (kind !== "access") return node;
-    // Closed: nobody waits any more.
+    // The watcher was closed, so this promise is no longer awaited.
     return await new Promise(() => {});
   }
 
@@ -256,7 +260,7 @@ class DirectoryWatch {
   }
 }
 
-/** Only to draw the moment of a fault; nothing is expected to have happened by then. */
+/** Used only to randomize the timing of a fault, never to wait for an event. */
 function delay(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,4 +1,4 @@
-/** Clients of the crash test: several connections that never wait for the faults, only for the checks. */
+/** The crash test's workload: several connections that keep running during faults and pause only for checks. */
 import { connect } from "../../net/client/client.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { CrashConnection, DATABASES } from "./crash_connection.ts";
@@ -9,12 +9,12 @@ interface Waiter {
   readonly resolve: () => void;
 }
 
-/** Longest time without the acknowledged writes a round waits for: nodes are always started again, so it is a fault. */
+/** Maximum wait for a round's acknowledged writes. Nodes are always restarted, so exceeding it is a failure. */
 const PROGRESS_MS_MAX = 60_000;
 
 const SCHEMA: readonly string[] = [
   "CREATE TABLE item (seq INTEGER PRIMARY KEY, grp INTEGER NOT NULL, place INTEGER NOT NULL, value TEXT NOT NULL)",
-  // Not unique: a row that is there twice shall be found, not refused.
+  // The index is not unique, so that a duplicated row is detected instead of rejected.
   "CREATE INDEX item_by_group ON item (grp, place)",
   "CREATE TABLE counter (name TEXT PRIMARY KEY, n INTEGER NOT NULL)",
   "CREATE TABLE account (id INTEGER PRIMARY KEY, amount INTEGER NOT NULL)",
@@ -52,7 +52,7 @@ export class CrashLoad {
           onAcknowledged: () => this.#onAcknowledged(),
         }),
     );
-    // It may come while nobody waits.
+    // Avoids an unhandled rejection if a failure occurs while nothing awaits this promise.
     this.#failed.promise.catch(() => {});
   }
 
@@ -69,7 +69,7 @@ export class CrashLoad {
     for (const name of DATABASES) await client.database(name).batch(SCHEMA);
   }
 
-  /** Makes the log grow by about so many megabytes; the databases stay as large as one of them. */
+  /** Grows the log by about this many megabytes. Each database grows by only one megabyte. */
   async growLog(megabytes: number): Promise<void> {
     const client = connect(this.#urls);
     for (let i = 0; i < megabytes; i++) {
@@ -83,31 +83,34 @@ export class CrashLoad {
     this.#running = this.#connections.map((connection) => this.#run(connection));
   }
 
-  /** Resolves when no call is under way. @throws what a connection found wrong */
+  /**
+   * Resolves when no request is in flight.
+   * @throws the first violation that a connection found
+   */
   async pause(): Promise<void> {
     this.#paused = true;
     await this.guard(Promise.all(this.#running));
   }
 
-  /** Ends all calls at once, without a word about what went wrong. */
+  /** Aborts all requests immediately and ignores their errors. */
   async stop(): Promise<void> {
     this.#paused = true;
     this.#stop.abort();
     await Promise.all(this.#running);
   }
 
-  /** Ends every wait with this error. */
+  /** Rejects all current and future waits with this error. */
   fail(error: unknown): void {
     this.#paused = true;
     this.#failed.reject(error);
   }
 
-  /** The promise, or the first failure of a connection. */
+  /** Awaits the promise, but rejects as soon as any connection fails. */
   guard<T>(promise: Promise<T>): Promise<T> {
     return Promise.race([promise, this.#failed.promise]);
   }
 
-  /** Resolves after so many more acknowledged writes, or with `or` when that comes first. */
+  /** Resolves after `count` more acknowledged writes, or with the value of `or` if it resolves first. */
   async moreAcknowledged<T = never>(count: number, or?: Promise<T>): Promise<T | undefined> {
     const target = this.acknowledged + count;
     const reached = Promise.withResolvers<undefined>();

@@ -1,9 +1,9 @@
 /**
- * The reference model of the crash test: what every call asked for and what its client was told, kept outside of the
- * cluster, and what the databases may therefore hold.
+ * The crash test's reference model. It records every request and its outcome outside the cluster, and derives
+ * what the databases are allowed to contain.
  */
 
-/** What a client was told about a write: it happened, it did not and never will, or neither is known. */
+/** A write's outcome as reported to the client: committed, certain never to commit, or unknown. */
 export type Outcome = "done" | "refused" | "unknown";
 
 /** Rows that one transaction inserts together. A single insert is a group of one row. */
@@ -12,11 +12,11 @@ export interface Group {
   readonly database: string;
   readonly size: number;
   insert: Outcome;
-  /** Of the transaction that deletes all its rows; undefined: nobody asked for it. */
+  /** Outcome of the transaction that deletes the group's rows, or undefined if none was sent. */
   removal: Outcome | undefined;
 }
 
-/** A number that calls add one to, each returning the sum it made. */
+/** A counter that requests increment by one. Each request returns the new value. */
 interface Counter {
   done: number;
   unknown: number;
@@ -24,24 +24,27 @@ interface Counter {
   readonly returned: Set<number>;
 }
 
-/** What one database holds, as read from it. */
+/** The contents read from one database. */
 export interface DatabaseContent {
   readonly rows: readonly { readonly group: number; readonly place: number; readonly value: string }[];
   readonly counters: ReadonlyMap<string, number>;
   readonly accountsTotal: number;
 }
 
-/** Calls with a key add to the first alone, so that it has to be exact. */
+/**
+ * Single increments with an idempotency key use `keyed`. Their outcome is always known, so its value must be
+ * exact.
+ */
 export const COUNTERS = ["keyed", "plain", "batches"] as const;
 export type CounterName = typeof COUNTERS[number];
 export const ACCOUNT_COUNT = 8;
 export const ACCOUNT_START = 1_000;
 const PROBLEMS_LISTED_MAX = 20;
-/** Every so many groups one has rows that need overflow pages. */
+/** One in this many groups has rows that need overflow pages. */
 const LARGE_EVERY = 40;
 const LARGE_LENGTH = 9_000;
 
-/** Text of a row: follows from its name, so that a wrong one is seen. */
+/** Derives a row's text from its group and position, so that a wrong value can be detected. */
 export function rowValue(group: number, place: number): string {
   const name = `${group}.${place} `;
   const length = group % LARGE_EVERY === 0 ? LARGE_LENGTH : 40 + (group * 7_919 + place * 104_729) % 900;
@@ -57,7 +60,7 @@ export class CrashModel {
     return this.#groups.size;
   }
 
-  /** A group about to be inserted. Until its outcome is noted, both are possible. */
+  /** Registers a group that is about to be inserted. It may be present or absent until its outcome is recorded. */
   newGroup(database: string, size: number): Group {
     const id = this.#groups.size + 1;
     const group: Group = { id, database, size, insert: "unknown", removal: undefined };
@@ -70,10 +73,9 @@ export class CrashModel {
   }
 
   /**
-   * Notes what came of adding one.
-   *
-   * @param before highest sum that had been returned when the call was made
-   * @returns what is wrong with the returned sum, or undefined
+   * Records the outcome of an increment.
+   * @param before the highest value that had been returned when the request was sent
+   * @returns a description of the violation, or undefined if the returned value is valid
    */
   noteIncrement(
     database: string,
@@ -95,7 +97,7 @@ export class CrashModel {
     return undefined;
   }
 
-  /** Compares with what a database holds while no call is under way; the result is what must not be. */
+  /** Returns the discrepancies between the model and a database. No request may be in flight. */
   compare(database: string, content: DatabaseContent): string[] {
     const problems = [...this.#compareRows(database, content), ...this.#compareCounters(database, content)];
     const expected = ACCOUNT_COUNT * ACCOUNT_START;
@@ -142,7 +144,7 @@ export class CrashModel {
         );
         continue;
       }
-      // What was unknown and is seen cannot vanish any more.
+      // Once an increment with an unknown outcome has been observed, it must never disappear.
       counter.done = sum;
       counter.unknown -= sum - done;
     }
@@ -179,7 +181,10 @@ function groupProblem(group: Group, places: readonly number[]): string | undefin
   return undefined;
 }
 
-/** What was unknown and is seen cannot change back. What is not seen stays unknown: it may wait in a slow node. */
+/**
+ * Makes an unknown outcome final once its effect is observed. An unobserved write stays unknown, because it
+ * may still be pending on a slow node.
+ */
 function settle(group: Group, isPresent: boolean): void {
   if (isPresent) group.insert = "done";
   else if (group.insert === "done" && group.removal === "unknown") group.removal = "done";

@@ -1,32 +1,32 @@
-/** What happens to the nodes in each round, drawn from a seed. */
+/** Generates each round's fault from a seed. */
 import type { SeededRandom } from "../support/seeded_random.ts";
 
 /**
  * - `leader`, `follower`: that node is killed.
- * - `two`, `all`: so many at the same moment.
- * - `starting`: a node is killed, and again while it starts, up to three times.
- * - `voter`: the leader is killed, then the node that first writes a vote for the next one.
- * - `away`: a follower misses so much that it has to be brought up to date; meanwhile it or the leader is killed.
- * - `frozen`: the leader is stopped (SIGSTOP) until another one serves, then killed or woken up.
+ * - `two`, `all`: that many nodes are killed simultaneously.
+ * - `starting`: a node is killed, and then killed again during startup up to three times.
+ * - `voter`: the leader is killed, and then the first node that persists a vote in the election.
+ * - `away`: a follower falls far behind, and it or the leader is killed while it catches up.
+ * - `frozen`: the leader is paused (SIGSTOP) until it is replaced, and then killed or resumed.
  */
 export type FaultKind = "leader" | "follower" | "two" | "all" | "starting" | "voter" | "away" | "frozen";
 
 export interface RoundPlan {
   readonly kind: FaultKind;
-  /** The load goes on for so many acknowledged writes before the fault. */
+  /** Number of acknowledged writes to wait for before the fault. */
   readonly writesBefore: number;
-  /** And then so long, so that the kill does not always follow an answer. */
+  /** Additional delay, so that the kill does not always directly follow a response. */
   readonly delayMs: number;
-  /** The fault waits for a node to change its `.db` files: a checkpoint is under way. */
+  /** Whether the fault waits for a checkpoint, detected by a change to the node's `.db` files. */
   readonly atCheckpoint: boolean;
-  /** How long the node stays away: not at all, until the others serve, or `downMs`. */
+  /** When the node restarts: immediately, once the others accept writes, or after `downMs`. */
   readonly restart: "at_once" | "after_failover" | "after_pause";
   readonly downMs: number;
-  /** Pauses between start and kill for `starting` and `away`. */
+  /** Delays between start and kill, for `starting` and `away` faults. */
   readonly startingMs: readonly number[];
-  /** Which of the nodes or ways, where there is a choice. */
+  /** A random number that selects among nodes and fault variants. */
   readonly choice: number;
-  /** The next round waits until all nodes are up to date; otherwise it comes as soon as writes are acknowledged. */
+  /** Whether the next round waits for all nodes to catch up, instead of starting as soon as writes succeed. */
   readonly waitsForAll: boolean;
 }
 
@@ -40,7 +40,7 @@ const KINDS: readonly (readonly [FaultKind, number])[] = [
   ["away", 6],
   ["frozen", 6],
 ];
-/** From the start of the process to a node that serves. */
+/** Approximate time from process start until a node serves requests. */
 const STARTING_MS_MAX = 450;
 
 function drawKind(random: SeededRandom): FaultKind {

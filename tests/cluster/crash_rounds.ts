@@ -1,10 +1,11 @@
 /**
- * The crash test: a cluster of real processes under load, killed at random moments, held against a reference model.
+ * The crash test. It kills the processes of a loaded cluster at random times and compares the data with a
+ * reference model.
  *
  *   deno task crash [--rounds 100] [--seed N] [--connections 8]
  *
- * A seed repeats what is done to the nodes, not the exact moment: that depends on the machine. When something is
- * found, the data folders stay, with the log of each node beside them, and the error says where they are.
+ * A seed reproduces the sequence of faults, but their exact timing depends on the machine. On failure, the
+ * data directories and server logs are kept, and the error gives their location.
  */
 import { parseArgs } from "node:util";
 import { SERVE } from "../../net/cli/node/serve.ts";
@@ -39,10 +40,10 @@ const CONNECTIONS_DEFAULT = 8;
 const NODE_COUNT = 3;
 const WATCH_MS = 100;
 
-/** As small as they may be, where the program has them: checkpoints, trimmed logs and snapshots belong to the test. */
+/** Options that are set to their minimum, so that the test exercises checkpoints, log compaction and snapshots. */
 const SMALLEST = ["checkpoint-bytes", "log-bytes"];
 
-/** A quick election keeps the rounds short. */
+/** Uses a short election timeout to keep the rounds fast. */
 function nodeFlags(): string[] {
   const flags = [
     "--exit-with-parent",
@@ -96,7 +97,7 @@ class CrashRun {
       }
       this.#plan = undefined;
       await this.#check();
-      // Once more from the disks alone.
+      // Check again after a full restart, when all state comes from disk.
       await this.#faults.restartAll();
       await this.#check();
       return await this.#report();
@@ -133,7 +134,7 @@ class CrashRun {
     };
   }
 
-  /** Ends the nodes, keeps their folders and says where they are. */
+  /** Kills the nodes, keeps their data directories, and returns an error that gives their location. */
   async #failure(cause: unknown): Promise<Error> {
     this.#load.fail(cause);
     await this.#faults.end();
@@ -150,7 +151,10 @@ class CrashRun {
   }
 }
 
-/** Runs the rounds on a cluster of its own, and removes it when nothing was found. @throws Error that says what was */
+/**
+ * Runs the rounds on a new cluster, which is removed on success.
+ * @throws Error describing the failure
+ */
 export async function runCrashRounds(options: CrashOptions): Promise<CrashReport> {
   const cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-crash-" }), nodeFlags());
   for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();

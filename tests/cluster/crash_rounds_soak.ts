@@ -1,7 +1,10 @@
 import { ok } from "node:assert/strict";
 import { runCrashRounds } from "./crash_rounds.ts";
 
-/** Two to three minutes on two cores beside another test file; `deno task crash` runs more, with other seeds. */
+/**
+ * Takes two to three minutes on two cores shared with another test file. Use `deno task crash` for more
+ * rounds or other seeds.
+ */
 const ROUNDS = 100;
 const SEED = 20_261_121;
 
@@ -16,7 +19,7 @@ Deno.test("kill -9 at random moments under load: nothing acknowledged is lost, n
   const said = `${lines.join("\n")}\n${JSON.stringify(report)}`;
   ok(report.kills >= ROUNDS, said);
   ok(report.writes.done > 10 * ROUNDS && report.reads > ROUNDS && report.replays > ROUNDS, said);
-  // Where every call is answered and nothing is copied, trimmed or sent whole, the rounds show less than they claim.
+  // The run proves little unless it included unknown outcomes, checkpoints, log compaction and snapshots.
   const { checkpoint_done, log_trimmed, snapshot_begun } = report.covered;
   ok(report.writes.unknown > 0 && checkpoint_done > 0 && log_trimmed > 0 && snapshot_begun > 0, said);
 });

@@ -1,4 +1,4 @@
-/** `walraft deploy` and `walraft modules` with a node that runs. */
+/** Tests `walraft deploy` and `walraft modules` against a running node. */
 import assert from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { deploying } from "../../net/cli/procedures/call_modules.ts";
@@ -16,7 +16,7 @@ Deno.test("a module is deployed to many databases, and what has failed is done b
   for (const name of ["customer-1", "customer-2", "other"]) {
     await client.database(name).execute("CREATE TABLE note(text)");
   }
-  // In the way of the module's migration.
+  // This table conflicts with the module's migration.
   await client.database("customer-2").execute("CREATE TABLE item(text)");
   const deploy = () => runCommand("deploy", url, ORDERS, "--databases", "customer-*");
   const first = await deploy();

@@ -1,10 +1,13 @@
-/** SQL runs in processes of their own: what one of them does, or suffers, costs nobody else. */
+/**
+ * Tests that executor processes isolate statements, so that a slow or crashed executor affects no other
+ * request.
+ */
 import { match, ok, strictEqual } from "node:assert/strict";
 import process from "node:process";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
-/** Would take hours. */
+/** This query would take hours to finish. */
 const ENDLESS =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e12) SELECT count(*) FROM n";
 const TABLE = "CREATE TABLE t (n)";
@@ -76,7 +79,7 @@ Deno.test("kill -9 of all executors costs what they ran and nothing else (promis
     });
     for (const processId of executorsOf(node)) Deno.kill(processId, "SIGKILL");
     strictEqual((await running).body.error.code, "engine_failed");
-    // One that came at the same moment may have gone with an executor, too.
+    // A query sent right after the kill may also be assigned to a dead executor.
     await eventually("queries are answered", async () => {
       return (await ask(node, "main", "query", { sql: "SELECT 1" })).status === 200;
     });
@@ -84,7 +87,10 @@ Deno.test("kill -9 of all executors costs what they ran and nothing else (promis
   }
 });
 
-/** With large values its one function takes a minute, and never asks whether to stop; with others it is quick. */
+/**
+ * With large values, this LIKE runs for a minute without checking for cancellation. With small values it is
+ * fast.
+ */
 const COMPARE = "replace(hex(zeroblob(?)), '0', 'a') LIKE '%' || replace(hex(zeroblob(?)), '0', 'a') || 'b'";
 const DEADLY = [2_000_000, 2_000];
 
@@ -95,7 +101,7 @@ Deno.test("a statement that ends executors harms no other, and all members refus
   const query = (node: NodeProcess, params: number[], timeout_ms: number) =>
     ask(node, "main", "query", { sql: `SELECT ${COMPARE}`, params, level: "stale", timeout_ms });
   let isOver = false;
-  /** Its client tries one member after the other. */
+  /** Errors received by a client that retries the statement on each node in turn. */
   const tries: string[] = [];
   const persistent = (async () => {
     while (tries.length < 12 && !tries.at(-1)?.includes("has ended")) {

@@ -34,7 +34,7 @@ const MISLEADING = [
 const text = fc.oneof(fc.string({ unit: "grapheme", maxLength: 6 }), fc.constantFrom(...MISLEADING));
 const anything = fc.oneof(integer, real, text, blob);
 
-/** The values that each declared type is meant for. */
+/** Generators of values that suit each declared type. */
 const VALUES: Readonly<Record<string, fc.Arbitrary<SqlValue>>> = {
   INTEGER: integer,
   REAL: real,
@@ -87,7 +87,10 @@ Deno.test("load reads back what export wrote", async (test) => {
   const url = cluster.nodes[0]?.url ?? "";
   const database = connect(url, { database: "shop", discover: false });
 
-  /** Checks every format that export has no note for. Returns the formats with notes. */
+  /**
+   * Checks the round trip in every format that `export` does not warn about. Returns the formats with
+   * warnings.
+   */
   async function roundTrip({ definition, rows }: Table): Promise<string[]> {
     const insert = (row: readonly SqlValue[]) => ({
       sql: `INSERT INTO t VALUES (${row.map(() => "?")})`,
@@ -158,7 +161,7 @@ Deno.test("load reads back what export wrote", async (test) => {
       ["0,2,1,x", "FOREIGN KEY", 1],
       ["0,1,1.5,x", "cannot store REAL", 1],
       ["0.5,1,1,x", "datatype mismatch", 1],
-      // Large enough for several requests.
+      // This case is large enough to need several requests.
       ["1,1,1,x", "UNIQUE", 200_000],
     ] as const;
     for (const [row, problem, length] of cases) {

@@ -9,7 +9,7 @@ interface Tally {
   readonly unknown: Set<string>;
 }
 
-/** Writes unique values through all nodes until told to stop; notes what each answer promised. */
+/** Writes unique values through all nodes until stopped, and records the outcome of each write. */
 class Writers {
   readonly tally: Tally = { acknowledged: new Set(), refused: new Set(), unknown: new Set() };
   readonly #running: Promise<void>[] = [];
@@ -54,7 +54,10 @@ class Writers {
   }
 }
 
-/** Every acknowledged write is there once, nothing refused is there; all nodes hold the same bytes at the same index. */
+/**
+ * Checks that acknowledged writes exist exactly once, rejected writes are absent, and all nodes have
+ * identical bytes.
+ */
 async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
   const files: Uint8Array[] = [];
   for (const node of cluster.running) {
@@ -78,7 +81,7 @@ async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
   }
 }
 
-/** So long a member waits for one that says nothing, when nobody leads in its place. */
+/** How long a node waits for an unresponsive peer if no new leader replaces it. */
 const SILENCE_MS = 5_000;
 
 const CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)";
@@ -197,7 +200,8 @@ Deno.test("a leader that nobody reaches any more answers for nothing it cannot k
     const writers = new Writers(cluster, 6);
     await writers.acknowledgedReaches(100);
     const leader = await cluster.leader();
-    // It still reaches the others, but nobody reaches it: the partition that goes one way is the nastier one.
+    // The leader can still connect to the others, but not the reverse. A one-way partition is the harder
+    // case.
     proxies[cluster.nodes.indexOf(leader)]!.cut();
     await eventually("the others elect a leader of their own", async () => {
       for (const node of cluster.nodes) {
@@ -210,7 +214,8 @@ Deno.test("a leader that nobody reaches any more answers for nothing it cannot k
     const read = await leader.query("SELECT count(*) FROM t", { timeout_ms: 1_000 });
     strictEqual(read.status, 503, JSON.stringify(read.body));
     for (const proxy of proxies) proxy.heal();
-    // For some seconds its data is new enough to call itself ready, although it has not heard the others yet.
+    // /readyz is not enough: for a few seconds the old leader's data is fresh enough to pass it before
+    // reconnecting.
     await eventually("it answers again", async () => (await leader.query("SELECT 1")).status === 200);
     await cluster.ready();
     const tally = await writers.stop();

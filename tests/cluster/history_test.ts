@@ -4,17 +4,17 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 interface PointInTime {
   readonly index: number;
-  /** Not before the write, and before the next one. */
+  /** A time at or after this write and before the next one. */
   readonly time: Date;
   readonly rows: number;
 }
 
-/** The database as this one node shows it. */
+/** Returns a client that reads only from this node. */
 function at(node: NodeProcess): Database {
   return connect(node.url, { database: "main", discover: false });
 }
 
-/** Now, once the clock shows a later time: what is written after this comes later. */
+/** Returns the current time after the clock has advanced past it, so that later writes get a later timestamp. */
 async function tickOfClock(): Promise<Date> {
   const time = new Date();
   while (Date.now() <= time.getTime()) await new Promise((resolve) => setTimeout(resolve, 1));

@@ -1,4 +1,4 @@
-/** `walraft jobs` with a node that runs. */
+/** Tests `walraft jobs` against a running node. */
 import assert from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { runCommand } from "../support/run_command.ts";

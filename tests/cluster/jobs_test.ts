@@ -1,4 +1,4 @@
-/** Workers of a queue while nodes die. */
+/** Tests job workers while nodes are killed. */
 import assert from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";

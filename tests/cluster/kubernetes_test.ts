@@ -1,4 +1,7 @@
-/** What `walraft service --kubernetes` prints, done by hand: three processes with its arguments are one cluster. */
+/**
+ * Emulates the manifest from `walraft service --kubernetes` by starting three local processes with its
+ * arguments.
+ */
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
 import { runCommandLine } from "../../net/cli/command_line.ts";
@@ -32,7 +35,10 @@ async function print(words: readonly string[]): Promise<string> {
   return context.output.out;
 }
 
-/** Does what the commands at the top of the manifest do; a shell tells what their words are. */
+/**
+ * Emulates the `kubectl create secret` commands at the top of the manifest, using a shell to parse their
+ * arguments.
+ */
 async function createSecrets(manifest: string, directory: string): Promise<void> {
   for (const [, command] of manifest.matchAll(/^# +(kubectl create secret .*)$/gm)) {
     const script = `kubectl() { printf '%s\\n' "$@"; }; ${command}`;
@@ -46,7 +52,7 @@ async function createSecrets(manifest: string, directory: string): Promise<void>
   }
 }
 
-/** Lays the files of secrets where the pod has them, below `folder`. */
+/** Copies the secret files below `directory`, in the layout of the pod's volumes. */
 async function mountSecrets({ volumes }: PodSpec, secrets: string, directory: string): Promise<void> {
   for (const { name, secret: { secretName, items } } of volumes) {
     const keys = [...Deno.readDirSync(`${secrets}/${secretName}`)].map((file) => file.name);
@@ -57,12 +63,12 @@ async function mountSecrets({ volumes }: PodSpec, secrets: string, directory: st
   }
 }
 
-/** As Kubernetes does it: `$(NAME)` is a variable, and `$$` is a dollar. */
+/** Expands variables like Kubernetes: `$(NAME)` is a variable, and `$$` is a literal dollar sign. */
 function expand(text: string, variables: Readonly<Record<string, string>>): string {
   return text.replace(/\$\$|\$\((\w+)\)/g, (all, name) => all === "$$" ? "$" : variables[name] ?? all);
 }
 
-/** What pod `i` is told, with an address of this machine for its name, and folders for its volumes. */
+/** Returns pod `i`'s arguments, with loopback addresses for host names and local directories for volumes. */
 function argumentsOf(spec: PodSpec, i: number, directory: string): string[] {
   const [{ args, volumeMounts }] = spec.containers;
   return args.map((arg) => {

@@ -6,7 +6,7 @@ const EXECUTE = "/v1/databases/main/execute";
 const QUERY = "/v1/databases/main/query";
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
-/** A body as it is, with the type of JSON. */
+/** Posts a raw string with the JSON content type. */
 async function post(node: NodeProcess, path: string, body: string): Promise<JsonResponse> {
   const response = await fetch(node.url + path, {
     method: "POST",
@@ -87,7 +87,8 @@ Deno.test("bad input gets a clear error and costs nothing else", async (test) =>
       body: JSON.stringify({ sql: ENDLESS, timeout_ms: LIMITS.requestMsMax }),
       signal: leaving.signal,
     });
-    // The only reader is taken until the query is stopped; ten minutes would fail this test.
+    // The query occupies the only reader until it is canceled. Its ten-minute timeout is too long to make
+    // this test pass.
     setTimeout(() => leaving.abort(), 200);
     await query.catch(() => {});
     await eventually(
@@ -165,7 +166,7 @@ Deno.test("idle connections cost a node neither its files nor its clients", asyn
   while (unauthenticated.length < 400) {
     unauthenticated.push(await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort }));
     if (unauthenticated.length % 50 !== 0) continue;
-    // What needs files: a database of its own, its pages, the log.
+    // Creating a database, checkpointing and appending to the log all need file descriptors.
     strictEqual(
       (await node.request("POST", "/v1/databases", { name: `d${unauthenticated.length}` })).status,
       201,
@@ -189,7 +190,7 @@ Deno.test("a WebSocket whose client has not said hello may hold little memory", 
   const result = new Uint8Array(1_000);
   const length = await connection.read(result);
   match(new TextDecoder().decode(result.subarray(0, length ?? 0)), /^HTTP\/1.1 101 /);
-  // The beginning of a message of 16 MB, which never ends.
+  // This frame header announces a 16 MB message that is never completed.
   await connection.write(Uint8Array.of(0x82, 0x80 | 127, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0, 0, 0, 0));
   const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
   for (let i = 0; i < 3; i++) await connection.write(chunk);

@@ -8,7 +8,7 @@ interface Response {
   readonly body: string;
 }
 
-/** Three processes that speak in lines. */
+/** Starts three nodes that serve the line protocol. */
 async function start(
   ...options: string[]
 ): Promise<{ cluster: ProcessCluster; ports: Map<NodeProcess, number> }> {
@@ -24,7 +24,7 @@ async function start(
   return { cluster, ports };
 }
 
-/** What `printf TEXT | nc -N 127.0.0.1 PORT` prints: the client ends its side at once. */
+/** Behaves like `printf TEXT | nc -N 127.0.0.1 PORT`, which half-closes the connection right after sending. */
 async function nc(port: number | undefined, text: string): Promise<Response[]> {
   using socket = await Deno.connect({ port: port ?? 0 });
   const bytes = new TextEncoder().encode(text);
@@ -94,10 +94,10 @@ Deno.test("netcat reads and writes on any node: many requests at once, the end o
   );
   deepStrictEqual([rejected?.status, others], ["413 body_too_large", []]);
 
-  // Without a majority nobody could say what is newest; what this client has written is on the other node all the same.
+  // A read with commitCount sees the client's own write on another node, even after quorum is lost.
   const [insert] = await nc(port, `Query: INSERT INTO note VALUES (7, 'mine')\n${token}\n`);
   await nc(ports.get(other!), `Query: SELECT 1\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`);
-  // What no node has yet is waited for, and not passed over.
+  // A read waits for an index that no node has reached yet, instead of ignoring it.
   const [future] = await nc(port, `Query: SELECT 1\ncommitCount: 1000000\nTimeout: 100\n${token}\n`);
   equal(future?.status, "503 index_not_reached");
   await leader.kill();

@@ -5,14 +5,14 @@ import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.
 
 const SECRET = ["--cluster-secret", "c06d5f1a-c06d5f1a-c06d5f1a-c06d5"];
 
-/** @returns the folder of a new certificate */
+/** Creates a certificate and returns its directory. */
 async function makeCertificate(authority: string, name: string): Promise<string> {
   const context = { ...capturedContext(), readFile: Deno.readTextFileSync };
   await CERTS.run({ folder: authority, name, hosts: ["127.0.0.1"], days: 90 }, context);
   return `${authority}/${name}`;
 }
 
-/** One node after the other, as an operator does it: the cluster serves all the while. */
+/** Performs a rolling restart, so that the cluster stays available. */
 async function restartEach(cluster: ProcessCluster, optionsOf: (node: NodeProcess) => readonly string[]) {
   for (const node of cluster.nodes) {
     await node.stop();

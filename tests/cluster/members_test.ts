@@ -39,7 +39,7 @@ class Writer {
   constructor(node: NodeProcess, acknowledged: number[]) {
     this.#acknowledged = acknowledged;
     this.#countBefore = acknowledged.length;
-    // Kept for later: an unhandled rejection would end the tests and leave the nodes behind.
+    // Saved for later, because an unhandled rejection would abort the tests and leave the nodes running.
     this.#done = this.#run(node).catch((error) => void (this.#failure = error));
   }
 
@@ -68,7 +68,7 @@ class Writer {
     ok(this.#acknowledged.length > this.#countBefore, "nothing was written");
   }
 
-  /** Also when a step fails, so that it does not write on into the next one. */
+  /** Stops the writer even if a step fails, so that it does not write during the next step. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopped = true;
     await this.#done;
@@ -81,7 +81,10 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
   await first.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)");
   const acknowledged: number[] = [];
 
-  /** Every acknowledged row, once and in order, on every running node; and the same bytes everywhere. */
+  /**
+   * Checks that every running node has each acknowledged row once and in order, and that their backups are
+   * identical.
+   */
   const check = async (): Promise<void> => {
     for (const node of cluster.running) {
       const { body } = await node.query("SELECT v FROM t ORDER BY id");
@@ -155,7 +158,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await writer.writes(20);
     const removed = await first.request("DELETE", `/v1/cluster/members/${id}`);
     strictEqual(removed.status, 200, JSON.stringify(removed.body));
-    // It was not told: nobody sends it anything any more. It asks, and ends.
+    // The removed node is not notified. It stops receiving messages, asks about its status, and exits.
     const { code, output } = await fourth.ended();
     strictEqual(code, 1, output);
     match(output, new RegExp(`Node ${id} was removed from the cluster`));
@@ -180,7 +183,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await writer.stop();
     strictEqual((await members(other)).length, 2);
 
-    // It comes back with an empty folder, as a new member under a new id.
+    // The node rejoins with an empty data directory and gets a new ID.
     await Deno.remove(leader.dataDirectory, { recursive: true });
     leader.restartAsJoiner(other);
     await cluster.ready();

@@ -1,4 +1,4 @@
-/** A process that uses the node of the process that has started it, over its input and output. `node_client_test.ts` runs it. */
+/** A child process that uses its parent's node over stdin and stdout. Run by `node_client_test.ts`. */
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import process from "node:process";
 import { ProcessPipe } from "../../core/host/process_pipe.ts";
@@ -59,5 +59,5 @@ const SCENARIOS: Readonly<Record<string, (node: NodeService) => Promise<unknown>
 
 const pipe = new ProcessPipe(process.stdin, process.stdout);
 await SCENARIOS[Deno.args[0] ?? ""]?.(await nodeOver(pipe));
-// The input stays open as long as the node lives.
+// Exit explicitly, because stdin stays open for as long as the node runs.
 Deno.exit();

@@ -7,7 +7,7 @@ import { NodeCluster } from "../support/node_cluster.ts";
 
 const PROGRAM = new URL("./node_client.ts", import.meta.url).pathname;
 
-/** Starts a process that may use the node. */
+/** Starts a child process and serves the node to it. */
 function start(
   cluster: NodeCluster,
   scenario: string,
@@ -21,7 +21,7 @@ function start(
   return { ended, leave: () => child.stdin.end() };
 }
 
-/** The time of the node passes as that of the process does. */
+/** Advances the node's simulated clock in real time until `response` settles. */
 async function inRealTime<T>(cluster: NodeCluster, response: Promise<T>): Promise<T> {
   let isSettled = false;
   const settle = (): void => void (isSettled = true);
@@ -42,7 +42,7 @@ Deno.test("another process uses a node over its input and output, and either out
 
   const dies = start(cluster, "dies");
   equal(await inRealTime(cluster, dies.ended), "SIGKILL");
-  // The writer is free at once, and what the process had written is undone.
+  // The write lock is released immediately, and the dead process's transaction is rolled back.
   await inRealTime(cluster, cluster.write(1, "INSERT INTO t VALUES ('next')", { timeoutMs: 1_000 }));
   deepStrictEqual(await cluster.rows(1, "SELECT a FROM t WHERE typeof(a) = 'text'"), [["next"]]);
 

@@ -1,4 +1,4 @@
-/** Programs that were written with the client of a release, against present nodes; and data folders that a release has made. */
+/** Tests released clients and released data directories against the current version. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -13,7 +13,7 @@ const commits: string[] = [...Deno.readDirSync(SURFACES)].map(({ name }) =>
 // deno-lint-ignore no-explicit-any walraft/no-any -- its types are those of another version
 type OldModule = any;
 
-/** What the README of the client shows, and a program does; each release has its own copy of all of it. */
+/** Exercises the client's documented API, using the release's own copy of the client. */
 async function useClient(
   { connect, sql, isWalraftError }: OldModule,
   urls: readonly string[],
@@ -57,7 +57,7 @@ async function useClient(
   await Promise.all(["copy", "main"].map((name) => client.dropDatabase(name)));
 }
 
-/** That of `walraft/wire`. */
+/** Exercises the `walraft/wire` client. */
 async function useWireClient({ WireDatabase }: OldModule, address: string): Promise<void> {
   const db = new WireDatabase(address, { database: "wire" });
   await db.execute("CREATE TABLE t (a)");
@@ -117,7 +117,7 @@ Deno.test("a folder of version 0.1 goes on with the options it was started with"
       await cluster.ready();
       const [node] = cluster.nodes as [NodeProcess];
       equal((await node.execute("CREATE TABLE t (a)")).status, 200);
-      // Node by node, as any update: there and back.
+      // Upgrade and then downgrade, one node at a time.
       for (const program of [PRESENT_PROGRAM, older]) {
         for (const each of cluster.nodes) {
           await each.stop();
@@ -133,7 +133,7 @@ Deno.test("a folder of version 0.1 goes on with the options it was started with"
       node.program = PRESENT_PROGRAM;
       node.start();
       await cluster.ready();
-      // As a proxy forwards it.
+      // Simulates a request forwarded by a proxy.
       const forwarded = { "x-forwarded-for": "203.0.113.7" };
       equal((await node.request("GET", "/v1/cluster", undefined, forwarded)).status, 200);
       await node.stop();

@@ -1,4 +1,4 @@
-/** The source of older versions, out of this repository's own history. */
+/** Extracts older versions from this repository's Git history. */
 import { fail } from "node:assert/strict";
 
 /** The released commits, oldest first. Tests upgrade a cluster from each one and downgrade it again. */
@@ -12,17 +12,16 @@ export const RELEASES: readonly string[] = [
 /** The releases up to 0.2, which have no procedures, write options, branches or archive. */
 export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, 3);
 
-/** What runs a node; tests and benches stay behind. */
+/** The paths needed to run a node. */
 const PROGRAM = ["core", "net", "main.ts", "deno.json", "deno.lock"];
 const GIT_MS_MAX = 60_000;
 const REPOSITORY = new URL("../..", import.meta.url).pathname;
 
 /**
- * Writes the program, or other parts of the repository, as it was at a commit into `folder`. A shallow clone fetches the commit
- * first. In CI the history must be there.
- *
- * @param commit all 40 digits: servers refuse to send a shortened one
- * @returns why that is impossible here; undefined: it is done
+ * Extracts the program, or other paths, at a commit into `directory`. A shallow clone fetches the commit
+ * first. In CI, a missing commit fails the test.
+ * @param commit the full 40-digit hash, because Git servers reject abbreviated ones
+ * @returns the reason for a failure, or undefined on success
  */
 export async function writeOlderProgram(
   commit: string,
@@ -40,7 +39,7 @@ export async function writeOlderProgram(
   return reason;
 }
 
-/** @returns what the command complained about when it failed */
+/** Returns the command's error output if it fails, or undefined on success. */
 async function run(command: string, args: readonly string[]): Promise<string | undefined> {
   try {
     const { success, stderr } = await new Deno.Command(command, {

@@ -1,4 +1,4 @@
-/** What procedures of users can do to a running node, and how that goes on. */
+/** Tests that a node survives misbehaving procedures. */
 import { match, strictEqual } from "node:assert/strict";
 import { deployment } from "../support/module_text.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -38,9 +38,9 @@ Deno.test("whatever a procedure does, the node goes on, and the next call works 
   await ends("execute", "CALL m.loop()", /^statement_timeout$/);
   await ends("execute", "CALL m.memory()", /^procedure_failed$/);
   for (const kind of ["execute", "query"] as const) {
-    // An executor that a busy machine keeps from looking at the time is ended.
+    // On a busy machine, the executor may be killed before it notices the timeout.
     await ends(kind, "CALL m.sql()", /^(statement_timeout|engine_failed)$/, 500);
-    // Nothing stops it but the end of its executor.
+    // This built-in loop can be stopped only by killing its executor.
     await ends(kind, "CALL m.inside()", /^(timeout|engine_failed)$/, 500);
   }
   await node.stop();
@@ -50,7 +50,7 @@ Deno.test("whatever a procedure does, the node goes on, and the next call works 
 Deno.test("a procedure is found by activity and cancelled, in JavaScript and in SQL", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
-  // What it catches does not save it.
+  // Catching the exception must not let the procedure escape cancellation.
   const both = deployment(
     "m",
     `numbers: (last) => ask("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n " +

@@ -1,4 +1,4 @@
-/** Nodes as real processes on loopback, each with a data folder of its own. */
+/** Runs nodes as real processes on loopback, each with its own data directory. */
 import { fail } from "node:assert/strict";
 import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -13,27 +13,27 @@ export interface JsonResponse {
   readonly body: any;
 }
 
-/** One `walraft serve`. Ports are chosen once and kept over restarts. */
+/** One `walraft serve` process. Its ports stay the same across restarts. */
 export class NodeProcess {
   readonly name: string;
   readonly dataDirectory: string;
-  /** May be changed before a start. */
+  /** Tests may change the ports before starting the node. */
   httpPort: number;
   raftPort: number;
-  /** Address announced to peers when it differs from where it listens: a proxy, for example. */
+  /** The port advertised to peers if it differs from the listening port, as with a proxy. */
   announcedRaftPort: number | undefined;
-  /** Who signed its certificate, as PEM; undefined: it speaks in clear. */
+  /** The CA certificate in PEM format, or undefined if the node does not use TLS. */
   authority: string | undefined;
-  /** Which `main.ts` the next start runs. */
+  /** The `main.ts` to run on the next start. */
   program = PRESENT_PROGRAM;
-  /** Files and sockets the next process may have open; undefined: as many as this one. */
+  /** File descriptor limit for the next start. If undefined, the limit is inherited. */
   filesMax: number | undefined;
-  /** Variables of the next process, beside those of this one. */
+  /** Environment variables for the next start, in addition to the inherited ones. */
   environment: Readonly<Record<string, string>> = {};
   #firstStart: readonly string[];
   readonly extra: string[];
   #child: Deno.ChildProcess | undefined;
-  /** By itself: a signal to it would throw. */
+  /** Whether the process has exited, in which case signaling it would throw. */
   #hasEnded = false;
   #output: Promise<string> = Promise.resolve("");
 
@@ -54,23 +54,23 @@ export class NodeProcess {
     return this.#child !== undefined;
   }
 
-  /** It runs no more although nobody ended it. */
+  /** Whether the process exited without being stopped or killed by the test. */
   get endedByItself(): boolean {
     return this.#child !== undefined && this.#hasEnded;
   }
 
-  /** What the last process printed, once it has ended. */
+  /** Resolves to the last process's stderr once it exits. */
   get printed(): Promise<string> {
     return this.#output;
   }
 
-  /** Of the admin, where it is started with one. */
+  /** The admin token header, if the node was started with `--token`. */
   get #authorization(): HeadersInit {
     const at = this.extra.indexOf("--token");
     return at < 0 ? {} : { authorization: `Bearer ${this.extra[at + 1]}` };
   }
 
-  /** Its input is a pipe then, which the system closes when this process dies, however it dies. */
+  /** If true, stdin is a pipe, which the OS closes however the test process dies. */
   get #endsWithParent(): boolean {
     return this.extra.includes("--exit-with-parent");
   }
@@ -117,13 +117,13 @@ export class NodeProcess {
     this.#output = new Response(child.stderr).text();
   }
 
-  /** Starts with an empty folder as a new member, whatever it was before. */
+  /** Starts the node with `--join`, however it was first started. Its data directory must be empty. */
   restartAsJoiner(member: NodeProcess): void {
     this.#firstStart = ["--join", `127.0.0.1:${member.raftPort}`];
     this.start();
   }
 
-  /** kill -9, and waits until the process is gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   async kill(): Promise<void> {
     await this.#end("SIGKILL");
   }
@@ -140,7 +140,10 @@ export class NodeProcess {
     this.#signal("SIGCONT");
   }
 
-  /** Exit code and what it printed, once it has ended by itself; one that goes on is killed, and the test fails. */
+  /**
+   * Waits for the process to exit and returns its exit code and output. On timeout, kills it and fails the
+   * test.
+   */
   async ended(): Promise<{ code: number; output: string }> {
     const child = this.#child ?? fail(`${this.name} does not run`);
     let isLate = false;
@@ -214,7 +217,7 @@ export class NodeProcess {
 export class ProcessCluster {
   readonly folder: string;
   readonly nodes: NodeProcess[] = [];
-  /** Variables of all nodes that are added from now on. */
+  /** Environment variables for nodes that are added later. */
   environment: Readonly<Record<string, string>> = {};
   readonly #extra: readonly string[];
   readonly #program: string;
@@ -227,9 +230,8 @@ export class ProcessCluster {
 
   /**
    * Starts `size` nodes and waits until all are voters and ready.
-   *
-   * @param program the `main.ts` that they run
-   * @param environment their variables, beside those of this process
+   * @param program the `main.ts` to run
+   * @param environment variables to set in addition to the inherited ones
    */
   static async start(
     size: number,
@@ -246,7 +248,7 @@ export class ProcessCluster {
     return cluster;
   }
 
-  /** A further node; it is not started. */
+  /** Adds a node without starting it. */
   addNode(): NodeProcess {
     const [first] = this.nodes;
     const firstStart = first === undefined ? ["--bootstrap"] : ["--join", `127.0.0.1:${first.raftPort}`];
@@ -275,7 +277,7 @@ export class ProcessCluster {
     });
   }
 
-  /** The running node that leads, as a majority sees it. */
+  /** Waits for a running node to report that it is the leader, and returns it. */
   async leader(): Promise<NodeProcess> {
     let found: NodeProcess | undefined;
     await eventually("somebody leads", async () => {
@@ -305,7 +307,7 @@ export class ProcessCluster {
   }
 }
 
-/** Waits for a condition; a request that fails counts as "not yet". */
+/** Polls until the condition holds. An exception counts as false. */
 export async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {
   const untilMs = performance.now() + CONDITION_MS_MAX;
   let last: unknown;

@@ -1,4 +1,4 @@
-/** Writes that are answered when they are queued, and what their keys tell later. */
+/** Tests writes that are acknowledged when queued, and looking up their outcome by key. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -34,7 +34,7 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
       const found = await db.outcome(key);
       if (found.state === "not_done") {
         sentAgain++;
-        // With another key: only the answer keeps it from happening twice.
+        // The resend uses a new key, so only a correct `not_done` outcome prevents a duplicate.
         keys.delete(key);
         await send(number);
         return true;
@@ -45,7 +45,7 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
   const { rows } = await db.query("SELECT count(*), count(DISTINCT a) FROM t", [], { rows: "arrays" });
   deepStrictEqual(rows, [[WRITES_MAX, WRITES_MAX]]);
   ok(sentAgain < WRITES_MAX / 2, `${sentAgain} writes were lost with the leader`);
-  // Every member says the same.
+  // All nodes must report the same outcome.
   const [first = ""] = keys.keys();
   for (const node of cluster.running) strictEqual((await outcome(node, first)).body.outcome, "committed");
 });
@@ -78,7 +78,7 @@ Deno.test("what fails after it was queued is told on every node; what cannot be 
   ok(
     failed.state === "failed" && failed.error.code === "constraint_failed" && !failed.error.mayHaveCommitted,
   );
-  // The repeat with the same key is a new attempt.
+  // After a failure, a retry with the same key is a new attempt.
   await db.queue(["INSERT INTO t VALUES (2)"], { idempotencyKey: "twice" });
   await eventually("it is done", async () => (await db.outcome("twice")).state === "committed");
 });

@@ -1,4 +1,4 @@
-/** Quotas of a real cluster, as an operator sets them and as customers meet them. */
+/** Tests setting and enforcing quotas on a real cluster. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { WireCluster } from "../dqlite/wire_cluster.ts";
@@ -31,7 +31,7 @@ function mustBeDone({ status, body }: JsonResponse): void {
   strictEqual(status, 200, JSON.stringify(body));
 }
 
-/** Size: the same words for everybody, whatever protocol and node. */
+/** Checks that every node and protocol reports the size quota with the same message. */
 async function mustBeFull(cluster: WireCluster, database: string, bytes: number): Promise<void> {
   const words = new RegExp(`the database is full \\(its quota is ${bytes} bytes`);
   for (const node of cluster.running) {
@@ -102,7 +102,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
         body: JSON.stringify({ sql: "DELETE FROM t" }),
       });
     for (const node of cluster.nodes) {
-      // However slow this machine is, they do not take one second each.
+      // Even on a slow machine, 30 concurrent writes exceed one per second.
       const responses = await Promise.all(Array.from({ length: 30 }, () => write(node)));
       const bodies = await Promise.all(responses.map((response) => response.json()));
       const at = responses.findIndex(({ status }) => status === 429);
@@ -127,7 +127,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
       await neighbourIsWell();
       await long;
       const { code, limit } = body.error;
-      // The other one came first, or this node did not know the quota yet.
+      // Either this query ran first, or the node had not received the quota yet.
       if (limit === undefined) return false;
       deepStrictEqual([status, code, limit], [504, "timeout", { name: "executor_percent", value: 1 }]);
       return true;

@@ -11,7 +11,7 @@ const SEARCH = [
   "INSERT INTO city_search (city_search) VALUES ('rebuild')",
 ];
 
-/** Joins, aggregates, full text and window functions: the same text for the cluster and for native SQLite. */
+/** Joins, aggregates, full-text search and window functions, run unchanged on the cluster and on native SQLite. */
 const QUERIES = [
   `SELECT country.name, count(*) AS cities, sum(population) AS people, max(latitude)
      FROM city JOIN country ON country.code = city.country
@@ -47,7 +47,7 @@ function nativeRows(db: DatabaseSync, sql: string): unknown[][] {
   return db.prepare(sql).all().map((row) => Object.values(row));
 }
 
-/** Every table of both, row by row; compared as text, since the difference of two large arrays takes minutes to print. */
+/** Compares the tables as JSON strings, because printing a diff of two large arrays takes minutes. */
 function assertSameContent(actual: DatabaseSync, expected: DatabaseSync): void {
   const schema = "SELECT type, name, sql FROM sqlite_schema ORDER BY name, type";
   deepStrictEqual(nativeRows(actual, schema), nativeRows(expected, schema));
@@ -96,7 +96,7 @@ Deno.test("the cities of the world: loaded, searched, joined, backed up, all as 
     for (const [i, backup] of backups.entries()) {
       strictEqual(Buffer.compare(backup, backups[0]!), 0, `node ${i + 1} has the same bytes`);
     }
-    // The bytes are the same, so that one file stands for all three.
+    // The backups are identical, so checking one is enough.
     const path = `${cluster.folder}/backup.db`;
     await Deno.writeFile(path, backups[2]!);
     const restored = new DatabaseSync(path);

@@ -28,7 +28,7 @@ Deno.test("One member of a lost cluster becomes a new one, which the old members
     "the new cluster writes",
     async () => (await second.execute("INSERT INTO t VALUES (9)")).status === 200,
   );
-  // With its old folder a member finds nobody; with an empty one it joins.
+  // An old member is rejected with its old data directory, but can join with an empty one.
   first.start();
   await eventually(
     "the old member has tried",
@@ -41,7 +41,7 @@ Deno.test("One member of a lost cluster becomes a new one, which the old members
     async () => (await third.request("GET", "/readyz")).status === 200,
   );
   const { body } = await third.request("GET", "/v1/cluster");
-  // Ids are never given twice, not even those of the lost members.
+  // Node IDs are never reused, even those of lost members.
   deepStrictEqual(body.members.map((member: { id: number }) => member.id), [id, 4]);
   strictEqual(body.cluster_id === oldId, false);
   deepStrictEqual((await third.query("SELECT count(*) FROM t")).body.rows, [[6]]);

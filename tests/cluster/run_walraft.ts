@@ -7,7 +7,7 @@ interface Ended {
   readonly stderr: string;
 }
 
-/** Runs one command of the real program to its end, with the permissions that users give it. */
+/** Runs a walraft command to completion, with the same Deno permissions as an installed copy. */
 export async function walraft(
   args: readonly string[],
   options: { input?: string | Uint8Array; env?: Record<string, string>; program?: string } = {},
@@ -18,7 +18,7 @@ export async function walraft(
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
-    // An empty variable counts as not set: the cluster of the person who tests is none of ours.
+    // An empty variable counts as unset. This keeps tests away from the developer's own cluster.
     env: { NO_COLOR: "1", WALRAFT_URL: "", ...options.env },
   }).spawn();
   const writer = child.stdin.getWriter();

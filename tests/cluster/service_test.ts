@@ -1,11 +1,11 @@
-/** The unit of `walraft service` runs a node: under systemd where that rules the machine, else its command does. */
+/** Tests the unit from `walraft service` by running its command directly, and under systemd if available. */
 import { match, strictEqual } from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
 import { eventually } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const UNITS = "/run/systemd/system";
-/** A unit belongs to the user walraft, whom this machine need not have; what Deno has downloaded is elsewhere, too. */
+/** Overrides the unit's user, which may not exist on this machine, and points it at the local Deno cache. */
 const HERE = `[Service]
 User=root
 CacheDirectory=

@@ -1,4 +1,4 @@
-/** Rows in and out of a real node, with the program as users start it. */
+/** Tests importing and exporting rows with the real CLI and a real node. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { gzipSync } from "node:zlib";
@@ -61,7 +61,7 @@ Deno.test("CSV comes in from files and pipes, into new and old databases, all of
     ]],
   );
 
-  // Large enough for a file of one's own.
+  // This input is large enough to be built as a local database file.
   const many = `id,text\n${Array.from({ length: 90_000 }, (_, i) => `${i},${"x".repeat(100)}`).join("\n")}\n`;
   match(
     (await walraft(["load", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,
@@ -159,7 +159,7 @@ Deno.test("tablePages() gives each row of a large table once, and stops with its
     const values = lines.map((line) => Number(line.split(",").pop())).sort((a, b) => a - b);
     deepStrictEqual(values, Array.from({ length: 12_000 }, (_, i) => i + 1), table);
   }
-  // As when the disk is full.
+  // Stop reading early, as a consumer would when the disk is full.
   for await (const text of read("numbered")) if (text !== "") break;
   await rejects(Array.fromAsync(read("missing")), /there is no such table/);
 });

@@ -1,4 +1,4 @@
-/** A TCP proxy on loopback that a test can cut: what runs through it stands still and new connections are refused. */
+/** A loopback TCP proxy that tests can cut to simulate a network partition. */
 export class TcpProxy {
   readonly port: number;
   readonly #listener: Deno.TcpListener;
@@ -13,7 +13,7 @@ export class TcpProxy {
     this.#accept();
   }
 
-  /** Nobody reaches the target any more. */
+  /** Closes all open connections and rejects new ones until `heal()`. */
   cut(): void {
     this.#isCut = true;
     for (const connection of this.#open) close(connection);
@@ -45,7 +45,7 @@ export class TcpProxy {
       try {
         await from.readable.pipeTo(to.writable);
       } catch {
-        // Either side went away; both are closed below.
+        // One side disconnected. Both sides are closed below.
       }
       close(from);
       close(to);
@@ -60,6 +60,6 @@ function close(connection: Deno.TcpConn): void {
   try {
     connection.close();
   } catch {
-    // Closed already.
+    // The connection is already closed.
   }
 }

@@ -1,4 +1,4 @@
-/** Three nodes that speak TLS, and their clients. */
+/** Tests clients against three nodes that use TLS. */
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { WebSocket } from "ws";
 import { connect, type Fetch } from "../../net/client/mod.ts";
@@ -23,7 +23,7 @@ class TlsCluster extends ProcessCluster {
       const port = freePorts(1);
       cluster.dqlitePorts.push(port);
       node.extra.push("--tls-cert", certificate, "--tls-key", key, "--listen", `dqlite=127.0.0.1:${port}`);
-      // As in a cluster that changes to TLS while it serves.
+      // This node also accepts plain HTTP, as during a rolling migration to TLS.
       if (i === 2) node.extra.push("--insecure", "http");
       node.start();
     }
@@ -32,7 +32,7 @@ class TlsCluster extends ProcessCluster {
   }
 }
 
-/** Says hello over libSQL's protocol, and gives the first answer. */
+/** Sends a libSQL hello and returns the first response. */
 async function hello(url: string, ca: string): Promise<unknown> {
   const socket = new WebSocket(`${url.replace("https:", "wss:")}/v1/databases/main/`, "hrana3", { ca });
   try {
@@ -46,7 +46,7 @@ async function hello(url: string, ca: string): Promise<unknown> {
   }
 }
 
-/** The client learns the other addresses from the node that it is given. */
+/** Checks that the client discovers the leader's HTTPS address through a follower. */
 async function useClient(cluster: TlsCluster, trusting: Fetch): Promise<void> {
   const asked = new Set<string>();
   const noting: Fetch = (url, init) => {
@@ -61,9 +61,8 @@ async function useClient(cluster: TlsCluster, trusting: Fetch): Promise<void> {
 }
 
 /**
- * A client of the leader, which alone runs SQL in this protocol.
- *
- * @param name on the certificate that it shows
+ * Connects to the leader, the only node that runs SQL over dqlite's protocol.
+ * @param name the name on the client certificate
  */
 async function openDqlite(cluster: TlsCluster, authority: TestAuthority, name: string): Promise<WireClient> {
   const own = await authority.sign(name, "client");
@@ -80,7 +79,7 @@ async function openDqlite(cluster: TlsCluster, authority: TestAuthority, name: s
   return client;
 }
 
-/** A certificate gives the rights of the token whose id it names, as long as there is that token. */
+/** Checks that a certificate named after a token ID has that token's permissions until the token is revoked. */
 async function useCustomer(cluster: TlsCluster, authority: TestAuthority, trusting: Fetch): Promise<void> {
   const admin = connect(cluster.nodes[0]!.url, { token: TOKEN, fetch: trusting });
   const { id } = await admin.createToken({ grants: [{ database: "main", right: "read" }] });

@@ -1,4 +1,4 @@
-/** Databases that a rollback kept: patterns skip them, and they stay marked through a restore. */
+/** Tests databases kept by a rollback: patterns skip them, and they stay marked through a restore. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import type { Client } from "../../net/client/mod.ts";
@@ -14,7 +14,7 @@ import {
 import { runCommand } from "../support/run_command.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 
-/** Leaves `team-a`, `team-b` and the undone database `team-kept`. */
+/** Creates `team-a`, `team-b` and the undone database `team-kept`. */
 async function rollBackTeam(client: Client): Promise<void> {
   for (const name of ["team-a", "team-b"]) await addItem(client, name, "first");
   const { index } = await client.describeDatabase("team-a");

@@ -1,4 +1,7 @@
-/** A rolling upgrade from 365f2a9a, with modules, jobs, branches and an archive that the release's own CLI and client created. */
+/**
+ * Tests a rolling upgrade from 365f2a9a, with modules, jobs, branches and an archive created by that
+ * release's CLI and client.
+ */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
@@ -20,7 +23,7 @@ export default procedures({
   timers: { tick: { every: "1s" } },
 });`;
 const SALES = "SELECT count(*) AS sales, total(receipts = 1) AS mailed FROM sale";
-/** Sales between two steps of the upgrade. */
+/** Number of sales between two steps of the upgrade. */
 const SALES_PER_STEP = 10;
 
 // deno-lint-ignore no-explicit-any walraft/no-any -- the client's types belong to another version
@@ -113,7 +116,7 @@ async function upgrade(release: string): Promise<void> {
   ok(status.code === 0 && !/trouble/i.test(status.stdout), status.stdout);
 }
 
-/** Calls the module and works on its jobs until it is stopped. */
+/** Calls the module and processes its jobs until stopped. */
 function startLoad(shop: OlderClient) {
   const [selling, working] = [new AbortController(), new AbortController()];
   let count = 0;

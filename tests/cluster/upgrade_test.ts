@@ -12,9 +12,9 @@ import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from ".
 
 const NODE_COUNT = 3;
 const CONNECTION_COUNT = 3;
-/** After each replacement, so that both versions work together for a while. */
+/** Number of writes after each node is replaced, so that the mixed cluster runs under load. */
 const WRITES_BETWEEN = 100;
-/** More than the smallest log keeps: a node that misses it gets a snapshot, here from the other version. */
+/** Exceeds what the smallest log retains, so a node that misses it gets a snapshot from the other version. */
 const MISSED_MEGABYTES = 14;
 const FLAGS = [
   "--cluster-secret=a-secret-for-the-upgrade-of-a-cluster",
@@ -26,16 +26,16 @@ const FLAGS = [
   "--checkpoint-bytes=1048576",
 ];
 
-/** What a node runs for a while. */
+/** The program and flags that a node runs during one phase. */
 interface Version {
   readonly program: string;
   readonly flags: readonly string[];
 }
 
-/** The only release whose members do not encrypt what they say, and that takes databases in UTF-16 by default. */
+/** The only release that does not encrypt peer traffic, and that accepts UTF-16 databases by default. */
 const [FIRST_RELEASE] = RELEASES;
 
-/** A test for each release, which gets an empty cluster and the release's program. */
+/** Registers one test per release. The body receives an empty cluster and the release's program. */
 function fromEachRelease(
   name: string,
   flags: readonly string[],
@@ -64,7 +64,7 @@ fromEachRelease("nodes change their version one by one under load, and back", FL
 async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirst: boolean): Promise<void> {
   const older: Version = { program, flags: [] };
   const present: Version = { program: PRESENT_PROGRAM, flags: [] };
-  // A cluster with a secret needs two steps, as README.md says, where the older version does not encrypt.
+  // If the older version does not encrypt, a cluster with a secret must upgrade in two steps.
   const between: Version = { program: PRESENT_PROGRAM, flags: ["--allow-old-members"] };
   for (const node of cluster.nodes) start(node, older);
   await ready(cluster);
@@ -82,7 +82,7 @@ async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirs
       await checkCluster(cluster, model);
       await checkComputed(cluster);
       load.resume();
-      // Nobody writes to it again before the cluster is back.
+      // This database is not written again until after the downgrade.
       if (next === present) await writeOnce(cluster, "resting", false);
     }
     ok(load.readCount > 0 && load.replayCount > 0, "the load has read nothing or repeated nothing");
@@ -118,13 +118,13 @@ function start(node: NodeProcess, { program, flags }: Version): void {
   node.start();
 }
 
-/** All nodes serve. One that refuses to start says why, which waiting for it would hide. */
+/** Waits until all nodes are ready. If a node exits instead, fails with its output rather than a timeout. */
 async function ready(cluster: ProcessCluster): Promise<void> {
   const ended = cluster.nodes.map(async ({ name, printed }) => fail(`${name} ended: ${await printed}`));
   await Promise.race([cluster.ready(), ...ended]);
 }
 
-/** The same write with the same key through every node: it happens the first time only. */
+/** Sends the same keyed write through every node, and checks that it is applied only once. */
 async function writeOnce(cluster: ProcessCluster, database: string, isDone: boolean): Promise<void> {
   for (const [i, node] of cluster.nodes.entries()) {
     const { status, body } = await node.request("POST", `/v1/databases/${database}/execute`, {
@@ -134,7 +134,7 @@ async function writeOnce(cluster: ProcessCluster, database: string, isDone: bool
   }
 }
 
-/** Members of the older release and present ones understand each other without a secret. */
+/** Without a secret, older and current nodes can communicate directly. */
 const FLAGS_WITHOUT_SECRET = FLAGS.slice(1);
 
 fromEachRelease(
@@ -146,7 +146,7 @@ fromEachRelease(
     await createComputed(first, "older");
     const utf16 = isFirst ? ["utf16"] : [];
     for (const name of utf16) await uploadUtf16(first, name);
-    // Before the first checkpoint: what is stored is in the log alone.
+    // Kill the nodes before the first checkpoint, while the data exists only in the log.
     for (const node of cluster.nodes) await node.kill();
     await startAll(cluster, PRESENT_PROGRAM);
     await last.stop();
@@ -191,7 +191,7 @@ async function uploadUtf16(node: NodeProcess, name: string): Promise<void> {
   strictEqual(status, 200, JSON.stringify(body));
 }
 
-/** Whoever leads writes to it, and everybody reads it. */
+/** Checks that each node can write to the database as leader, and that all nodes can read it. */
 async function checkUtf16(cluster: ProcessCluster, name: string): Promise<void> {
   for (const node of cluster.nodes) {
     await lead(node);
@@ -242,7 +242,10 @@ fromEachRelease(
   RELEASES_TO_0_2,
 );
 
-/** Members mark their folder as soon as they hear of the module or the rollback, or that the last one is gone. */
+/**
+ * Waits for the format version in `node.json`. Nodes raise it as soon as they receive a module or rollback,
+ * and lower it when the last one is gone.
+ */
 async function haveVersion(cluster: ProcessCluster, version: number): Promise<void> {
   await eventually(`node.json has version ${version} everywhere`, async () => {
     const texts = await Promise.all(
@@ -287,7 +290,8 @@ fromEachRelease(
     match(await rollBack(swap), /^statement_refused: .*node \d runs an older version of walraft/);
     for (const node of [first, last]) await restart(node, PRESENT_PROGRAM);
 
-    // The last one has its databases in files, misses the entry, and comes back with the release.
+    // The last node checkpoints its databases, misses the rollback entry, and restarts with the older
+    // release.
     await lead(second);
     for (const name of ["main", "other"]) await run(last, name, "SELECT 1");
     for (const name of ["main", "other"]) {

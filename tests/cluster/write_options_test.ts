@@ -1,4 +1,7 @@
-/** Options of a write in a cluster whose members have different versions: what one does not know, it must not do without. */
+/**
+ * Tests write options in a mixed-version cluster. A node must reject an option that it does not support, not
+ * ignore it.
+ */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
 import { RELEASES_TO_0_2, writeOlderProgram } from "./older_program.ts";
@@ -9,7 +12,7 @@ const FLAGS = ["--exit-with-parent", "--readers=1", "--election-timeout-ms=300"]
 const EXECUTE = "/v1/databases/main/execute";
 const BATCH = "/v1/databases/main/batch";
 
-/** Both forms of a write that empties the table. */
+/** Tries to empty the table through both `execute` and `batch`. */
 async function deleteAll(node: NodeProcess, options: object): Promise<readonly [number, string, string][]> {
   const headers = { "idempotency-key": crypto.randomUUID() };
   const responses = [
@@ -56,7 +59,7 @@ async function mustRespectOptions(
   await older.execute("INSERT INTO t VALUES (1), (2)");
   for (const leader of [older, present]) {
     await lead(cluster, leader);
-    // Its HTTP layer does not know the fields, whoever leads.
+    // The older node's HTTP layer rejects the unknown fields, whichever node is the leader.
     for (const options of [{ guard: true }, { dry_run: true }, { queued: true }]) {
       for (const [status, code] of await deleteAll(older, options)) {
         deepStrictEqual([status, code], [400, "bad_request"]);
@@ -74,7 +77,7 @@ async function mustRespectOptions(
         match(`${status} ${code} ${message}`, /^400 statement_refused .*older version/);
       }
     }
-    // The client goes to the leader first, whatever its version.
+    // The client tries the leader first, regardless of its version.
     const db = connect(present.url, { database: "main" });
     await rejects(db.execute("DELETE FROM t", [], { guard: true }), {
       code: "statement_refused",

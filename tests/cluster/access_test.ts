@@ -6,7 +6,7 @@ import { deployment } from "../support/module_text.ts";
 
 const FIRST = "the-first-admin";
 
-Deno.test("a customer's key opens its own database on every node, over HTTP and libSQL's protocol, until it is revoked", async () => {
+Deno.test("a database token works on every node, over HTTP and libSQL's protocol, until it is revoked", async () => {
   await using cluster = await ProcessCluster.start(3, ["--token", FIRST]);
   const urls = cluster.nodes.map(({ url }) => url);
   const admin = connect(urls, { token: FIRST });
@@ -55,7 +55,7 @@ Deno.test("a customer's key opens its own database on every node, over HTTP and 
   match(again.stderr, /wrong, has expired or was revoked/);
 });
 
-Deno.test("a key that may only call a module's procedures does so on every node, and nothing else", async () => {
+Deno.test("a token restricted to one module can call its procedures on every node, and nothing else", async () => {
   await using cluster = await ProcessCluster.start(3, ["--token", FIRST]);
   const urls = cluster.nodes.map(({ url }) => url);
   const shop = connect(urls, { token: FIRST, database: "shop" });

@@ -22,7 +22,7 @@ async function find(database: Database, kind: ActivityEntry["kind"], state: stri
   return found as ActivityEntry;
 }
 
-Deno.test("who holds up others is found and cancelled from any node, and nothing else is disturbed", async () => {
+Deno.test("a blocking transaction can be found and canceled from any node without affecting others", async () => {
   await using cluster = await ProcessCluster.start(3, ["--slow-ms", "10"]);
   const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
   const [one, two, three] = cluster.nodes.map(({ url }) =>

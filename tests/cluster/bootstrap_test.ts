@@ -2,7 +2,7 @@ import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:as
 import { freePorts } from "../support/free_ports.ts";
 import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
-Deno.test("the same command line on three empty machines makes one cluster, and keeps it when a disk is lost", async (test) => {
+Deno.test("three empty nodes with the same command line form one cluster that survives a lost disk", async (test) => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
   const names = ["node-1", "node-2", "node-3"];
   cluster.nodes.push(...names.map((name) => new NodeProcess(name, `${cluster.folder}/${name}`, [], [])));
@@ -11,7 +11,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
   for (const node of cluster.nodes) node.extra.push("--join", ...addresses);
   const clusterOf = async (node: NodeProcess) => (await node.request("GET", "/v1/cluster")).body;
 
-  await test.step("nobody founds anything while one is missing, and they say which one", async () => {
+  await test.step("bootstrap waits for a missing node and names it", async () => {
     third.start();
     second.start();
     await eventually("both wait for the first one", async () => {
@@ -22,7 +22,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
     });
   });
 
-  await test.step("with the last one they are a cluster of three voters", async () => {
+  await test.step("starting the last node forms a cluster of three voters", async () => {
     first.start();
     await cluster.ready();
     const seen = await Promise.all(cluster.nodes.map(clusterOf));
@@ -30,7 +30,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
     strictEqual((await first.execute("CREATE TABLE t (x)")).status, 200);
   });
 
-  await test.step("a node that lost its disk comes back as a new member, with its old command line", async () => {
+  await test.step("a node that lost its disk rejoins as a new member with the same command line", async () => {
     const { cluster_id, node_id } = await clusterOf(second);
     await second.kill();
     await Deno.remove(second.dataDirectory, { recursive: true });
@@ -43,7 +43,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
     deepStrictEqual((await second.query("SELECT count(*) FROM t")).body.rows, [[0]]);
   });
 
-  await test.step("all come back at other addresses, with the new list, and are the same members", async () => {
+  await test.step("nodes keep their IDs when all of them restart at new addresses", async () => {
     const { cluster_id, members: before } = await clusterOf(second);
     for (const node of cluster.nodes) await node.stop();
     for (const node of cluster.nodes) {
@@ -68,7 +68,7 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
     });
   });
 
-  await test.step("a leader that is asked to remove itself answers that it is done", async () => {
+  await test.step("a leader that is asked to remove itself reports success", async () => {
     const leader = await cluster.leader();
     const { node_id } = await clusterOf(leader);
     const { status, body } = await leader.request("DELETE", `/v1/cluster/members/${node_id}`);
@@ -78,12 +78,12 @@ Deno.test("the same command line on three empty machines makes one cluster, and 
   });
 });
 
-Deno.test("a node that fails to start, or that the leader does not reach where it says it is, becomes no member", async (test) => {
+Deno.test("a node that fails to start or is unreachable at its advertised address does not join", async (test) => {
   await using cluster = await ProcessCluster.start(1);
   const [first] = cluster.nodes as [NodeProcess];
   const membersOf = async () => (await first.request("GET", "/v1/cluster")).body.members.length;
 
-  await test.step("the port of a further protocol is taken", async () => {
+  await test.step("a --listen port is already in use", async () => {
     const node = cluster.addNode();
     node.extra.push("--listen", `dqlite=127.0.0.1:${first.httpPort}`);
     node.start();
@@ -93,7 +93,7 @@ Deno.test("a node that fails to start, or that the leader does not reach where i
     strictEqual(await membersOf(), 1);
   });
 
-  await test.step("nobody, or somebody else, answers at the address", async () => {
+  await test.step("the advertised address is unreachable or belongs to another node", async () => {
     const lost = cluster.addNode();
     lost.announcedRaftPort = freePorts(1);
     const mistaken = cluster.addNode();
@@ -115,7 +115,7 @@ Deno.test("a node that fails to start, or that the leader does not reach where i
   });
 });
 
-Deno.test("a node with a secret does not found a cluster unless it is told to", async () => {
+Deno.test("a node with a secret does not create a cluster without --bootstrap", async () => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
   const node = new NodeProcess("lone", `${cluster.folder}/lone`, [], ["--cluster-secret", "s".repeat(32)]);
   cluster.nodes.push(node);

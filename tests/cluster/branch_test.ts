@@ -19,7 +19,7 @@ async function rowCounts(cluster: ProcessCluster, database: string): Promise<unk
   }));
 }
 
-Deno.test("a branch of 8 MB adds a few bytes to the log, and outlives its source and a kill of all nodes", async () => {
+Deno.test("an 8 MB branch adds little to the log, and survives dropping its source and killing all nodes", async () => {
   await using cluster = await ProcessCluster.start(3, ["--retain", "0"]);
   const leader = await cluster.leader();
   const [follower] = await cluster.followers() as [NodeProcess];

@@ -9,7 +9,7 @@ import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 const FIRST = "the-first-admin";
 
-Deno.test("members let in each other's pages, and a client sees what its token allows, on every member", async (test) => {
+Deno.test("every node accepts requests from other nodes' consoles and enforces token permissions", async (test) => {
   await using cluster = await ProcessCluster.start(3, ["--token", FIRST]);
   const urls = cluster.nodes.map(({ url }) => url);
   const admin = connect(urls, { token: FIRST });
@@ -17,7 +17,7 @@ Deno.test("members let in each other's pages, and a client sees what its token a
   const grants = [{ database: "shop", right: "read" }] as const;
   const { id, token } = await admin.createToken({ grants });
 
-  await test.step("pages of members may call every member, by each name of this machine; others may not", async () => {
+  await test.step("CORS allows node origins under any loopback name and rejects other origins", async () => {
     const [first] = cluster.nodes;
     const isLetIn = async (url: string, origin: string) => {
       const headers = {
@@ -37,7 +37,7 @@ Deno.test("members let in each other's pages, and a client sees what its token a
     }
   });
 
-  await test.step("a token says what it may do, and sees its own database's traffic only", async () => {
+  await test.step("a token can list its permissions and sees only its own database's traffic", async () => {
     for (const url of urls) {
       const client = connect(url, { token, discover: false });
       const me = { needsToken: true, tokenId: id, role: "client", grants: [...grants], expires: undefined };
@@ -48,7 +48,7 @@ Deno.test("members let in each other's pages, and a client sees what its token a
     equal((await admin.me()).role, "admin");
   });
 
-  await test.step("any member gives the curves of all", async () => {
+  await test.step("any node returns the traffic history of all nodes", async () => {
     const last = connect(urls[2]!, { token: FIRST, discover: false });
     await eventually("a step with writes is over", async () => {
       await admin.database("shop").execute("INSERT INTO item VALUES ('pen')");
@@ -59,7 +59,7 @@ Deno.test("members let in each other's pages, and a client sees what its token a
     ok(member!.dataBytes > 4_096 && member!.freeBytes! > 0 && member!.memoryBytes! > 1e6);
   });
 
-  await test.step("a link made by one member works once, on another one, without a token", async () => {
+  await test.step("a download link from one node works once on another node, without a token", async () => {
     const { path } = await connect(urls[0]!, { token, discover: false }).database("shop").backupLink();
     const response = await fetch(urls[1]! + path);
     deepStrictEqual([response.status, response.headers.get("content-disposition")], [
@@ -75,7 +75,7 @@ Deno.test("members let in each other's pages, and a client sees what its token a
   });
 });
 
-Deno.test("while a cluster is upgraded, members of 0.2 are named as silent, and others say what they cannot", async (test) => {
+Deno.test("during an upgrade, 0.2 nodes are listed as unresponsive and the client falls back to newer nodes", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-older-" });
   const missing = await writeOlderProgram(RELEASES[2]!, directory);
   await test.step({

@@ -13,7 +13,7 @@ const SHOP = `
   stock: () => ask("SELECT stock FROM item")[0].stock,
   count: () => ask("WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n")`;
 
-Deno.test("a call happens once although the leader dies, and can be watched and stopped like a statement", async () => {
+Deno.test("a call runs exactly once across a failover, and can be listed and canceled like a statement", async () => {
   await using cluster = await ProcessCluster.start(3);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await db.batch([

@@ -24,7 +24,7 @@ interface Visitor {
   close(): void;
 }
 
-Deno.test("what clients send and do not take costs a node no more than its budgets, whatever they speak", async (test) => {
+Deno.test("large requests and unread responses stay within the memory budgets on every protocol", async (test) => {
   const http = freePorts(4);
   const ports = { mysql: http, line: http + 1, dqlite: http + 2, pages: http + 3 };
   const listen = Object.entries(ports).map(([protocol, port]) => `${protocol}=127.0.0.1:${port}`);

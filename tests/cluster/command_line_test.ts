@@ -56,7 +56,7 @@ function isAlive(processId: number): boolean {
   }
 }
 
-Deno.test("the command line, as a newcomer uses it", async (test) => {
+Deno.test("a new user can start and use a cluster from the command line", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const port = freePorts(6);
   const args = [
@@ -103,7 +103,7 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
     strictEqual(magic, "SQLite format 3");
   });
 
-  await test.step("status: members and databases; exit code 1 when nobody answers", async () => {
+  await test.step("status: lists nodes and databases, and exits with 1 if no node responds", async () => {
     const status = await walraft(["status", url]);
     strictEqual(status.code, 0, status.stderr);
     strictEqual([...status.stdout.matchAll(/\bvoter\b|\bleader\b(?= +127)/g)].length, 3, status.stdout);
@@ -112,7 +112,7 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
     strictEqual(nobody.code, 1);
   });
 
-  await test.step("SIGTERM stops all nodes; on the same folder the cluster goes on", async () => {
+  await test.step("SIGTERM stops all nodes, and a restart in the same directory keeps the data", async () => {
     const processIds = cluster.nodeProcessIds;
     strictEqual(processIds.length, 3, cluster.printed);
     strictEqual(await cluster.stop(), 0, cluster.printed);
@@ -124,7 +124,7 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
     strictEqual(await again.stop(), 0);
   });
 
-  await test.step("flags also come from the environment and from a file, in that order", async () => {
+  await test.step("flags are also read from the environment and then from a config file", async () => {
     await Deno.writeTextFile(`${directory}/config.json`, JSON.stringify({ mode: "json", url }));
     const env = { WALRAFT_CONFIG: `${directory}/config.json`, WALRAFT_MODE: "line" };
     const command = ["shell", "-c", "SELECT 1", "--timeout-ms", "2000"];
@@ -140,7 +140,7 @@ Deno.test("the command line, as a newcomer uses it", async (test) => {
   await Deno.remove(directory, { recursive: true });
 });
 
-Deno.test("serve refuses to start where it could start no processes, and says what to add", async () => {
+Deno.test("serve fails without permission to spawn processes, and names the missing flag", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const port = freePorts(2);
   const addresses = ["--http", `127.0.0.1:${port}`, "--raft", `127.0.0.1:${port + 1}`];

@@ -8,7 +8,7 @@ import { runCrashRounds } from "./crash_rounds.ts";
 const ROUNDS = 100;
 const SEED = 20_261_121;
 
-Deno.test("kill -9 at random moments under load: nothing acknowledged is lost, nothing is there twice (promises 1, 3, 4, 5)", async () => {
+Deno.test("random kill -9 under load loses no acknowledged write and duplicates none (promises 1, 3, 4, 5)", async () => {
   const lines: string[] = [];
   const report = await runCrashRounds({
     rounds: ROUNDS,

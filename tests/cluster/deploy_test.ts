@@ -9,7 +9,7 @@ import { ProcessCluster } from "./process_cluster.ts";
 
 const ORDERS = new URL("../support/orders.ts", import.meta.url).pathname;
 
-Deno.test("a module is deployed to many databases, and what has failed is done by the same command", async () => {
+Deno.test("deploy covers many databases, and rerunning it completes the ones that failed", async () => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   const url = cluster.nodes[0]!.url;
   const client = connect(url);
@@ -92,7 +92,7 @@ Deno.test("long code is sent once for many databases, and short code each time",
   }
 });
 
-Deno.test("deploy refuses a file that cannot work, and says why", async () => {
+Deno.test("deploy rejects an invalid module and explains why", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-deploy-test-" });
   const files = {
     "files.ts": [

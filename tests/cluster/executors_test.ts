@@ -33,7 +33,7 @@ function isRunning(processId: number): boolean {
   }
 }
 
-Deno.test("long statements in some databases hold up nobody in others, and end with a killed node (promise 7)", async () => {
+Deno.test("long statements do not block other databases, and their executors exit with a killed node (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   for (const name of ["quick", "slow"]) {
@@ -56,7 +56,7 @@ Deno.test("long statements in some databases hold up nobody in others, and end w
   await eventually("its executors have ended", () => Promise.resolve(!executors.some(isRunning)));
 });
 
-Deno.test("an executor that does not answer is killed at the time limit of its statement (promise 7)", async () => {
+Deno.test("an unresponsive executor is killed when its statement times out (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   await ask(node, "main", "execute", { sql: TABLE });
@@ -66,7 +66,7 @@ Deno.test("an executor that does not answer is killed at the time limit of its s
   strictEqual(await count(node, "main"), 0);
 });
 
-Deno.test("kill -9 of all executors costs what they ran and nothing else (promise 7)", async () => {
+Deno.test("kill -9 of all executors fails only the statements that they were running (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   await ask(node, "main", "execute", { sql: TABLE });
@@ -94,7 +94,7 @@ Deno.test("kill -9 of all executors costs what they ran and nothing else (promis
 const COMPARE = "replace(hex(zeroblob(?)), '0', 'a') LIKE '%' || replace(hex(zeroblob(?)), '0', 'a') || 'b'";
 const DEADLY = [2_000_000, 2_000];
 
-Deno.test("a statement that ends executors harms no other, and all members refuse it after the second time (promise 7)", async () => {
+Deno.test("a statement that crashes executors affects no other, and all nodes reject it after two crashes (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(3);
   const [first] = cluster.nodes as [NodeProcess];
   strictEqual((await ask(first, "main", "execute", { sql: TABLE })).status, 200);

@@ -86,7 +86,7 @@ const SILENCE_MS = 5_000;
 
 const CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)";
 
-Deno.test("kill -9 of the leader during concurrent writes loses and repeats nothing (promises 1, 4, 5)", async () => {
+Deno.test("kill -9 of the leader during concurrent writes loses and duplicates nothing (promises 1, 4, 5)", async () => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(CREATE);
   const writers = new Writers(cluster, 8);
@@ -103,7 +103,7 @@ Deno.test("kill -9 of the leader during concurrent writes loses and repeats noth
   await checkAll(cluster, tally);
 });
 
-Deno.test("a leader whose machine falls silent: what can be repeated succeeds before its connections count as lost", async () => {
+Deno.test("when the leader hangs, retryable writes succeed before its connections time out", async () => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(CREATE);
   const database = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
@@ -127,7 +127,7 @@ Deno.test("a leader whose machine falls silent: what can be repeated succeeds be
   deepStrictEqual(body.rows, [["before", 1], ["client", 1], ["keyed", 1]]);
 });
 
-Deno.test("kill -9 of all nodes at once, then restart: everything acknowledged is there (promise 1)", async () => {
+Deno.test("acknowledged writes survive a simultaneous kill -9 of all nodes (promise 1)", async () => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(CREATE);
   const writers = new Writers(cluster, 8);
@@ -140,7 +140,7 @@ Deno.test("kill -9 of all nodes at once, then restart: everything acknowledged i
   await checkAll(cluster, tally);
 });
 
-Deno.test("a follower that was away for a thousand entries catches up", async () => {
+Deno.test("a follower catches up after missing a thousand entries", async () => {
   await using cluster = await ProcessCluster.start(3);
   await cluster.nodes[0]!.execute(CREATE);
   const [away] = await cluster.followers();
@@ -157,7 +157,7 @@ Deno.test("a follower that was away for a thousand entries catches up", async ()
   await checkAll(cluster, tally);
 });
 
-Deno.test("five nodes go on when two are killed, and refuse honestly when three are", async () => {
+Deno.test("five nodes tolerate two failures, and reject writes and linearizable reads after three", async () => {
   await using cluster = await ProcessCluster.start(5);
   await cluster.nodes[0]!.execute(CREATE);
   const writers = new Writers(cluster, 4);
@@ -184,7 +184,7 @@ Deno.test("five nodes go on when two are killed, and refuse honestly when three 
   }));
 });
 
-Deno.test("a leader that nobody reaches any more answers for nothing it cannot keep (promise 5)", async () => {
+Deno.test("a partitioned leader acknowledges no write that is later lost (promise 5)", async () => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
   const proxies: TcpProxy[] = [];
   for (let i = 0; i < 3; i++) {

@@ -45,7 +45,7 @@ function hasNoHistory(error: unknown): boolean {
   return true;
 }
 
-Deno.test("the past is read on every node, by index and by time, until a full checkpoint", async (test) => {
+Deno.test("every node serves historical reads by index and by time until a full checkpoint", async (test) => {
   await using cluster = await ProcessCluster.start(3, ["--retain", "1h"]);
   const leader = await cluster.leader();
   const [follower, other] = await cluster.followers() as [NodeProcess, NodeProcess];
@@ -53,7 +53,7 @@ Deno.test("the past is read on every node, by index and by time, until a full ch
   const [first, second] = pointsInTime as [PointInTime, PointInTime];
   const last = pointsInTime.at(-1)!;
 
-  await test.step("each moment shows what had been written, on leader and followers", async () => {
+  await test.step("leader and followers return the data as of each point in time", async () => {
     for (const node of cluster.nodes) {
       const database = at(node);
       for (const [i, { index, time, rows }] of pointsInTime.entries()) {
@@ -70,7 +70,7 @@ Deno.test("the past is read on every node, by index and by time, until a full ch
     }
   });
 
-  await test.step("a later index is waited for, a later time shows the newest state, an earlier one nothing", async () => {
+  await test.step("a future index waits, a future time returns the latest state, and a time before the history fails", async () => {
     for (const node of cluster.nodes) {
       const later = await node.query("SELECT 1", { as_of: last.index + 1_000, timeout_ms: 50 });
       strictEqual(later.body.error?.code, "index_not_reached", JSON.stringify(later.body));
@@ -92,7 +92,7 @@ Deno.test("the past is read on every node, by index and by time, until a full ch
     }
   });
 
-  await test.step("a full checkpoint gives the history up, on the node that was asked only", async () => {
+  await test.step("a full checkpoint discards history only on the node that runs it", async () => {
     for (const node of [leader, follower]) {
       const { checkpointIndex, complete } = await at(node).checkpoint({ mode: "full" });
       strictEqual(complete, true);

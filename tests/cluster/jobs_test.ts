@@ -6,7 +6,7 @@ import { eventually, ProcessCluster } from "./process_cluster.ts";
 const JOBS = 200;
 const KILLS = 3;
 
-Deno.test("no job is lost, and none is done twice, while leaders are killed", async () => {
+Deno.test("every job runs exactly once while leaders are killed", async () => {
   await using cluster = await ProcessCluster.start(3);
   const urls = cluster.nodes.map(({ url }) => url);
   const db = connect(urls).database("main");

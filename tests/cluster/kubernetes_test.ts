@@ -123,7 +123,7 @@ async function foundCluster(directory: string, words: readonly string[], authori
 }
 
 Deno.test(
-  "the pods of the manifest found one cluster",
+  "the manifest's pods form one cluster",
   { ignore: Deno.build.os !== "linux" },
   async (test) => {
     const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });

@@ -21,12 +21,12 @@ async function stillServes(node: NodeProcess): Promise<void> {
   strictEqual((await node.query("SELECT count(*) FROM alive")).status, 200);
 }
 
-Deno.test("bad input gets a clear error and costs nothing else", async (test) => {
+Deno.test("invalid input gets a clear error and does not affect other requests", async (test) => {
   await using cluster = await ProcessCluster.start(1, ["--readers", "1"]);
   const node = cluster.nodes[0]!;
   await node.execute("CREATE TABLE alive (id INTEGER PRIMARY KEY)");
 
-  await test.step("a malformed body: 400 that names the field", async () => {
+  await test.step("a malformed body returns a 400 that names the field", async () => {
     const table: [body: string, field: string | undefined][] = [
       ["{", undefined],
       ["[]", undefined],
@@ -47,7 +47,7 @@ Deno.test("bad input gets a clear error and costs nothing else", async (test) =>
     await stillServes(node);
   });
 
-  await test.step("a body that is too large or too deep is refused without being read", async () => {
+  await test.step("an oversized or deeply nested body is rejected without being parsed", async () => {
     const large = await post(node, EXECUTE, `{"sql":"${"x".repeat(LIMITS.requestBodyBytesMax)}"}`);
     deepStrictEqual([large.status, large.body.error.code], [413, "body_too_large"]);
     const deep = await post(node, EXECUTE, "[".repeat(1_000_000));
@@ -79,7 +79,7 @@ Deno.test("bad input gets a clear error and costs nothing else", async (test) =>
     await stillServes(node);
   });
 
-  await test.step("a client that goes away stops its query", async () => {
+  await test.step("a client disconnect cancels its query", async () => {
     const leaving = new AbortController();
     const query = fetch(node.url + QUERY, {
       method: "POST",
@@ -99,7 +99,7 @@ Deno.test("bad input gets a clear error and costs nothing else", async (test) =>
   });
 });
 
-Deno.test("with a token, nothing but the health checks answers without it, and it is never printed", async () => {
+Deno.test("with --token, only health checks work unauthenticated, and the token is never logged", async () => {
   const token = "s3cret-token-of-this-test";
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), [
     "--token",
@@ -133,7 +133,7 @@ Deno.test("with a token, nothing but the health checks answers without it, and i
   deepStrictEqual([code, output.includes(token)], [0, false]);
 });
 
-Deno.test("an idempotency key outlives the leader that saw it first (promise 5)", async () => {
+Deno.test("an idempotency key survives the loss of the leader that recorded it (promise 5)", async () => {
   await using cluster = await ProcessCluster.start(3);
   const leader = await cluster.leader();
   await leader.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)");
@@ -154,7 +154,7 @@ Deno.test("an idempotency key outlives the leader that saw it first (promise 5)"
   deepStrictEqual((await cluster.running[0]!.query("SELECT count(*) FROM t")).body.rows, [[1]]);
 });
 
-Deno.test("idle connections cost a node neither its files nor its clients", async () => {
+Deno.test("idle connections neither exhaust file descriptors nor lock out clients", async () => {
   await using cluster = await ProcessCluster.start(1);
   const node = cluster.nodes[0]!;
   await node.execute("CREATE TABLE alive (id INTEGER PRIMARY KEY)");
@@ -178,7 +178,7 @@ Deno.test("idle connections cost a node neither its files nor its clients", asyn
   strictEqual(node.endedByItself, false);
 });
 
-Deno.test("a WebSocket whose client has not said hello may hold little memory", async () => {
+Deno.test("a WebSocket client cannot send a large message before hello", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [{ url }] = cluster.nodes as [NodeProcess];
   const { hostname, port } = new URL(url);

@@ -51,7 +51,7 @@ async function* responsesOf(socket: Deno.TcpConn): AsyncGenerator<Response> {
   equal(text, "", "behind the last answer there is nothing");
 }
 
-Deno.test("netcat reads and writes on any node: many requests at once, the end of its input, its own writes elsewhere", async () => {
+Deno.test("the line protocol supports pipelining, half-closed connections and read-your-writes on any node", async () => {
   const { cluster, ports } = await start("--token", "secret");
   await using _ = cluster;
   const [leader, [follower, other]] = [await cluster.leader(), await cluster.followers()];
@@ -109,7 +109,7 @@ Deno.test("netcat reads and writes on any node: many requests at once, the end o
   deepStrictEqual([own?.status, own?.body], ["200 OK", "text\nmine\n"]);
 });
 
-Deno.test("requests in lines that a killed leader interrupts are answered in order, and repeated with their keys happen once", async () => {
+Deno.test("line protocol responses stay in order across a failover, and keyed retries apply once", async () => {
   const { cluster, ports } = await start();
   await using _ = cluster;
   const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];

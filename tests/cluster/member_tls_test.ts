@@ -22,7 +22,7 @@ async function restartEach(cluster: ProcessCluster, optionsOf: (node: NodeProces
   }
 }
 
-Deno.test("a cluster goes over from its secret to certificates, and keeps others out with them", async (test) => {
+Deno.test("a cluster migrates from a secret to certificates and then rejects unauthorized nodes", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const authority = `${directory}/certs`;
   const tls = (node: NodeProcess) => ["--raft-tls", `${authority}/${node.name}`];
@@ -38,7 +38,7 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
   const [one, two, three] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   strictEqual((await three.execute("CREATE TABLE t (v)")).status, 200);
 
-  await test.step("a node with a certificate of another authority", async () => {
+  await test.step("a node whose certificate is from another CA is rejected", async () => {
     const stranger = cluster.addNode();
     stranger.extra.splice(0, Infinity, "--raft-tls", await makeCertificate(`${directory}/other`, "stranger"));
     stranger.start();
@@ -47,7 +47,7 @@ Deno.test("a cluster goes over from its secret to certificates, and keeps others
     match(output, /Cannot join .*node-1 is signed by "walraft authority .*, but stranger trusts/);
   });
 
-  await test.step("a member that was removed", async () => {
+  await test.step("a removed member is rejected", async () => {
     const { node_id: id } = (await three.request("GET", "/v1/cluster")).body;
     await three.stop();
     await eventually("the member is removed", async () => {

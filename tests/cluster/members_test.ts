@@ -75,7 +75,7 @@ class Writer {
   }
 }
 
-Deno.test("members come, go, move and come back; no write is lost", async (test) => {
+Deno.test("no write is lost while members join, leave, move and rejoin", async (test) => {
   await using cluster = await ProcessCluster.start(3);
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   await first.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)");
@@ -106,7 +106,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await check();
   });
 
-  await test.step("the fourth becomes a spare that answers from the leader, and a voter again", async () => {
+  await test.step("the fourth node becomes a spare that forwards to the leader, then a voter again", async () => {
     const fourth = cluster.nodes[3]!;
     const { id } = await knownMember(cluster, fourth);
     await using writer = new Writer(fourth, acknowledged);
@@ -135,7 +135,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await check();
   });
 
-  await test.step("leadership is handed over without a failed write", async () => {
+  await test.step("a leadership transfer fails no writes", async () => {
     const leader = await cluster.leader();
     await using writer = new Writer(third, acknowledged);
     await writer.writes(20);
@@ -147,7 +147,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await check();
   });
 
-  await test.step("a follower is removed, while writes run; it is unknown afterwards", async () => {
+  await test.step("a follower is removed during writes and is no longer a member", async () => {
     const fourth = cluster.nodes[3]!;
     if (await cluster.leader() === fourth) {
       const to = (await memberOf(cluster, first))?.id;
@@ -170,7 +170,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await check();
   });
 
-  await test.step("the leader itself is removed, through a follower; the others go on", async () => {
+  await test.step("the leader is removed through a follower, and the other nodes continue", async () => {
     const leader = await cluster.leader();
     const { id } = await knownMember(cluster, leader);
     const other = cluster.running.find((node) => node !== leader)!;
@@ -213,7 +213,7 @@ Deno.test("members come, go, move and come back; no write is lost", async (test)
     await check();
   });
 
-  await test.step("a node that starts with another HTTP port tells the cluster, and stays the same member", async () => {
+  await test.step("a node that restarts on another HTTP port announces it and keeps its ID", async () => {
     const [moved] = await cluster.followers() as [NodeProcess];
     const old = await knownMember(cluster, moved);
     await moved.stop();
@@ -236,7 +236,7 @@ async function rejected(node: NodeProcess): Promise<{ code: number; output: stri
   return await node.ended();
 }
 
-Deno.test("a node that must not start says why and ends", async (test) => {
+Deno.test("a misconfigured node exits with an explanation", async (test) => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), [
     "--cluster-secret",
     SECRET,
@@ -245,20 +245,20 @@ Deno.test("a node that must not start says why and ends", async (test) => {
   first.start();
   await cluster.ready();
 
-  await test.step("a second process on the same data folder", async () => {
+  await test.step("a second process on the same data directory", async () => {
     const { code, output } = await rejected(new NodeProcess("twin", first.dataDirectory, [], []));
     notStrictEqual(code, 0);
     match(output, /data directory .* uses it; stop that process/);
   });
 
-  await test.step("another address than loopback without a token", async () => {
+  await test.step("a non-loopback address without a token", async () => {
     const open = new NodeProcess("open", `${cluster.folder}/open`, [], ["--http", "0.0.0.0:0"]);
     const { code, output } = await rejected(open);
     strictEqual(code, 2, output);
     match(output, /without --token/);
   });
 
-  await test.step("a wrong cluster secret is not let in, and the cluster goes on without it", async () => {
+  await test.step("a node with the wrong cluster secret is rejected without affecting the cluster", async () => {
     const wrong = cluster.addNode();
     wrong.extra.splice(0, 2, "--cluster-secret", WRONG_SECRET);
     const { code, output } = await rejected(wrong);
@@ -269,7 +269,7 @@ Deno.test("a node that must not start says why and ends", async (test) => {
     strictEqual((await first.execute("CREATE TABLE t (v)")).status, 200);
   });
 
-  await test.step("status names a member that is started again with another secret", async () => {
+  await test.step("status names a member that restarted with a different secret", async () => {
     const member = cluster.addNode();
     member.extra.push("--role", "stand_by");
     member.start();
@@ -292,7 +292,7 @@ Deno.test("a node that must not start says why and ends", async (test) => {
     strictEqual((await first.request("DELETE", "/v1/cluster/members/2")).status, 200);
   });
 
-  await test.step("a node without a secret is not let in either", async () => {
+  await test.step("a node without a secret is rejected", async () => {
     const without = cluster.addNode();
     without.extra.splice(0, 2);
     const { code, output } = await rejected(without);

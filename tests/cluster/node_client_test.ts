@@ -35,7 +35,7 @@ async function inRealTime<T>(cluster: NodeCluster, response: Promise<T>): Promis
   return await response;
 }
 
-Deno.test("another process uses a node over its input and output, and either outlives the other", async () => {
+Deno.test("a child process uses a node over stdio, and each side survives the loss of the other", async () => {
   const cluster = await NodeCluster.start(1);
   const works = start(cluster, "works");
   equal(await inRealTime(cluster, works.ended), 0);

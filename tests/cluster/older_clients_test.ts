@@ -69,7 +69,7 @@ async function useWireClient({ WireDatabase }: OldModule, address: string): Prom
   db.close();
 }
 
-Deno.test("clients of older versions work with present nodes", async (test) => {
+Deno.test("clients of older versions work with current nodes", async (test) => {
   const port = freePorts(1);
   await using cluster = await ProcessCluster.start(3, ["--exit-with-parent"]);
   const [first] = cluster.nodes as [NodeProcess];
@@ -96,7 +96,7 @@ Deno.test("clients of older versions work with present nodes", async (test) => {
   }
 });
 
-Deno.test("a folder of version 0.1 goes on with the options it was started with", async (test) => {
+Deno.test("a 0.1 data directory still works with its original options", async (test) => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-folder-" }), [
     "--exit-with-parent",
     "--cluster-secret=short",

@@ -17,7 +17,7 @@ const MODULE = deployment(
 const ask = (node: NodeProcess, kind: "execute" | "query", sql: string, options = {}) =>
   node.request("POST", `/v1/databases/main/${kind}`, { sql, ...options });
 
-Deno.test("whatever a procedure does, the node goes on, and the next call works (promise 7)", async () => {
+Deno.test("the node survives a misbehaving procedure, and the next call works (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(1, ["--log-level", "debug"]);
   const [node] = cluster.nodes as [NodeProcess];
   await ask(node, "execute", "CREATE TABLE t (v)");
@@ -47,7 +47,7 @@ Deno.test("whatever a procedure does, the node goes on, and the next call works 
   match(await node.printed, /procedure_printed procedure=m\.add printed="hello from m"/);
 });
 
-Deno.test("a procedure is found by activity and cancelled, in JavaScript and in SQL", async () => {
+Deno.test("activity lists a running procedure, which can be canceled in JavaScript or SQL", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes as [NodeProcess];
   // Catching the exception must not let the procedure escape cancellation.

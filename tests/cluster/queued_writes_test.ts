@@ -10,7 +10,7 @@ function outcome(node: NodeProcess, key: string) {
   return node.request("GET", "/v1/databases/main/outcome", undefined, { "idempotency-key": key });
 }
 
-Deno.test("queued writes outlive their leader, or are sent again: each happens once", async () => {
+Deno.test("across a failover, each queued write commits or is resent, and applies exactly once", async () => {
   await using cluster = await ProcessCluster.start(3, FLAGS);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await db.execute("CREATE TABLE t (a INTEGER)");
@@ -50,7 +50,7 @@ Deno.test("queued writes outlive their leader, or are sent again: each happens o
   for (const node of cluster.running) strictEqual((await outcome(node, first)).body.outcome, "committed");
 });
 
-Deno.test("what fails after it was queued is told on every node; what cannot be queued, at once", async () => {
+Deno.test("every node reports a queued write's failure, and invalid queued writes are rejected immediately", async () => {
   await using cluster = await ProcessCluster.start(2, FLAGS);
   const db = connect(cluster.nodes.map(({ url }) => url), { database: "main" });
   await db.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");

@@ -55,7 +55,7 @@ async function mustBeFull(cluster: WireCluster, database: string, bytes: number)
   match(message, words);
 }
 
-Deno.test("who reaches a quota hears which and its value, whoever leads; neighbours notice nothing", async (test) => {
+Deno.test("quota errors give the quota's name and value under any leader, and other databases are unaffected", async (test) => {
   await using cluster = await WireCluster.three();
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   for (const name of ["greedy", "modest"]) mustBeDone(await execute(first, name, "CREATE TABLE t (v)"));
@@ -66,7 +66,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
     }
   };
 
-  await test.step("size, and what a full database still does", async () => {
+  await test.step("a size quota blocks growth but allows reads, deletes and drops", async () => {
     match(await quota(second, "greedy", "--size", "100KiB"), /greedy +100KiB +- +-/);
     mustBeDone(await execute(third, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
     await mustBeFull(cluster, "greedy", 102_400);
@@ -83,7 +83,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
     mustBeDone(await first.request("DELETE", "/v1/databases/doomed"));
   });
 
-  await test.step("a new leader knows them", async () => {
+  await test.step("a new leader enforces existing quotas", async () => {
     const old = await cluster.leader();
     await old.kill();
     await cluster.leader();
@@ -93,7 +93,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
     await cluster.ready();
   });
 
-  await test.step("rate of writes, which leaves reads alone", async () => {
+  await test.step("a write rate quota does not limit reads", async () => {
     await quota(first, "greedy", "--writes", "1/s");
     const write = (node: NodeProcess): Promise<Response> =>
       fetch(`${node.url}/v1/databases/greedy/execute`, {
@@ -119,7 +119,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
     await neighbourIsWell();
   });
 
-  await test.step("share of the executors", async () => {
+  await test.step("an executor share quota limits concurrent queries", async () => {
     await quota(first, "greedy", "--share", "1%");
     await eventually("the second of two queries hears why it has no turn", async () => {
       const long = query(first, "greedy", ENDLESS, 2_000);
@@ -134,7 +134,7 @@ Deno.test("who reaches a quota hears which and its value, whoever leads; neighbo
     });
   });
 
-  await test.step("none any more", async () => {
+  await test.step("removing the quotas lifts all limits", async () => {
     strictEqual((await quota(first, "greedy", "--remove")).includes("greedy"), false);
     for (let i = 0; i < 5; i++) mustBeDone(await execute(first, "greedy", KIB_200));
   });

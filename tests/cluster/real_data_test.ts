@@ -62,13 +62,13 @@ function assertSameContent(actual: DatabaseSync, expected: DatabaseSync): void {
   actual.exec("INSERT INTO city_search (city_search, rank) VALUES ('integrity-check', 1)");
 }
 
-Deno.test("the cities of the world: loaded, searched, joined, backed up, all as native SQLite has it", async (test) => {
+Deno.test("a database of world cities matches native SQLite after loading, querying and backing up", async (test) => {
   await using cluster = await ProcessCluster.start(3);
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   const file = `${cluster.folder}/cities.db`;
   strictEqual(writeCitiesDatabase(file), CITIES);
 
-  await test.step("load takes the file through any node and the whole of it is there", async () => {
+  await test.step("load imports the whole file through any node", async () => {
     const printed = await load(second.url, "cities", file);
     ok(/loaded into cities/.test(printed), printed);
     deepStrictEqual(await query(third, "cities", "SELECT count(*) FROM city"), [[CITIES]]);
@@ -83,7 +83,7 @@ Deno.test("the cities of the world: loaded, searched, joined, backed up, all as 
     }
   });
 
-  await test.step("joins, window functions, recursion and search answer as native SQLite does, on every node", async () => {
+  await test.step("joins, window functions, recursion and search match native SQLite on every node", async () => {
     for (const sql of QUERIES) {
       const expected = nativeRows(native, sql);
       ok(expected.length > 0, sql);
@@ -91,7 +91,7 @@ Deno.test("the cities of the world: loaded, searched, joined, backed up, all as 
     }
   });
 
-  await test.step("the backup of every node is the same, sound, and has the same content (promise 4)", async () => {
+  await test.step("all nodes' backups are identical, intact and complete (promise 4)", async () => {
     const backups = await Promise.all(cluster.nodes.map((node) => node.backup("cities")));
     for (const [i, backup] of backups.entries()) {
       strictEqual(Buffer.compare(backup, backups[0]!), 0, `node ${i + 1} has the same bytes`);
@@ -106,7 +106,7 @@ Deno.test("the cities of the world: loaded, searched, joined, backed up, all as 
     restored.close();
   });
 
-  await test.step("a script is loaded, too: built at once into a new database, in batches into one that has data", async () => {
+  await test.step("load imports a script in one step into a new database, and in batches into an existing one", async () => {
     const script = `${cluster.folder}/part.sql`;
     const rows = nativeRows(native, "SELECT id, name, population FROM city ORDER BY id LIMIT 2000");
     const inserts = rows.map(([id, name, population]) =>

@@ -7,7 +7,7 @@ async function recover(node: NodeProcess, ...flags: string[]): Promise<{ code: n
   return { code, printed: stdout + stderr };
 }
 
-Deno.test("One member of a lost cluster becomes a new one, which the old members cannot get into with what they have", async () => {
+Deno.test("recover turns one node into a new cluster that old members cannot join with their old data", async () => {
   await using cluster = await ProcessCluster.start(3);
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   await first.execute("CREATE TABLE t (n)");

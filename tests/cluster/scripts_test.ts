@@ -29,7 +29,7 @@ async function childRows(db: Database): Promise<number> {
   return Number((await db.first<{ n: number }>("SELECT count(*) AS n FROM child"))?.n);
 }
 
-Deno.test("a table that others refer to is rebuilt through any member, and no row is lost", async () => {
+Deno.test("a referenced table can be rebuilt through any node without losing rows", async () => {
   await using cluster = await ProcessCluster.start(3);
   const urls = cluster.nodes.map(({ url }) => url);
   for (const [number, url] of urls.entries()) {
@@ -131,7 +131,7 @@ class Scene implements AsyncDisposable {
 const rowsOf = async (db: Database, sql: string): Promise<unknown[]> =>
   (await db.query(sql, [], { rows: "arrays" })).rows;
 
-Deno.test("a script goes in whole by load, .read and standard input, into databases with tables and new ones", async (test) => {
+Deno.test("load, .read and standard input import a whole script into new and existing databases", async (test) => {
   await using scene = await Scene.start();
   const scripts: { name: string; sql: string; query: string; rows: unknown[][] }[] = [
     {
@@ -203,7 +203,7 @@ Deno.test("a script goes in whole by load, .read and standard input, into databa
   }
 });
 
-Deno.test("a script is read in UTF-8 and UTF-16, and refused in any other encoding", async () => {
+Deno.test("scripts are accepted in UTF-8 and UTF-16, and rejected in other encodings", async () => {
   await using scene = await Scene.start();
   const sql = "CREATE TABLE t (a);\r\nINSERT INTO t VALUES ('é');\r\n";
   const utf16 = new Uint8Array(Uint16Array.from(`\uFEFF${sql}`, (each) => each.charCodeAt(0)).buffer);
@@ -219,7 +219,7 @@ Deno.test("a script is read in UTF-8 and UTF-16, and refused in any other encodi
   }
 });
 
-Deno.test("a statement may have more than 4 MiB, and a dump more than a request", async () => {
+Deno.test("a statement can exceed 4 MiB, and a dump can exceed the request size limit", async () => {
   await using scene = await Scene.start();
   const mebi = 1024 * 1024;
   const rows = Array.from({ length: 5 }, (_, id) => `(${id}, '${"é".repeat(mebi)}')`);
@@ -241,7 +241,7 @@ Deno.test("a statement may have more than 4 MiB, and a dump more than a request"
   }
 });
 
-Deno.test("a shell transaction without foreign keys is refused when it breaks some", async () => {
+Deno.test("a shell transaction with foreign keys off is rejected if it violates one", async () => {
   await using scene = await Scene.start();
   const db = await scene.database("family", "empty");
   await db.batch(FAMILY);
@@ -254,7 +254,7 @@ Deno.test("a shell transaction without foreign keys is refused when it breaks so
   deepStrictEqual(await rowsOf(db, "SELECT count(*) FROM parent, child"), [[6]]);
 });
 
-Deno.test("load runs a script with VACUUM and full text with the permissions that the program has", async () => {
+Deno.test("load runs a script with VACUUM under the program's normal permissions", async () => {
   await using scene = await Scene.start();
   const file = `${scene.folder}/vacuum.sql`;
   await Deno.writeTextFile(file, "CREATE TABLE t (a);\nINSERT INTO t VALUES (1);\nVACUUM;\nANALYZE;\n");
@@ -267,7 +267,7 @@ Deno.test("load runs a script with VACUUM and full text with the permissions tha
 /** This release runs batches with foreign keys off, but does not check for violations afterward. */
 const OLDER_COMMIT = "d8f59a3de960a67902263e694d3df98a9c0d0be4";
 
-Deno.test("a leader of an older version does not ignore how a batch treats foreign keys", async (test) => {
+Deno.test("an older leader does not silently ignore a batch's foreign key option", async (test) => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-older-" }), []);
   const missing = await writeOlderProgram(OLDER_COMMIT, cluster.folder);
   await test.step({

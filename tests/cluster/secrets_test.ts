@@ -4,7 +4,7 @@ import { eventually, ProcessCluster } from "./process_cluster.ts";
 const OLD = "old-7be1c2f0-7be1c2f0-7be1c2f0-7be1";
 const NEW = "new-40d9a6e3-40d9a6e3-40d9a6e3-40d9";
 
-Deno.test("a cluster changes its secret node by node, and serves all the while", async (test) => {
+Deno.test("a cluster stays available while its secret is rotated node by node", async (test) => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
   const file = `${directory}/secret`;
   await Deno.writeTextFile(file, OLD);

@@ -36,7 +36,7 @@ Deno.test("the unit that `walraft service` prints runs a node", async (test) => 
   const { stdout: unit, stderr } = await walraft(["service", "--data", `${directory}/data`, ...addresses]);
   strictEqual(stderr, "");
 
-  await test.step("its command, until SIGTERM", async () => {
+  await test.step("the ExecStart command runs until SIGTERM", async () => {
     const [, command = ""] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
     const child = new Deno.Command("sh", { args: ["-c", `exec ${command}`], stdin: "null", stderr: "null" })
       .spawn();

@@ -28,7 +28,7 @@ async function openScene(): Promise<Scene> {
 const rowsOf = async (database: Database, sql: string) =>
   (await database.query(sql, [], { rows: "arrays" })).rows;
 
-Deno.test("CSV comes in from files and pipes, into new and old databases, all of it or nothing", async () => {
+Deno.test("CSV is imported atomically from files and pipes into new and existing databases", async () => {
   await using scene = await openScene();
   const people = "id;name;born;height\n1;Zoë;31.12.1990;1,75\n2;Ann;01.02.2000;\n";
   const file = `${scene.folder}/people.csv`;
@@ -99,7 +99,7 @@ INSERT INTO child VALUES (1, 1);
 INSERT INTO parent VALUES (1, 1);
 `;
 
-Deno.test("a database comes out as SQL that walraft and SQLite read as the same database", async () => {
+Deno.test("an SQL export recreates the same database in walraft and in SQLite", async () => {
   await using scene = await openScene();
   strictEqual((await walraft(["load", scene.url, "odd", "-"], { input: ODD })).code, 0);
   const { stdout: dump } = await walraft(["export", scene.url, "odd"]);
@@ -124,7 +124,7 @@ Deno.test("a database comes out as SQL that walraft and SQLite read as the same 
   deepStrictEqual(Object.values(native.prepare(check).get() ?? {}), expected);
 });
 
-Deno.test("rows of more than one answer come out whole, and a file is there whole or not at all", async () => {
+Deno.test("an export larger than one response is complete, and a failed export leaves no file", async () => {
   await using scene = await openScene();
   await scene.database("big").execute("CREATE TABLE t (id INTEGER PRIMARY KEY)");
   await scene.database("big").execute("INSERT INTO t VALUES (1)");
@@ -141,7 +141,7 @@ Deno.test("rows of more than one answer come out whole, and a file is there whol
   deepStrictEqual([...Deno.readDirSync(scene.folder)].filter(({ name }) => /none|partial/.test(name)), []);
 });
 
-Deno.test("tablePages() gives each row of a large table once, and stops with its reader", async () => {
+Deno.test("tablePages() yields each row of a large table once, and stops when its consumer does", async () => {
   await using scene = await openScene();
   const database = scene.database("paged");
   const rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 12000)";

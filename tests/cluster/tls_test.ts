@@ -109,7 +109,7 @@ async function useCommands(url: string, authority: TestAuthority, other: TestAut
   match((await ask(url.replace("https:", "http:"), {})).stderr, /this port requires TLS; use https:\/\//);
 }
 
-Deno.test("every protocol speaks TLS, and a certificate is changed while clients are served", async () => {
+Deno.test("every protocol supports TLS, and a certificate can be rotated without downtime", async () => {
   using authority = await TestAuthority.create();
   using other = await TestAuthority.create();
   await using cluster = await TlsCluster.three(authority);

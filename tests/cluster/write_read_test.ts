@@ -1,13 +1,13 @@
 import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 
-Deno.test("three nodes: write on every node, read at every level everywhere", async (test) => {
+Deno.test("every node of three accepts writes and serves reads at every level", async (test) => {
   await using cluster = await ProcessCluster.start(3);
   const [first] = cluster.nodes;
   const created = await first!.execute("CREATE TABLE log (id INTEGER PRIMARY KEY, node TEXT, note TEXT)");
   strictEqual(created.status, 200, JSON.stringify(created.body));
 
-  await test.step("any node takes a write, and any node serves it at level `index` (promise 5)", async () => {
+  await test.step("any node accepts a write, and any node returns it at level `index` (promise 5)", async () => {
     for (const node of cluster.nodes) {
       const wrote = await node.execute("INSERT INTO log (node) VALUES (?1) RETURNING id", [node.name]);
       strictEqual(wrote.status, 200, JSON.stringify(wrote.body));
@@ -24,7 +24,7 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
     }
   });
 
-  await test.step("linearizable is the default, stale is what a node has", async () => {
+  await test.step("reads are linearizable by default, and stale reads return the node's local state", async () => {
     for (const node of cluster.nodes) {
       const linearizable = await node.query("SELECT count(*) AS n FROM log", { rows: "objects" });
       deepStrictEqual([linearizable.body.level, linearizable.body.rows], ["linearizable", [{ n: 3 }]]);
@@ -35,7 +35,7 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
     }
   });
 
-  await test.step("values come back exactly", async () => {
+  await test.step("values round-trip exactly", async () => {
     await first!.execute("CREATE TABLE exact (v)");
     const values = [
       { int64: "9223372036854775807" },
@@ -71,7 +71,7 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
     deepStrictEqual(read.body.rows, [[0]]);
   });
 
-  await test.step("an idempotency key is good on any node and after a leader change (promise 5)", async () => {
+  await test.step("an idempotency key works on any node and after a leader change (promise 5)", async () => {
     const headers = { "idempotency-key": "order-17" };
     const sql = "INSERT INTO log (node) VALUES ('once') RETURNING id";
     const original = await cluster.nodes[0]!.execute(sql, [], headers);
@@ -89,7 +89,7 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
     strictEqual(other.body.error.code, "idempotency_mismatch");
   });
 
-  await test.step("what would break replication is refused and changes nothing", async () => {
+  await test.step("statements that would break replication are rejected and change nothing", async () => {
     for (
       const sql of [
         "ATTACH 'x.db' AS x",
@@ -128,7 +128,7 @@ Deno.test("three nodes: write on every node, read at every level everywhere", as
     notStrictEqual(gone.status, 200);
   });
 
-  await test.step("one bad query costs nothing else (promise 7)", async () => {
+  await test.step("an invalid query does not affect later requests (promise 7)", async () => {
     const terms = Array.from({ length: 4_000 }, () => "1").join("+");
     for (const node of cluster.nodes) {
       const bad = await node.query(`SELECT ${terms}`);

@@ -55,7 +55,7 @@ Deno.test("a blocking transaction can be found and canceled from any node withou
   strictEqual((await write).changes, 1);
   proceed();
   await heard;
-  strictEqual(runs, 1, "a client does not repeat what was cancelled");
+  strictEqual(runs, 1, "the client must not retry a canceled transaction");
   deepStrictEqual((await two.query("SELECT name FROM t")).rows, [{ name: "after" }]);
 
   const runner = /^(\S+) .* query +running +- +WITH RECURSIVE/m.exec(await activity(first))?.[1] ?? "none";

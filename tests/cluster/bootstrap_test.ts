@@ -14,7 +14,7 @@ Deno.test("three empty nodes with the same command line form one cluster that su
   await test.step("bootstrap waits for a missing node and names it", async () => {
     third.start();
     second.start();
-    await eventually("both wait for the first one", async () => {
+    await eventually("both nodes wait for the first node", async () => {
       const responses = await Promise.all([second, third].map((node) => node.request("GET", "/readyz")));
       return responses.every(({ status, body }) =>
         status === 503 && body.error.message.includes(`no response from ${addresses[0]};`)
@@ -57,7 +57,7 @@ Deno.test("three empty nodes with the same command line form one cluster that su
     }
     await cluster.ready();
     strictEqual((await third.execute("INSERT INTO t VALUES (1)")).status, 200);
-    await eventually("everybody knows the new addresses", async () => {
+    await eventually("all nodes know the new addresses", async () => {
       const seen = await Promise.all(cluster.nodes.map(clusterOf));
       return seen.every(({ cluster_id: id, members }) =>
         id === cluster_id && members.length === 3 &&
@@ -106,7 +106,7 @@ Deno.test("a node that fails to start or is unreachable at its advertised addres
         /another node/,
       ]] as const
     ) {
-      await eventually(`${node.name} says what is wrong`, async () => {
+      await eventually(`${node.name} reports the problem`, async () => {
         const { status, body } = await node.request("GET", "/readyz");
         return status === 503 && reason.test(body.error.message);
       });

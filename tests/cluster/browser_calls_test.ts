@@ -50,7 +50,7 @@ Deno.test("every node accepts requests from other nodes' consoles and enforces t
 
   await test.step("any node returns the traffic history of all nodes", async () => {
     const last = connect(urls[2]!, { token: FIRST, discover: false });
-    await eventually("a step with writes is over", async () => {
+    await eventually("a sampling interval with writes has ended", async () => {
       await admin.database("shop").execute("INSERT INTO item VALUES ('pen')");
       const { members } = await last.traffic();
       return members.length === 3 && members.some(({ writes }) => writes.rates.some((rate) => rate! > 0));
@@ -79,7 +79,7 @@ Deno.test("during an upgrade, 0.2 nodes are listed as unresponsive and the clien
   const directory = await Deno.makeTempDir({ prefix: "walraft-older-" });
   const missing = await writeOlderProgram(RELEASES[2]!, directory);
   await test.step({
-    name: missing ?? "with one member of 0.2",
+    name: missing ?? "with one 0.2 node",
     ignore: missing !== undefined,
     fn: async () => {
       await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);

@@ -25,7 +25,7 @@ Deno.test("a call runs exactly once across a failover, and can be listed and can
   const shop = db.module("shop");
 
   const counting = rejects(shop.count!(), { code: "cancelled", message: /another client cancelled it/ });
-  await eventually("the call is cancelled on another member", async () => {
+  await eventually("the call is canceled from another node", async () => {
     const { entries: [entry] } = await db.activity();
     if (entry?.state !== "running") return false;
     match(entry.sql, /^CALL shop\.count/);
@@ -41,10 +41,10 @@ Deno.test("a call runs exactly once across a failover, and can be listed and can
       results.set(name, await shop.buy!(name));
     }
   }));
-  await eventually("they buy", () => Promise.resolve(results.size > 8));
+  await eventually("purchases succeed", () => Promise.resolve(results.size > 8));
   await (await cluster.leader()).kill();
   const before = results.size;
-  await eventually("they go on to buy", () => Promise.resolve(results.size > before + 8));
+  await eventually("purchases resume", () => Promise.resolve(results.size > before + 8));
   isOver = true;
   await buyers;
 

@@ -54,9 +54,9 @@ Deno.test("large requests and unread responses stay within the memory budgets on
   };
   const stmt = { sql: "SELECT length(?)", args: [{ type: "text", value: LARGE }] };
   const pipeline = (stmt: object) => ({ requests: [{ type: "execute", stmt }] });
-  await check("http: answers", post("query", { sql: LONG_RESPONSE }));
+  await check("http: responses", post("query", { sql: LONG_RESPONSE }));
   await check("http: requests", post("query", { sql: stmt.sql, params: [LARGE] }));
-  await check("libsql: answers", post("v3/pipeline", pipeline({ sql: LONG_RESPONSE })));
+  await check("libsql: responses", post("v3/pipeline", pipeline({ sql: LONG_RESPONSE })));
   await check("libsql: requests", post("v3/pipeline", pipeline(stmt)));
   await check("libsql: requests over a WebSocket", async (node) => {
     const socket = new WebSocket(`${node.url.replace("http", "ws")}/v1/databases/main/`, "hrana3");
@@ -68,19 +68,19 @@ Deno.test("large requests and unread responses stay within the memory budgets on
     for (let id = 1; id < 4; id++) ask(id, { type: "execute", stream_id: 1, stmt });
     return socket;
   });
-  await check("line: answers", async () => {
+  await check("line: responses", async () => {
     const socket = await Deno.connect({ hostname: "127.0.0.1", port: ports.line });
     await sendAll(socket, encoder.encode(`Query: ${LONG_RESPONSE};\r\n\r\n`));
     return socket;
   });
-  await check("dqlite: answers", async () => {
+  await check("dqlite: responses", async () => {
     const client = await WireClient.connect(ports.dqlite);
     await client.ask({ kind: "open", name: "main", flags: 0, vfs: "" });
     const query = { kind: "query_sql", schema: 0, databaseId: 0, sql: LONG_RESPONSE } as const;
     await client.send({ ...query, parameters: tupleOf([]) });
     return client;
   });
-  await check("mysql: answers", async () => {
+  await check("mysql: responses", async () => {
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
     await client.send(commandOf(Command.query, encoder.encode(LONG_RESPONSE)));

@@ -25,7 +25,7 @@ async function backupOf(node: NodeProcess, database: string): Promise<Backup> {
  */
 async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Promise<Backup[]> {
   let backups: Backup[] = [];
-  await eventually(`all nodes give a backup of ${database} at one index`, async () => {
+  await eventually(`all nodes return a backup of ${database} at the same index`, async () => {
     backups = await Promise.all(cluster.nodes.map((node) => backupOf(node, database)));
     return new Set(backups.map(({ index }) => index)).size === 1;
   });
@@ -72,9 +72,7 @@ export async function checkCluster(cluster: ProcessCluster, model: CrashModel): 
       if (Buffer.compare(first.bytes, other.bytes) === 0) continue;
       await Deno.writeFile(`${cluster.folder}/${database}.backup-${i + 2}.db`, other.bytes);
       fail(
-        `${database}: node-1 and node-${
-          i + 2
-        } hold other bytes at index ${first.index}; see the backups there`,
+        `${database}: node-1 and node-${i + 2} differ at index ${first.index}; compare the saved backups`,
       );
     }
     const problems = model.compare(database, readContent(path));

@@ -167,7 +167,7 @@ export class CrashConnection {
     const answer = await this.#untilDefinite(call.send, call.key);
     if (!answer.replayed || answer.rows !== call.rows) {
       throw new CrashViolation(
-        `Key ${call.key} was answered ${call.rows}; repeated it is answered ${answer.rows} (replayed: ${answer.replayed})`,
+        `Key ${call.key} first returned ${call.rows}, but its retry returned ${answer.rows} (replayed: ${answer.replayed})`,
       );
     }
     this.replayCount++;
@@ -185,7 +185,7 @@ export class CrashConnection {
       );
       if ((row?.n ?? -1) < expected) {
         throw new CrashViolation(
-          `${database}/${name}: ${expected} was acknowledged, a later read gives ${row?.n}`,
+          `${database}/${name}: ${expected} was acknowledged, but a later read returned ${row?.n}`,
         );
       }
     });
@@ -294,7 +294,7 @@ function isPassing(error: unknown): error is WalraftError {
 function violation(what: string, error: unknown): CrashViolation {
   if (error instanceof CrashViolation) return error;
   const said = isWalraftError(error) ? `${error.code}: ${error.message}` : String(error);
-  return new CrashViolation(`Unexpected answer to ${what}: ${said}`, { cause: error });
+  return new CrashViolation(`Unexpected response to ${what}: ${said}`, { cause: error });
 }
 
 function insertStatements({ id, size }: Group): SqlStatement[] {

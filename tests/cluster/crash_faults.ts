@@ -85,7 +85,7 @@ export class CrashFaults {
     for (const node of this.#cluster.nodes) {
       if (!node.endedByItself) continue;
       node.printed.then((printed) =>
-        this.#load.fail(new Error(`${node.name} ended by itself; it printed:\n${printed}`))
+        this.#load.fail(new Error(`${node.name} exited unexpectedly; its output:\n${printed}`))
       );
     }
   }

@@ -121,7 +121,7 @@ export class CrashLoad {
       const still = target - this.acknowledged;
       this.fail(
         new Error(
-          `The cluster does not serve: ${still} of ${count} writes missing after ${PROGRESS_MS_MAX} ms`,
+          `The cluster is unavailable: ${still} of ${count} writes missing after ${PROGRESS_MS_MAX} ms`,
         ),
       );
     }, PROGRESS_MS_MAX);

@@ -102,7 +102,7 @@ export class CrashModel {
     const problems = [...this.#compareRows(database, content), ...this.#compareCounters(database, content)];
     const expected = ACCOUNT_COUNT * ACCOUNT_START;
     if (content.accountsTotal !== expected) {
-      problems.push(`${database}: accounts hold ${content.accountsTotal} together instead of ${expected}`);
+      problems.push(`${database}: account balances total ${content.accountsTotal} instead of ${expected}`);
     }
     const more = problems.length - PROBLEMS_LISTED_MAX;
     return more > 0 ? [...problems.slice(0, PROBLEMS_LISTED_MAX), `and ${more} more`] : problems;
@@ -113,7 +113,7 @@ export class CrashModel {
     const found = new Map<number, number[]>();
     for (const { group, place, value } of content.rows) {
       if (value !== rowValue(group, place)) {
-        problems.push(`${database}: row ${group}.${place} has another value`);
+        problems.push(`${database}: row ${group}.${place} has the wrong value`);
       }
       const places = found.get(group);
       if (places === undefined) found.set(group, [place]);
@@ -127,7 +127,7 @@ export class CrashModel {
       if (problem !== undefined) problems.push(`${database}: ${problem}`);
       else settle(group, places.length > 0);
     }
-    for (const group of found.keys()) problems.push(`${database}: group ${group} comes from nowhere`);
+    for (const group of found.keys()) problems.push(`${database}: group ${group} was never inserted`);
     return problems;
   }
 
@@ -167,17 +167,17 @@ function groupProblem(group: Group, places: readonly number[]): string | undefin
     group.removal ?? "never asked"
   })`;
   const distinct = new Set(places);
-  if (distinct.size !== places.length) return `${said} has rows twice: ${places}`;
+  if (distinct.size !== places.length) return `${said} has duplicate rows: ${places}`;
   if (places.length !== 0 && places.length !== group.size) return `${said} is torn: ${places}`;
   if (places.some((place) => place < 0 || place >= group.size)) {
-    return `${said} has foreign places: ${places}`;
+    return `${said} has out-of-range positions: ${places}`;
   }
   const isPresent = places.length > 0;
   const mustBePresent = group.insert === "done" &&
     (group.removal === undefined || group.removal === "refused");
   const mustBeAbsent = group.insert === "refused" || group.removal === "done";
   if (mustBePresent && !isPresent) return `${said} is lost`;
-  if (mustBeAbsent && isPresent) return `${said} is there`;
+  if (mustBeAbsent && isPresent) return `${said} should not exist`;
   return undefined;
 }
 

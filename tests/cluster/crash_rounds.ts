@@ -117,8 +117,8 @@ class CrashRun {
     this.#checks++;
     const { done, refused, unknown } = this.#model.tally;
     this.#options.print(
-      `round ${Math.min(this.#round, this.#options.rounds)}: right after ${this.#faults.kills} kills; ` +
-        `writes: ${done} done, ${unknown} unknown, ${refused} refused`,
+      `round ${Math.min(this.#round, this.#options.rounds)}: consistent after ${this.#faults.kills} kills; ` +
+        `writes: ${done} done, ${unknown} unknown, ${refused} rejected`,
     );
   }
 
@@ -143,9 +143,9 @@ class CrashRun {
     const said = cause instanceof Error ? cause.message : String(cause);
     return new Error(
       `Crash test with seed ${seed} failed in round ${this.#round} of ${rounds}: ${said}\n` +
-        `plan of the round: ${JSON.stringify(this.#plan)}\n` +
-        `data folders and logs of the nodes: ${this.#cluster.folder}\n` +
-        `again: deno task crash --rounds ${rounds} --seed ${seed}`,
+        `round plan: ${JSON.stringify(this.#plan)}\n` +
+        `data directories and server logs: ${this.#cluster.folder}\n` +
+        `to reproduce: deno task crash --rounds ${rounds} --seed ${seed}`,
       { cause },
     );
   }

@@ -48,12 +48,12 @@ Deno.test("long statements do not block other databases, and their executors exi
     strictEqual((await ask(node, "quick", "execute", { sql: "INSERT INTO t VALUES (1)" })).status, 200);
     strictEqual(await count(node, "quick"), i);
   }
-  strictEqual(ended, 0, "they waited for a long statement");
+  strictEqual(ended, 0, "the short statements waited for a long one");
   const executors = executorsOf(node);
   ok(executors.length > 5);
   await node.kill();
   await Promise.all(long);
-  await eventually("its executors have ended", () => Promise.resolve(!executors.some(isRunning)));
+  await eventually("the node's executors have exited", () => Promise.resolve(!executors.some(isRunning)));
 });
 
 Deno.test("an unresponsive executor is killed when its statement times out (promise 7)", async () => {
@@ -80,7 +80,7 @@ Deno.test("kill -9 of all executors fails only the statements that they were run
     for (const processId of executorsOf(node)) Deno.kill(processId, "SIGKILL");
     strictEqual((await running).body.error.code, "engine_failed");
     // A query sent right after the kill may also be assigned to a dead executor.
-    await eventually("queries are answered", async () => {
+    await eventually("queries succeed", async () => {
       return (await ask(node, "main", "query", { sql: "SELECT 1" })).status === 200;
     });
     strictEqual(await count(node, "main"), round);
@@ -121,7 +121,7 @@ Deno.test("a statement that crashes executors affects no other, and all nodes re
   });
   await Promise.all([persistent, ...innocents]);
   for (const node of cluster.nodes) {
-    await eventually(`${node.name} refuses it`, async () => {
+    await eventually(`${node.name} rejects the statement`, async () => {
       return /has ended/.test((await query(node, DEADLY, 300)).body.error.message);
     });
     const { stdout } = await walraft(["status", node.url]);

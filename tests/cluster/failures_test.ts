@@ -69,10 +69,12 @@ async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
         fail(`${value} was acknowledged; ${node.name} has it ${counts.get(value) ?? 0} times`);
       }
     }
-    for (const value of tally.refused) ok(!counts.has(value), `${value} was refused, ${node.name} has it`);
+    for (const value of tally.refused) {
+      ok(!counts.has(value), `${value} was rejected, but ${node.name} has it`);
+    }
     for (const [value, count] of counts) {
-      ok(count === 1, `${value} is there ${count} times`);
-      ok(tally.acknowledged.has(value) || tally.unknown.has(value), `${value} comes from nowhere`);
+      ok(count === 1, `${value} appears ${count} times`);
+      ok(tally.acknowledged.has(value) || tally.unknown.has(value), `${value} was never written`);
     }
     files.push(await node.backup());
   }
@@ -203,7 +205,7 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     // The leader can still connect to the others, but not the reverse. A one-way partition is the harder
     // case.
     proxies[cluster.nodes.indexOf(leader)]!.cut();
-    await eventually("the others elect a leader of their own", async () => {
+    await eventually("the other nodes elect a new leader", async () => {
       for (const node of cluster.nodes) {
         if (node === leader) continue;
         const { body } = await node.request("GET", "/v1/cluster");
@@ -216,7 +218,10 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     for (const proxy of proxies) proxy.heal();
     // /readyz is not enough: for a few seconds the old leader's data is fresh enough to pass it before
     // reconnecting.
-    await eventually("it answers again", async () => (await leader.query("SELECT 1")).status === 200);
+    await eventually(
+      "the old leader serves queries again",
+      async () => (await leader.query("SELECT 1")).status === 200,
+    );
     await cluster.ready();
     const tally = await writers.stop();
     await checkAll(cluster, tally);

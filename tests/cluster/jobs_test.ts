@@ -25,7 +25,10 @@ Deno.test("every job runs exactly once while leaders are killed", async () => {
     return ids;
   })();
   for (let kill = 1; kill <= KILLS; kill++) {
-    await eventually("the workers go on", () => Promise.resolve(runs.size >= kill * JOBS / (KILLS + 1)));
+    await eventually(
+      "the workers make progress",
+      () => Promise.resolve(runs.size >= kill * JOBS / (KILLS + 1)),
+    );
     const leader = await cluster.leader();
     await leader.kill();
     leader.start();

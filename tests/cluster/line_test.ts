@@ -48,7 +48,7 @@ async function* responsesOf(socket: Deno.TcpConn): AsyncGenerator<Response> {
       text = text.slice(end);
     }
   }
-  equal(text, "", "behind the last answer there is nothing");
+  equal(text, "", "unexpected data after the last response");
 }
 
 Deno.test("the line protocol supports pipelining, half-closed connections and read-your-writes on any node", async () => {
@@ -127,7 +127,7 @@ Deno.test("line protocol responses stay in order across a failover, and keyed re
     for await (const { status, headers, body } of responsesOf(socket)) {
       const i = left[at++]!;
       if (status === "200 OK") {
-        equal(body, `i\n${i}\n`, "the answer is that of the request");
+        equal(body, `i\n${i}\n`, "the response must match the request");
       } else {
         match(headers["retry"] ?? "", /^(safe|with_key)$/, `${status}: ${body}`);
         failed.push(i);
@@ -137,7 +137,7 @@ Deno.test("line protocol responses stay in order across a failover, and keyed re
         await leader.kill();
       }
     }
-    equal(at, left.length, "every request is answered");
+    equal(at, left.length, "every request must get a response");
     left = failed;
   }
   const [count] = await nc(port, "Query: SELECT count(*), count(DISTINCT i) FROM n\n\n");

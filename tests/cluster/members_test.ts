@@ -24,7 +24,7 @@ async function memberOf(cluster: ProcessCluster, node: NodeProcess): Promise<Mem
 }
 
 async function knownMember(cluster: ProcessCluster, node: NodeProcess): Promise<Member> {
-  return await memberOf(cluster, node) ?? fail(`${node.name} is no member`);
+  return await memberOf(cluster, node) ?? fail(`${node.name} is not a member`);
 }
 
 /** Writes one row after another through the given node until stopped; every row must be acknowledged. */
@@ -55,7 +55,7 @@ class Writer {
   /** Waits until this writer has written `count` more rows; ends early when a write failed. */
   async writes(count: number): Promise<void> {
     const target = this.#acknowledged.length + count;
-    await eventually("writes go on", () => {
+    await eventually("more writes succeed", () => {
       return Promise.resolve(this.#failure !== undefined || this.#acknowledged.length >= target);
     });
     if (this.#failure !== undefined) throw this.#failure;
@@ -273,14 +273,17 @@ Deno.test("a misconfigured node exits with an explanation", async (test) => {
     const member = cluster.addNode();
     member.extra.push("--role", "stand_by");
     member.start();
-    await eventually("it is a member", async () => (await member.request("GET", "/readyz")).status === 200);
+    await eventually(
+      "the node has joined",
+      async () => (await member.request("GET", "/readyz")).status === 200,
+    );
     await member.stop();
     member.extra.splice(0, 2, "--cluster-secret", WRONG_SECRET);
     member.start();
     const line =
       `trouble: member 2 (127.0.0.1:${member.httpPort}) cannot participate because its cluster secret or certificate ` +
       "was rejected; see its server log for details\n";
-    await eventually("status names it", async () => {
+    await eventually("status names the member", async () => {
       for (const { url } of [first, member]) {
         const context = capturedContext();
         await runStatus({ urls: [url], token: undefined, timeoutMs: 10_000 }, context);

@@ -105,7 +105,7 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
   const missing = await writeOlderProgram(commit, cluster.folder);
   await test.step({
     name: missing === undefined
-      ? "and names what to give instead"
+      ? "and warnings name the options to use instead"
       : `skipped without the history: ${missing}`,
     ignore: missing !== undefined,
     fn: async () => {
@@ -140,7 +140,7 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
       await mustWarn(node);
       Deno.removeSync(`${node.dataDirectory}/options-as-in-0.1`);
       node.start();
-      equal((await node.ended()).code, 2, "without the mark the node insists");
+      equal((await node.ended()).code, 2, "without the marker file, the node must reject the old options");
     },
   });
 });

@@ -62,7 +62,7 @@ Deno.test("activity lists a running procedure, which can be canceled in JavaScri
   for (const procedure of ["both", "sql"]) {
     const running = ask(node, "execute", `CALL m.${procedure}()`, { timeout_ms: 60_000 });
     let id = "";
-    await eventually(`${procedure} is seen`, async () => {
+    await eventually(`activity lists ${procedure}`, async () => {
       const { body } = await node.request("GET", "/v1/databases/main/activity");
       const found = body.activity.find(({ sql, state }: { sql: string; state: string }) =>
         sql.includes(procedure) && state === "running"

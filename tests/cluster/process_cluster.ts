@@ -76,7 +76,7 @@ export class NodeProcess {
   }
 
   get processId(): number {
-    return this.#child?.pid ?? fail(`${this.name} does not run`);
+    return this.#child?.pid ?? fail(`${this.name} is not running`);
   }
 
   start(): void {
@@ -145,7 +145,7 @@ export class NodeProcess {
    * test.
    */
   async ended(): Promise<{ code: number; output: string }> {
-    const child = this.#child ?? fail(`${this.name} does not run`);
+    const child = this.#child ?? fail(`${this.name} is not running`);
     let isLate = false;
     const timer = setTimeout(() => {
       isLate = true;
@@ -156,7 +156,7 @@ export class NodeProcess {
     this.#child = undefined;
     if (this.#endsWithParent) await child.stdin.close().catch(() => {});
     const output = await this.#output;
-    if (isLate) fail(`${this.name} did not end by itself; it printed: ${output}`);
+    if (isLate) fail(`${this.name} did not exit; its output: ${output}`);
     return { code, output };
   }
 
@@ -280,7 +280,7 @@ export class ProcessCluster {
   /** Waits for a running node to report that it is the leader, and returns it. */
   async leader(): Promise<NodeProcess> {
     let found: NodeProcess | undefined;
-    await eventually("somebody leads", async () => {
+    await eventually("a leader is elected", async () => {
       for (const node of this.running) {
         const { body } = await node.request("GET", "/v1/cluster");
         if (body.role === "leader") {

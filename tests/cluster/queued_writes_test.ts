@@ -56,7 +56,10 @@ Deno.test("every node reports a queued write's failure, and invalid queued write
   await db.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");
   await db.queue(["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (1)"], { idempotencyKey: "twice" });
   for (const node of cluster.nodes) {
-    await eventually("it has failed", async () => (await outcome(node, "twice")).body.outcome === "failed");
+    await eventually(
+      "the write has failed",
+      async () => (await outcome(node, "twice")).body.outcome === "failed",
+    );
     const { body } = await outcome(node, "twice");
     deepStrictEqual([body.error.code, body.error.statement_index], ["constraint_failed", 1]);
     strictEqual((await outcome(node, "other")).body.outcome, "not_done");
@@ -80,5 +83,5 @@ Deno.test("every node reports a queued write's failure, and invalid queued write
   );
   // After a failure, a retry with the same key is a new attempt.
   await db.queue(["INSERT INTO t VALUES (2)"], { idempotencyKey: "twice" });
-  await eventually("it is done", async () => (await db.outcome("twice")).state === "committed");
+  await eventually("the write has committed", async () => (await db.outcome("twice")).state === "committed");
 });

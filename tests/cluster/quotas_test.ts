@@ -121,7 +121,7 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
 
   await test.step("an executor share quota limits concurrent queries", async () => {
     await quota(first, "greedy", "--share", "1%");
-    await eventually("the second of two queries hears why it has no turn", async () => {
+    await eventually("the second query fails with the quota's name", async () => {
       const long = query(first, "greedy", ENDLESS, 2_000);
       const { status, body } = await query(first, "greedy", ENDLESS, 200);
       await neighbourIsWell();

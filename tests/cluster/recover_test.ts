@@ -25,13 +25,13 @@ Deno.test("recover turns one node into a new cluster that old members cannot joi
 
   second.start();
   await eventually(
-    "the new cluster writes",
+    "the new cluster accepts writes",
     async () => (await second.execute("INSERT INTO t VALUES (9)")).status === 200,
   );
   // An old member is rejected with its old data directory, but can join with an empty one.
   first.start();
   await eventually(
-    "the old member has tried",
+    "the old member has started",
     async () => (await first.request("GET", "/v1/cluster")).status === 200,
   );
   await Deno.remove(third.dataDirectory, { recursive: true });

@@ -36,11 +36,11 @@ Deno.test("a referenced table can be rebuilt through any node without losing row
     const db = connect(url, { database: `file${number}`, discover: false });
     strictEqual(await db.migrate([FAMILY, REBUILD]), 2);
     strictEqual(await db.migrate([FAMILY, REBUILD]), 0);
-    strictEqual(await childRows(db), 3, "a migration that is a file");
+    strictEqual(await childRows(db), 3, "after a migration file");
 
     const statements = REBUILD.split("--> statement-breakpoint").slice(1, -1);
     await db.batch(statements, { foreignKeys: "off" });
-    strictEqual(await childRows(db), 3, "a batch that says so");
+    strictEqual(await childRows(db), 3, "after a batch with foreignKeys: off");
 
     const lossy = statements.map((sql) => sql.replace("FROM `parent`", "FROM `parent` WHERE id = 1"));
     const isRejected = (error: unknown) => {
@@ -156,7 +156,7 @@ Deno.test("load, .read and standard input import a whole script into new and exi
       rows: [[3]],
     },
     {
-      name: "a dump of sqlite3 with AUTOINCREMENT, full text and settings of a file",
+      name: "a sqlite3 dump with AUTOINCREMENT, full-text search and file PRAGMAs",
       sql: `PRAGMA foreign_keys=OFF;
         PRAGMA page_size=4096; PRAGMA encoding="UTF-8"; PRAGMA journal_mode=DELETE;
         BEGIN TRANSACTION;
@@ -271,7 +271,9 @@ Deno.test("an older leader does not silently ignore a batch's foreign key option
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-older-" }), []);
   const missing = await writeOlderProgram(OLDER_COMMIT, cluster.folder);
   await test.step({
-    name: missing === undefined ? "it refuses what it cannot do" : `skipped without the history: ${missing}`,
+    name: missing === undefined
+      ? "unsupported options are rejected"
+      : `skipped without the history: ${missing}`,
     ignore: missing !== undefined,
     fn: async () => {
       const [leader, member] = [cluster.addNode(), cluster.addNode()];

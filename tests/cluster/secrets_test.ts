@@ -23,7 +23,7 @@ Deno.test("a cluster stays available while its secret is rotated node by node", 
     }
   };
   for (const secrets of [`${NEW}\n${OLD}\n`, `${NEW}\n`]) {
-    await test.step(secrets.includes(OLD) ? "both secrets" : "the new one alone", async () => {
+    await test.step(secrets.includes(OLD) ? "both secrets" : "only the new secret", async () => {
       await Deno.writeTextFile(file, secrets);
       for (const node of cluster.nodes) {
         await node.stop();

@@ -42,14 +42,14 @@ Deno.test("the unit that `walraft service` prints runs a node", async (test) => 
       .spawn();
     await eventually("the node is ready", () => isReady(url));
     child.kill("SIGTERM");
-    strictEqual((await child.status).code, 0, "systemd would start it again");
+    strictEqual((await child.status).code, 0, "a nonzero exit code would make systemd restart the node");
   });
 
   const isThere = await hasSystemd();
   await test.step({
     name: isThere
-      ? "systemd starts it, and again after a crash"
-      : "skipped: systemd does not rule this machine, or not for us",
+      ? "systemd starts the node and restarts it after a crash"
+      : "skipped: requires systemd and root",
     ignore: !isThere,
     fn: async () => {
       const name = `walraft-test-${port}.service`;

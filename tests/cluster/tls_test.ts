@@ -132,10 +132,14 @@ Deno.test("every protocol supports TLS, and a certificate can be rotated without
   await Deno.copyFile(next.key, node.extra[node.extra.indexOf("--tls-key") + 1]!);
   await Deno.copyFile(next.certificate, node.extra[node.extra.indexOf("--tls-cert") + 1]!);
   node.authority = other.text;
-  await eventually("the node shows its new certificate", async () => {
+  await eventually("the node presents its new certificate", async () => {
     return (await node.request("GET", "/livez")).status === 200;
   });
   await rejects(hello(node.url, authority.text), /certificate|issuer/i);
-  deepStrictEqual(await dqlite.values("SELECT text FROM note"), [["over https"]], "old connections stay");
+  deepStrictEqual(
+    await dqlite.values("SELECT text FROM note"),
+    [["over https"]],
+    "existing connections must stay open",
+  );
   dqlite.close();
 });

@@ -50,7 +50,7 @@ function fromEachRelease(
       for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();
       await test.step({
         name: missing === undefined
-          ? "nothing is lost or doubled"
+          ? "no write is lost or duplicated"
           : `skipped without the history: ${missing}`,
         ignore: missing !== undefined,
         fn: () => body(cluster, `${directory}/main.ts`, commit === FIRST_RELEASE),
@@ -59,7 +59,7 @@ function fromEachRelease(
   }
 }
 
-fromEachRelease("nodes change their version one by one under load, and back", FLAGS, upgradeAndReturn);
+fromEachRelease("rolling upgrade and downgrade under load", FLAGS, upgradeAndReturn);
 
 async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirst: boolean): Promise<void> {
   const older: Version = { program, flags: [] };
@@ -85,7 +85,7 @@ async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirs
       // This database is not written again until after the downgrade.
       if (next === present) await writeOnce(cluster, "resting", false);
     }
-    ok(load.readCount > 0 && load.replayCount > 0, "the load has read nothing or repeated nothing");
+    ok(load.readCount > 0 && load.replayCount > 0, "the workload made no reads or no retries");
     await writeOnce(cluster, "resting", true);
   } finally {
     await load.stop();
@@ -138,7 +138,7 @@ async function writeOnce(cluster: ProcessCluster, database: string, isDone: bool
 const FLAGS_WITHOUT_SECRET = FLAGS.slice(1);
 
 fromEachRelease(
-  "all nodes at once, after kill -9 and a lost disk, and back",
+  "simultaneous upgrade and downgrade after kill -9 and a lost disk",
   FLAGS_WITHOUT_SECRET,
   async (cluster, program, isFirst) => {
     await startAll(cluster, program);
@@ -204,7 +204,7 @@ async function checkUtf16(cluster: ProcessCluster, name: string): Promise<void> 
 }
 
 fromEachRelease(
-  "procedures wait for the last member, and keep the release off as long as one is stored",
+  "procedures require all nodes to be upgraded, and block a downgrade while stored",
   FLAGS_WITHOUT_SECRET,
   async (cluster, program) => {
     const [first, second, last] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
@@ -231,7 +231,7 @@ fromEachRelease(
     last.program = program;
     last.start();
     const { code, output } = await last.ended();
-    ok(code !== 0, "the release has opened data that it does not know");
+    ok(code !== 0, "the older release opened data that it does not support");
     match(output, /node\.json: it has version 2; start this node with the newer walraft/);
     await startAll(cluster, PRESENT_PROGRAM, [last]);
     strictEqual(await call("remove", `{"name":"shop"}`), "done");
@@ -256,7 +256,7 @@ async function haveVersion(cluster: ProcessCluster, version: number): Promise<vo
 }
 
 fromEachRelease(
-  "a rollback waits for the last member, keeps the release off, and leaves a way back",
+  "a rollback requires all nodes to be upgraded, and blocks a downgrade only temporarily",
   [...FLAGS_WITHOUT_SECRET, "--retain=1h"],
   async (cluster, program) => {
     const [first, second, last] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];

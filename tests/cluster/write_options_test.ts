@@ -30,7 +30,7 @@ async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
 }
 
 for (const commit of RELEASES_TO_0_2) {
-  Deno.test(`options of a write beside members of ${commit.slice(0, 7)}`, async (test) => {
+  Deno.test(`write options in a cluster with ${commit.slice(0, 7)} nodes`, async (test) => {
     const directory = await Deno.makeTempDir({ prefix: "walraft-options-" });
     await using cluster = new ProcessCluster(directory, FLAGS);
     const missing = await writeOlderProgram(commit, directory);
@@ -39,7 +39,7 @@ for (const commit of RELEASES_TO_0_2) {
     present.program = PRESENT_PROGRAM;
     await test.step({
       name: missing === undefined
-        ? "nothing is done without its option"
+        ? "no option is silently ignored"
         : `skipped without the history: ${missing}`,
       ignore: missing !== undefined,
       fn: () => mustRespectOptions(cluster, older, present),

@@ -1,4 +1,7 @@
-/** A real node and a real store, with a way between them that fails as ways to stores do. Writes go on, and the archive catches up. */
+/**
+ * Injects network and storage faults between a real node and MinIO. Writes must continue, and the archive
+ * must catch up.
+ */
 import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../net/client/mod.ts";
@@ -15,7 +18,7 @@ const rejection = (status: string, code: string): Uint8Array => {
   );
 };
 
-/** Passes bytes on to the store. Its faults strike writes of files. */
+/** A TCP proxy to the object store that injects faults into LTX file uploads. */
 class FaultyWay implements Disposable {
   fault: Fault = "none";
   struckCount = 0;
@@ -52,7 +55,7 @@ class FaultyWay implements Disposable {
           const head = new TextDecoder("latin1").decode(bytes.subarray(0, 200));
           if (!/^[A-Z]+ \//.test(head)) return Promise.resolve(bytes);
           fault = /^PUT \S+\.ltx/.test(head) ? this.fault : "none";
-          // The store is asked for something that it does not do, and its answer is replaced.
+          // Alter the object name so that the store rejects the upload. Its response is replaced below.
           if (fault === "503" || fault === "full") bytes[head.indexOf(".ltx") + 1] = "X".charCodeAt(0);
           return Promise.resolve(bytes);
         }),
@@ -65,7 +68,7 @@ class FaultyWay implements Disposable {
         }),
       ]);
     } catch {
-      // Either end has gone.
+      // One side disconnected.
     }
     for (const end of ends) this.#close(end);
   }
@@ -75,7 +78,7 @@ class FaultyWay implements Disposable {
     try {
       end.close();
     } catch {
-      // Its stream has closed it.
+      // The connection's stream already closed it.
     }
   }
 

@@ -1,4 +1,4 @@
-/** What stock `litestream replicate` has written comes into a cluster, which then continues the archive. */
+/** Imports archives written by stock `litestream replicate` into a cluster, which then continues them. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
@@ -17,7 +17,7 @@ import {
 
 interface Place {
   readonly url: string;
-  /** What Litestream calls a place below it. */
+  /** Returns Litestream's replica URL for a path below `url`. */
   readonly replica: (path: string) => string;
   readonly environment: Readonly<Record<string, string>>;
 }

@@ -1,4 +1,4 @@
-/** Stock `litestream restore` gives back what a cluster of real processes has archived, byte for byte. */
+/** Checks that stock `litestream restore` reproduces a real cluster's archived databases byte for byte. */
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { findNewest } from "../../core/archive/write/newest_file.ts";
@@ -12,15 +12,15 @@ import { isLitestreamMissing, litestream } from "../support/litestream.ts";
 import { isMinioMissing, Minio } from "../support/minio.ts";
 
 interface Place {
-  /** For `--archive`. */
+  /** The value of `--archive`. */
   readonly archive: string;
-  /** What Litestream calls the archive of the database `main`. */
+  /** Litestream's replica URL for the database `main`. */
   readonly replica: string;
   readonly store: ObjectStore;
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** A moment, and an entry that the archive had then. */
+/** A timestamp, and a log index that had been archived by then. */
 interface PointInTime {
   readonly time: string;
   readonly index: number;
@@ -29,7 +29,7 @@ interface PointInTime {
 const CLIENTS = 3;
 const POINTS_IN_TIME = 3;
 
-/** Writes whatever comes until it is aborted; a leader that dies takes some writes along. */
+/** Writes until aborted. Errors are ignored, because some writes fail when the leader is killed. */
 async function load(cluster: ProcessCluster, signal: AbortSignal): Promise<void> {
   const database = connect(cluster.nodes.map(({ url }) => url)).database("main");
   await Promise.all(Array.from({ length: CLIENTS }, async (_, client) => {
@@ -43,7 +43,7 @@ async function load(cluster: ProcessCluster, signal: AbortSignal): Promise<void>
   }));
 }
 
-/** Waits until the archive has what was written before, and names the moment. */
+/** Waits until all earlier writes are archived, and returns that point in time. */
 async function nextRunTime(cluster: ProcessCluster, store: ObjectStore): Promise<PointInTime> {
   const leader = await cluster.leader();
   const { body } = await leader.execute("INSERT INTO item (value) VALUES ('a moment')");
@@ -77,7 +77,7 @@ async function checkRestores(place: Place): Promise<void> {
     first.start();
     await cluster.ready();
   }
-  // Litestream knows no moment behind the last file.
+  // Litestream cannot restore to a time after the last file, so archive one more.
   await nextRunTime(cluster, place.store);
   stop.abort();
   await writing;

@@ -1,4 +1,7 @@
-/** All machines are lost, new ones start, and one command brings everything back. Real processes. */
+/**
+ * Tests disaster recovery with real processes: after all nodes are lost, one command restores everything to
+ * new ones.
+ */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { fileName, parseDroppedName, parseFileName } from "../../core/archive/names.ts";
@@ -23,7 +26,7 @@ import {
 } from "./restore_command.ts";
 
 const TOKEN = "the-token-of-the-admin-of-both-clusters";
-/** So long that the settings have it, and its database the hash. */
+/** The code is long enough to be stored in the settings database, with only its hash in the user's database. */
 const MODULE = {
   name: "shop",
   hash: "1",
@@ -86,7 +89,7 @@ Deno.test({
     await addItem(shop, "shop", "after");
     await archived(client, store);
     const after = new Date().toISOString();
-    // Litestream knows no moment behind the last file.
+    // Litestream cannot restore to a time after the last file, so archive one more.
     await addItem(shop, "shop", "last");
     await archived(client, store);
     const replica =

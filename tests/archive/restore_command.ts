@@ -1,4 +1,4 @@
-/** What the tests of `walraft restore` from an archive have in common. */
+/** Helpers for tests that run `walraft restore` on an archive. */
 import { findNewest } from "../../core/archive/write/newest_file.ts";
 import type { ObjectStore } from "../../core/archive/object_store.ts";
 import { clusterHashOf } from "../../core/archive/owners.ts";
@@ -18,7 +18,7 @@ export interface Ended {
   readonly err: string;
 }
 
-/** @param stopAt Ctrl-C is pressed when this is printed */
+/** @param stopAt simulates Ctrl-C when the output matches this pattern */
 export async function restore(
   cluster: ProcessCluster,
   words: readonly string[],
@@ -43,7 +43,7 @@ export function storeAt(url: string, environment: Environment = {}): ObjectStore
   return openStore(url, deps, { variable: (name) => environment[name], readFile: () => undefined });
 }
 
-/** Waits until the archive has what the cluster has now. */
+/** Waits until the cluster's current state is archived. */
 export async function archived(client: Client, store: ObjectStore): Promise<void> {
   const clusterHash = clusterHashOf((await client.cluster()).clusterId);
   for (const { name, index, pages } of await client.databases()) {
@@ -54,12 +54,12 @@ export async function archived(client: Client, store: ObjectStore): Promise<void
   }
 }
 
-/** The names of all objects, to see that nobody has written. */
+/** Lists all object names, so that tests can check that nothing was written. */
 export async function namesIn(store: ObjectStore): Promise<string[]> {
   return (await Array.fromAsync(store.list(""))).map(({ name }) => name);
 }
 
-/** The values of the table `item`, in their order. */
+/** Returns the values in the `item` table, in insertion order. */
 export async function items(client: Client, database: string): Promise<unknown[]> {
   const { rows } = await client.database(database).query<{ value: unknown }>("SELECT value FROM item");
   return rows.map(({ value }) => value);

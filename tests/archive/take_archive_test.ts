@@ -1,4 +1,4 @@
-/** A copy of a data directory writes to the original's archive, and one command gives the archive back. Real processes. */
+/** Tests reclaiming an archive after a copy of the data directory has written to it. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";

@@ -6,18 +6,18 @@ const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 /** All that a machine has to have, see net/cli/README.md. There is no deno, node or npx among them. */
 const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
 
-/** A self-extracting executable on a machine that has neither Deno nor Node, in an empty folder. */
+/** A self-extracting executable, set up to run in an empty directory without Deno or Node. */
 export interface BuiltExecutable {
   readonly path: string;
-  /** Where it runs; empty at the start. */
+  /** The working directory, which is initially empty. */
   readonly workDirectory: string;
-  /** The whole environment of its processes. */
+  /** The complete environment of its processes. */
   readonly env: Readonly<Record<string, string>>;
-  /** A process of the executable; output is piped, input is empty. */
+  /** Returns a command that runs the executable with piped output and no input. */
   command(args: readonly string[], more?: Readonly<Record<string, string>>): Deno.Command;
 }
 
-/** Builds from `entryPath`, calls `body`, and removes everything again. */
+/** Builds the executable from `entryPath`, calls `body`, and cleans up. */
 export async function withBuiltExecutable(
   body: (executable: BuiltExecutable) => Promise<void>,
   entryPath = `${REPOSITORY_ROOT}main.ts`,
@@ -25,7 +25,7 @@ export async function withBuiltExecutable(
   const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-executable-" }));
   try {
     const path = `${directory}/dist/walraft`;
-    // The level costs nothing but size, and a test reads the file once.
+    // Use the fastest compression, because size does not matter in a test.
     await buildExecutable({ entryPath, outputPath: path, target: ownTarget(), compressionLevel: 1 });
     const workDirectory = `${directory}/empty`;
     await Deno.mkdir(workDirectory);
@@ -46,7 +46,7 @@ export async function withBuiltExecutable(
   }
 }
 
-/** A folder of links to the tools and to nothing else, to be the whole PATH. */
+/** Creates a directory that contains only links to the tools, for use as the entire PATH. */
 export async function toolDirectory(directory: string, tools: readonly string[] = TOOLS): Promise<string> {
   await Deno.mkdir(directory, { recursive: true });
   for (const tool of tools) {

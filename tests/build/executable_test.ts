@@ -7,7 +7,10 @@ import { type BuiltExecutable, withBuiltExecutable } from "./built_executable.ts
 const ENTRY = new URL("../../main.ts", import.meta.url).pathname;
 const text = new TextDecoder();
 
-/** Starts a command that stays, and resolves once its output has the line; the result is all output until then. */
+/**
+ * Starts a long-running command and waits for its output to match `line`. Returns the process and its output
+ * so far.
+ */
 async function startUntil(
   executable: BuiltExecutable,
   args: readonly string[],
@@ -40,7 +43,7 @@ async function call(url: string, path: string, sql: string): Promise<{ rows?: un
   return body;
 }
 
-/** With nothing but the executable: neither a registry, nor the package of which the module imports. */
+/** Checks that deploying needs neither a registry nor an installed copy of the package that the module imports. */
 async function deployOrders(executable: BuiltExecutable, url: string): Promise<void> {
   const file = `${executable.workDirectory}/orders.ts`;
   await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), file);
@@ -51,7 +54,7 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
   assert.match(text.decode(stdout), /^main: deployed orders with buy, stock/);
 }
 
-/** The code for archives is loaded only when it is needed. */
+/** Checks that the executable includes the archive code, which is loaded lazily. */
 async function restoreNotes(executable: BuiltExecutable, url: string): Promise<void> {
   const level = `${executable.workDirectory}/notes/ltx/0`;
   await Deno.mkdir(level, { recursive: true });
@@ -140,7 +143,10 @@ const MACH_O_64 = 0xfeedfacf;
 const ARM64 = 0x0100000c;
 const LC_CODE_SIGNATURE = 0x1d;
 
-/** The head of a program of macOS: magic, processor, …, count of load commands; these begin at byte 32 with type and size. */
+/**
+ * Parses a Mach-O header: magic at byte 0, CPU type at 4 and load command count at 16. The load commands
+ * start at byte 32, each with its type and size.
+ */
 function readMachO(bytes: Uint8Array<ArrayBuffer>): { processor: number; isSigned: boolean } {
   const head = new DataView(bytes.buffer);
   assert.equal(head.getUint32(0, true), MACH_O_64);

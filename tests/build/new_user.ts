@@ -4,11 +4,14 @@ import denoJson from "../../deno.json" with { type: "json" };
 import { toolDirectory } from "./built_executable.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
-/** For npm, git and shells. */
+/** Provides the system programs that npm, git and shells need. */
 const SYSTEM_PATH = "/usr/bin:/bin";
-/** Folders with files of this user, and settings for walraft. What else the environment says may be needed to reach a registry. */
+/**
+ * Variables to drop: the current user's directories and walraft settings. The rest may be needed to reach a
+ * registry.
+ */
 const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
-/** Only a process that hangs takes this long to start or to end. */
+/** Only a hung process takes this long to start or exit. */
 const WAIT_MS_MAX = 60_000;
 
 interface Result {
@@ -17,7 +20,7 @@ interface Result {
   readonly err: string;
 }
 
-/** A user with an empty home, who has Node, npm, git, and the npm configuration of this machine. */
+/** A user with an empty home directory, Node, npm, git and this machine's npm configuration. */
 export class NewUser {
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
@@ -49,21 +52,21 @@ export class NewUser {
     });
   }
 
-  /** Fails when the command does. */
+  /** Runs a command and returns its stdout. Fails the test if the command fails. */
   async run(command: string, args: readonly string[], cwd: string, env = {}): Promise<string> {
     const result = await run(command, args, { cwd, env: { ...this.env, ...env } });
     assert.equal(result.code, 0, `${command} ${args.join(" ")} failed: ${result.out}${result.err}`);
     return result.out;
   }
 
-  /** Processes that run a program of this user, with their command lines. */
+  /** Lists the processes whose command line mentions this user's directory. */
   processes(): { readonly pid: number; readonly line: string }[] {
     return [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name)).flatMap(({ name }) => {
       try {
         const line = Deno.readTextFileSync(`/proc/${name}/cmdline`).replaceAll("\0", " ");
         return line.includes(this.folder) ? [{ pid: Number(name), line }] : [];
       } catch {
-        return []; // It ended in this moment.
+        return []; // The process just exited.
       }
     });
   }
@@ -73,7 +76,7 @@ export class NewUser {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // There are some when a test has failed.
+    // A failed test can leave processes running.
     for (const { pid } of this.processes()) Deno.kill(pid, "SIGKILL");
     await Deno.remove(this.folder, { recursive: true });
   }
@@ -108,7 +111,7 @@ export async function run(
   return { code, out, err };
 }
 
-/** A repository of one commit with the files of this one as they are now. */
+/** Copies the current working tree into a new repository with a single commit. */
 export async function copyOfRepository(user: NewUser): Promise<string> {
   const copy = `${user.folder}/walraft`;
   const { out } = await run("git", ["ls-files", "-z", "-co", "--exclude-standard"], {
@@ -117,7 +120,7 @@ export async function copyOfRepository(user: NewUser): Promise<string> {
   });
   for (const path of out.split("\0").filter((each) => each !== "")) {
     await Deno.mkdir(`${copy}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-    // One that was removed and not committed yet.
+    // The copy fails for a tracked file whose deletion is not committed yet.
     await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
   }
   await user.run("git", ["init", "--quiet"], copy);

@@ -1,4 +1,7 @@
-/** The npm launcher, with this machine's Node and npm. `npm_versions_soak.ts` tests each documented way to install it. */
+/**
+ * Tests the npm launcher with this machine's Node and npm. `npm_versions_soak.ts` tests each documented
+ * installation method.
+ */
 import assert from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
 import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
@@ -46,7 +49,10 @@ Deno.test(
   },
 );
 
-/** In a terminal, which `script` makes. `stty` tells how the program leaves it. */
+/**
+ * Runs the demo in a pseudo-terminal from `script`, and checks with `stty` that it restores the terminal
+ * settings.
+ */
 async function demo(user: NewUser, walraft: string): Promise<void> {
   const port = freePorts(6);
   const command = `${walraft} demo --http-port ${port} --raft-port ${port + 3}; echo code $?; stty -a`;
@@ -75,7 +81,7 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
   await user.untilAlone();
 }
 
-/** What a new machine may lack: another operating system and another Linux are put in place of the real one. */
+/** Checks the errors for no network, Windows and musl Linux. The last two are simulated by patching `process`. */
 async function rejections(user: NewUser, walraft: string): Promise<void> {
   const home = `${user.folder}/second-home`;
   await Deno.mkdir(home);
@@ -110,12 +116,12 @@ async function failedBuilds(user: NewUser, walraft: string, copy: string): Promi
   await Deno.remove(`${copy}/dist`, { recursive: true });
   await Deno.writeTextFile(script, `throw new Error("broken build");`);
   await fails(/Cannot build the program \(exit code 1\).*npm run prepare[^]*broken build/);
-  // A package from a git URL has no source.
+  // A package installed from a Git URL contains no source.
   await Deno.remove(script);
   await fails(/Reinstall it with --ignore-scripts=false/);
 }
 
-/** A node started by the installed command, which serves. */
+/** Starts a node with the installed command and waits until it is ready. */
 async function startNode(user: NewUser, walraft: string, data: string, more: readonly string[] = []) {
   const port = freePorts(2);
   const url = `http://127.0.0.1:${port}`;

@@ -1,4 +1,7 @@
-/** The client as a stranger gets it: the npm package in an empty project, with `tsc`, a bundler, Node and a browser. */
+/**
+ * Tests the client as users install it: the npm package in an empty project, with `tsc`, a bundler, Node and
+ * a browser.
+ */
 import assert from "node:assert/strict";
 import { buildPackage, TSC } from "../../net/cli/packaging/build_package.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -41,7 +44,7 @@ console.log(row?.n);
 `;
 const PRINTED = "Bergen: 291940\nOslo: 709037\ntrue 1,2 true\ninvalid_argument\n";
 
-/** Prints to the server it came from. */
+/** A page that posts its console output back to the server. */
 const PAGE = `<!doctype html><script type="module">
 let printed = "";
 console.log = (...values) => printed += values.join(" ") + "\\n";
@@ -49,7 +52,7 @@ await import("./bundle.js").catch((error) => printed += error.stack);
 await fetch("/printed", { method: "POST", body: printed });
 </script>`;
 
-/** Only a page that hangs takes this long. */
+/** Only a hung page takes this long. */
 const PAGE_MS_MAX = 30_000;
 
 async function run(command: string, args: readonly string[], cwd = "."): Promise<string> {
@@ -60,7 +63,7 @@ async function run(command: string, args: readonly string[], cwd = "."): Promise
   return printed ?? "";
 }
 
-/** The first program that runs here; without one the test is skipped, and says so. */
+/** Returns the first program that is installed. If there is none, prints a skip notice and returns undefined. */
 async function find(...programs: readonly string[]): Promise<string | undefined> {
   for (const program of programs) {
     if (await run(program, ["--version"]).then(() => true, () => false)) return program;
@@ -147,7 +150,10 @@ Deno.test({
   },
 });
 
-/** Opens PAGE in a browser and gives what it prints. Its calls pass through the server of the page: it has one origin. */
+/**
+ * Opens PAGE in a browser and returns its output. The page's server proxies API requests to keep them
+ * same-origin.
+ */
 async function printedByPage(browser: string, directory: string, url: string): Promise<string> {
   const printed = Promise.withResolvers<string>();
   const serve = async (request: Request): Promise<Response> => {
@@ -164,8 +170,8 @@ async function printedByPage(browser: string, directory: string, url: string): P
     return new Response();
   };
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, serve);
-  // A browser ends when its debugging pipe closes, as this one does however the test ends. A signal would reach only
-  // the script that starts Debian's Chromium.
+  // The browser exits when its debugging pipe closes, which happens however the test ends. A signal would
+  // reach only Debian's wrapper script.
   const child = new Deno.Command("sh", {
     args: [
       "-c",
@@ -174,7 +180,7 @@ async function printedByPage(browser: string, directory: string, url: string): P
       browser,
       "--headless",
       "--remote-debugging-pipe",
-      // Chromium refuses its sandbox to root.
+      // Chromium's sandbox does not run as root.
       ...(Deno.uid() === 0 ? ["--no-sandbox"] : []),
       `--user-data-dir=${directory}/profile`,
       `http://127.0.0.1:${server.addr.port}/`,

@@ -9,7 +9,7 @@ const PAGE = new URL("../../docs/getting-started.md", import.meta.url);
 const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
   console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
 
-/** Installs Node and npm from the registry. @returns the user's PATH with them in front */
+/** Installs Node and npm from the registry, and returns the user's PATH with them prepended. */
 async function installNpm(user: NewUser, version: string): Promise<string> {
   const directory = `${user.folder}/npm-${version}`;
   await Deno.mkdir(directory);
@@ -46,7 +46,7 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
       if (args.includes(tarball)) args.push("--ignore-scripts", "--offline");
       await user.run("npm", args, args.includes(".") ? copy : project, env);
       const isGlobal = args.includes("--global");
-      // Before the first run of the command, which could build the client.
+      // Import the client before running the command, because the first run could build it.
       if (!isGlobal) {
         assert.equal(
           await user.run("node", ["--input-type=module", "-e", IMPORT], project, env),

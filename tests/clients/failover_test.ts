@@ -11,7 +11,7 @@ import { MysqlCluster } from "./mysql_cluster.ts";
 
 const INSERT = "INSERT INTO visit (client) VALUES";
 
-/** Kills one node after the other, so that each client loses its own. */
+/** Kills each node in turn, so that every client loses its connection. */
 async function killEach(cluster: ProcessCluster, use: (killed: string) => Promise<void>): Promise<void> {
   for (const node of cluster.nodes) {
     await node.kill();
@@ -23,7 +23,7 @@ async function killEach(cluster: ProcessCluster, use: (killed: string) => Promis
 
 Deno.test({
   name: "clients of one address go on behind HAProxy when the node that they are connected to is killed",
-  // Where programs are installed for the tests, a missing one is an error.
+  // CI installs the program, so a missing one is a failure there.
   ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
   fn: async () => {
     await using cluster = await MysqlCluster.of(3);
@@ -81,7 +81,7 @@ for (
       }).spawn();
       const output = program.stdout.pipeThrough(new TextDecoderStream());
       let printed = "";
-      // Drivers print as well.
+      // Search the output instead of comparing it, because drivers print their own messages.
       const waitFor = async (line: string): Promise<void> => {
         for await (const text of output.values({ preventCancel: true })) {
           printed += text;
@@ -91,7 +91,7 @@ for (
       };
       const input = program.stdin.getWriter();
       await waitFor("connected\n");
-      // The driver took the first host.
+      // The driver is connected to the first host.
       await cluster.nodes[0]!.kill();
       await input.write(new TextEncoder().encode("go on\n"));
       await waitFor("\n2 rows\n");

@@ -1,6 +1,6 @@
-/** Programs that tests of clients start, and how those are skipped where they are missing. */
+/** Runs external programs for the client tests, and reports when a missing one causes a skip. */
 
-/** @returns what it prints; throws what it says when it fails */
+/** Returns the program's stdout. If it fails, throws an error with its stderr. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(program, { args: [...args], stdin: "null" })
     .output();
@@ -9,10 +9,10 @@ export async function run(program: string, ...args: readonly string[]): Promise<
   throw new Error(`${program} ${args.join(" ")}: ${text(stderr)}`);
 }
 
-/** How those are asked for their version that do not know `--version`. */
+/** Version arguments for programs that do not support `--version`. */
 const VERSION_ARGUMENTS: Readonly<Record<string, string>> = { go: "version", haproxy: "-v" };
 
-/** Says so where it is missing. */
+/** Returns whether the program is installed, and prints a skip notice if not. */
 export async function hasProgram(program: string, debianPackage: string): Promise<boolean> {
   try {
     await run(program, VERSION_ARGUMENTS[program] ?? "--version");
@@ -23,20 +23,23 @@ export async function hasProgram(program: string, debianPackage: string): Promis
   }
 }
 
-/** A folder that is there as long as the tests of the file run. */
+/** Creates a temporary directory that is removed when the test file finishes. */
 async function directoryOfTests(prefix: string): Promise<string> {
   const directory = await Deno.makeTempDir({ prefix });
   addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
   return directory;
 }
 
-/** Name, group and version. */
+/** The Maven artifact name, group and version of each driver. */
 export const JDBC_DRIVERS = [
   ["mysql-connector-j", "com.mysql", "9.4.0"],
   ["mariadb-java-client", "org.mariadb.jdbc", "3.5.6"],
 ] as const;
 
-/** @returns the path of a Java library from Maven Central; undefined, with the reason printed, where it cannot be had */
+/**
+ * Downloads a JAR from Maven Central and returns its path. On failure, prints the reason and returns
+ * undefined.
+ */
 export async function installJar(group: string, name: string, version: string): Promise<string | undefined> {
   const directory = await directoryOfTests("walraft-jar-");
   const artifact = `-Dartifact=${group}:${name}:${version}`;
@@ -50,7 +53,10 @@ export async function installJar(group: string, name: string, version: string): 
   }
 }
 
-/** @returns a Python that has the packages; undefined, with the reason printed, where they cannot be installed */
+/**
+ * Installs packages into a virtual environment and returns its interpreter. On failure, prints the reason and
+ * returns undefined.
+ */
 export async function installPython(...packages: readonly string[]): Promise<string | undefined> {
   const directory = await directoryOfTests("walraft-python-");
   const python = `${directory}/bin/python`;

@@ -9,7 +9,7 @@ export interface Proxy extends AsyncDisposable {
   readonly mysqlPort: number;
 }
 
-/** The configuration of the page, for the ports of these nodes. */
+/** Writes the documented configuration with this cluster's ports substituted. */
 async function writeConfiguration(
   cluster: MysqlCluster,
   ports: Record<"4000" | "3306", number>,
@@ -31,7 +31,7 @@ async function writeConfiguration(
   return path;
 }
 
-/** @returns the proxy once it answers */
+/** Starts the proxy and waits until it forwards requests. */
 export async function startProxy(cluster: MysqlCluster): Promise<Proxy> {
   const [httpPort, mysqlPort] = [freePorts(1), freePorts(1)];
   const path = await writeConfiguration(cluster, { 4000: httpPort, 3306: mysqlPort });

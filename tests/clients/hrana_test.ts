@@ -1,4 +1,4 @@
-/** libSQL's protocol itself, in both encodings and over both transports, with libSQL's own library. */
+/** Tests libSQL's protocol with its low-level client, in both encodings and over both transports. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { type Batch, BatchCond, openHttp, openWs, type Stream } from "@libsql/hrana-client";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
@@ -14,11 +14,14 @@ const VALUES = [
   new Uint8Array([0, 255]).buffer,
 ] as const;
 
-/** They take several turns of the node's thread, which looks for their ends in the JSON. */
+/**
+ * The result is large enough that the node needs several event loop turns to find the row boundaries in the
+ * JSON.
+ */
 const MANY_ROWS =
   "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 5000) SELECT i, ?, i * 0.5 FROM n";
 
-/** @returns all that the client has heard */
+/** Runs a fixed set of requests and returns all responses. */
 async function use(stream: Stream, hasCursors: boolean): Promise<unknown[]> {
   stream.intMode = "bigint";
   await stream.sequence(

@@ -2,8 +2,8 @@ import { eventually } from "../cluster/process_cluster.ts";
 import type { MysqlCluster } from "./mysql_cluster.ts";
 
 /**
- * Writes one text after the other with an application, and kills the leader meanwhile.
- * @returns the texts that were acknowledged
+ * Writes strings in sequence through an application while the leader is killed.
+ * @returns the strings whose writes were acknowledged
  */
 export async function writeWhileTheLeaderDies(
   cluster: MysqlCluster,
@@ -15,7 +15,7 @@ export async function writeWhileTheLeaderDies(
   const writing = (async () => {
     for (let at = 0; !isOver; at += 1) {
       const text = `Post ${at}`;
-      // A request that is under way fails, as the page of the proxy says.
+      // A request in flight during the failover is expected to fail.
       await write(text).then(() => acknowledged.push(text), () => {});
     }
   })();

@@ -1,4 +1,4 @@
-/** The packages that people use with libSQL, unchanged, against three nodes. */
+/** Tests unmodified libSQL client packages against three nodes. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { type Client, createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
@@ -17,7 +17,7 @@ import { installPython, run } from "./foreign_programs.ts";
 const baseUrl = (node: NodeProcess, database: string): string => `${node.url}/v1/databases/${database}/`;
 const codeOf = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
-/** What every transport of `@libsql/client` does alike. */
+/** Checks the behavior that all `@libsql/client` transports share. */
 async function useClient(client: Client): Promise<void> {
   await client.migrate([
     "CREATE TABLE author (id INTEGER PRIMARY KEY, name TEXT UNIQUE)",
@@ -32,7 +32,7 @@ async function useClient(client: Client): Promise<void> {
     { sql: "INSERT INTO book VALUES (?, ?)", args: [1, "The Dispossessed"] },
     { sql: "INSERT INTO book VALUES (?, ?)", args: [1, "The Lathe of Heaven"] },
   ], "write");
-  // A table that is made anew with foreign keys off must not take the rows that refer to it along.
+  // Rebuilding a table with foreign keys off must not delete the rows that reference it.
   await client.migrate([
     "CREATE TABLE author_new (id INTEGER PRIMARY KEY, name TEXT UNIQUE, born INTEGER)",
     "INSERT INTO author_new SELECT id, name, 1929 FROM author",
@@ -62,7 +62,10 @@ async function useClient(client: Client): Promise<void> {
   await mustNotBlock(client);
 }
 
-/** A transaction that reads, thinks and writes holds nobody up, and fails only when what it has read has changed. */
+/**
+ * Checks that a read-then-write transaction blocks no other client, and fails only if the data that it read
+ * has changed.
+ */
 async function mustNotBlock(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";
   for (
@@ -100,7 +103,7 @@ async function useDrizzle(url: string): Promise<void> {
   );
   const city = sqliteTable("city", { id: integer("id").primaryKey(), name: text("name").notNull() });
   const db = drizzle({ connection: { url } });
-  // The second time there is nothing to do.
+  // The second run must be a no-op.
   for (let times = 0; times < 2; times++) await migrate(db, { migrationsDirectory: directory });
   deepStrictEqual(await db.insert(city).values({ name: "Oslo" }).returning(), [{ id: 1, name: "Oslo" }]);
   await db.transaction(async (tx) => {
@@ -138,7 +141,7 @@ async function useServerless(url: string): Promise<void> {
   await db.close();
 }
 
-/** What the JDBC driver of DBeaver sends: statements that are one transaction, to the URL itself. */
+/** Sends the requests of DBeaver's JDBC driver, which posts each transaction's statements to the base URL. */
 async function useDBeaverRequests(url: string): Promise<void> {
   const send = async (...statements: unknown[]): Promise<[number, string]> => {
     const headers = { "content-type": "application/json" };
@@ -166,7 +169,7 @@ async function useDBeaverRequests(url: string): Promise<void> {
   match(await (await fetch(`${url}version`)).text(), /^walraft \S+ \w/);
 }
 
-/** The adapter alone: Prisma's own packages load programs from elsewhere when they are installed. */
+/** Tests only the adapter, because Prisma's other packages download binaries during installation. */
 async function usePrismaAdapter(url: string): Promise<void> {
   const adapter = await new PrismaLibSql({ url }).connect();
   await adapter.executeScript("CREATE TABLE city (id INTEGER PRIMARY KEY, name TEXT)");

@@ -1,4 +1,4 @@
-/** Frameworks that change tables of MySQL after they have made them, unchanged, with a node. */
+/** Tests MySQL schema migrations from unmodified frameworks against a node. */
 import "reflect-metadata";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import knexOf from "knex";
@@ -61,7 +61,7 @@ async function useKnex(port: number): Promise<void> {
 
 const id = { type: "int", primary: true, generated: true } as const;
 
-/** Two versions of a program's tables. */
+/** Returns the earlier or later version of an application's schema. */
 function entities(isLater: boolean): EntitySchema[] {
   const later = <T>(value: T): T | Record<string, never> => isLater ? value : {};
   const options: EntitySchemaOptions<unknown>[] = [
@@ -95,7 +95,7 @@ function entities(isLater: boolean): EntitySchema[] {
   return options.map((each) => new EntitySchema(each));
 }
 
-/** @param use works with the tables when they are in step */
+/** @param use runs after the schema is synchronized */
 async function useTypeOrm(
   port: number,
   isLater: boolean,
@@ -218,7 +218,7 @@ Deno.test("frameworks change their tables", async (test) => {
     ignore: !await hasProgram("mysqldump", "mariadb-client"),
     fn: async () => {
       const server = ["-h", HOST, "-P", String(port), "-u", USER];
-      // A moment that SQLite has written has no parts of a second; one that was loaded has six zeros.
+      // Timestamps written by SQLite have no fractional seconds, but reloaded ones end in six zeros.
       const dump = async (name: string) =>
         (await run("mysqldump", ...server, "--skip-comments", name)).replaceAll(".000000'", "'");
       const before = await dump("typeorm");

@@ -1,4 +1,4 @@
-/** What admins of MySQL type, and a program with several connections, against three nodes. */
+/** Tests MySQL administration tools and lock waits against three nodes. */
 import { match, rejects, strictEqual } from "node:assert/strict";
 import type { NodeProcess } from "../cluster/process_cluster.ts";
 import { hasProgram, run } from "./foreign_programs.ts";

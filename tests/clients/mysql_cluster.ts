@@ -2,7 +2,7 @@ import { type Connection, createConnection } from "mysql2/promise";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 
-/** Nodes that serve MySQL's clients. */
+/** A cluster whose nodes serve the MySQL protocol. */
 export class MysqlCluster extends ProcessCluster {
   readonly #ports = new Map<NodeProcess, number>();
 

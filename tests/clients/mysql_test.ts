@@ -1,4 +1,4 @@
-/** Programs and drivers of MySQL, unchanged, against three nodes. */
+/** Tests unmodified MySQL programs and drivers against three nodes. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { eq } from "drizzle-orm";
 import { boolean, int, mysqlTable, varchar } from "drizzle-orm/mysql-core";
@@ -8,7 +8,7 @@ import type { NodeProcess } from "../cluster/process_cluster.ts";
 import { hasProgram, installJar, installPython, JDBC_DRIVERS, run } from "./foreign_programs.ts";
 import { MysqlCluster } from "./mysql_cluster.ts";
 
-/** Ends a string, if anything lets it. */
+/** A value that breaks out of a string literal unless it is escaped correctly. */
 const ATTACK = `x'y\\z" OR 1=1 -- \0é`;
 const codeOf = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
@@ -35,7 +35,7 @@ async function useMysql2(connection: Connection): Promise<void> {
       },
     ]);
   }
-  // Sent as a text and as a date, it is the same.
+  // A date must be stored identically whether it is sent as text or as a binary value.
   const [same] = await connection.query("SELECT count(*) AS n FROM item WHERE made = ?", [made]);
   deepStrictEqual(JSON.parse(JSON.stringify(same)), [{ n: 2 }]);
   await rejects(
@@ -47,7 +47,7 @@ async function useMysql2(connection: Connection): Promise<void> {
   const [several] = await connection.query(
     "UPDATE item SET size = 'large' WHERE id = 2; SELECT size FROM item; SELECT 1 AS a",
   );
-  // A column whose values are of two kinds is text.
+  // A column with mixed value types is returned as text.
   deepStrictEqual(JSON.parse(JSON.stringify(several)).slice(1), [[{ size: "1.5" }, { size: "large" }], [{
     a: 1,
   }]]);
@@ -76,7 +76,7 @@ async function useDrizzle(connection: Connection): Promise<void> {
     big: boolean(),
   });
   const db = drizzle({ client: connection });
-  // It writes "default" for what is not given.
+  // Drizzle sends DEFAULT for omitted columns.
   deepStrictEqual(await db.insert(city).values({ name: "Oslo" }).$returningId(), [{ id: 1 }]);
   await db.insert(city).values({ id: 1 }).onDuplicateKeyUpdate({ set: { name: "Bergen" } });
   await db.transaction(async (tx) => {
@@ -192,13 +192,13 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     const killed = async (sql: string): Promise<void> => {
       let isOver = false;
       const running = rejects(victim.query(sql), codeOf("ER_QUERY_INTERRUPTED")).finally(() => isOver = true);
-      // What has not begun cannot be killed yet.
+      // Retry, because KILL has no effect until the statement has started.
       while (!isOver) await killer.query(`KILL QUERY ${victim.threadId}`);
       await running;
     };
     await killed(`${endless} SELECT count(*) FROM n`);
     await killed(`INSERT INTO number ${endless} SELECT i FROM n`);
-    // Inside of a transaction, which the leader holds.
+    // Repeat inside a transaction, which runs on the leader.
     await victim.beginTransaction();
     await victim.query("INSERT INTO number VALUES (1)");
     await killed(`${endless} SELECT count(*) FROM n`);

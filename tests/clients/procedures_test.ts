@@ -1,4 +1,4 @@
-/** Procedures, called by the packages that people use, on every node of three. */
+/** Tests calling procedures from third-party clients on each of three nodes. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
@@ -55,7 +55,7 @@ Deno.test("clients of other databases call procedures on any node", async (test)
     });
     await test.step(`mysql2, node ${at}`, async () => {
       const connection = await cluster.connect(node);
-      // Rows, and behind them what the CALL itself has answered, as MySQL's own procedures.
+      // As in MySQL, a CALL returns its rows followed by its own status result.
       const [[bought]] = await connection.query(`CALL orders_buy('${INPUT}')`) as unknown as [
         [{ result: unknown }[]],
       ];

@@ -1,4 +1,4 @@
-/** A program as users write it, with a URL as its argument; `tls_test.ts` starts it. */
+/** A typical client program that takes a URL as its argument. Run by `tls_test.ts`. */
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
 

@@ -1,4 +1,4 @@
-/** WordPress of Debian's packages over PHP's own server, and a browser's part: cookies, forms, the editor's API. */
+/** Runs Debian's WordPress on PHP's built-in server, with a minimal client for cookies, forms and the REST API. */
 import { fail } from "node:assert/strict";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -7,7 +7,7 @@ import { run } from "./foreign_programs.ts";
 const PACKAGES = ["wordpress", "wordpress-theme-twentytwentythree"];
 export const ADMIN = { name: "ann", password: "correct horse battery" };
 
-/** Nothing leaves the machine: no mail, no search for updates, no pings. What the database refuses is logged. */
+/** Returns a wp-config.php that blocks external requests and logs database errors. */
 function configuration(mysqlPort: number, log: string): string {
   const constants = {
     DB_NAME: "wp",
@@ -32,7 +32,7 @@ function configuration(mysqlPort: number, log: string): string {
   ].join("\n");
 }
 
-/** @returns the folder of WordPress; undefined, with the reason printed, where it cannot be had */
+/** Unpacks WordPress and returns its directory. On failure, prints the reason and returns undefined. */
 export async function installWordPress(): Promise<string | undefined> {
   const directory = await Deno.makeTempDir({ prefix: "walraft-wordpress-" });
   try {
@@ -69,7 +69,7 @@ export class WordPress implements AsyncDisposable {
     this.#server = server;
   }
 
-  /** @param installed the folder of {@link installWordPress} */
+  /** @param installed the directory returned by {@link installWordPress} */
   static async start(installed: string, mysqlPort: number): Promise<WordPress> {
     const directory = `${installed}/usr/share/wordpress`;
     const log = `${installed}/errors.log`;
@@ -110,7 +110,7 @@ export class WordPress implements AsyncDisposable {
     return response;
   }
 
-  /** Follows redirections, as browsers do. */
+  /** Fetches a page, following redirects. */
   async page(path: string, init: RequestInit = {}): Promise<string> {
     const response = await this.#fetch(path, init);
     const text = await response.text();
@@ -129,7 +129,7 @@ export class WordPress implements AsyncDisposable {
     this.#nonce = await this.page("/wp-admin/admin-ajax.php?action=rest-nonce");
   }
 
-  /** What the editor of posts calls. */
+  /** Calls the REST API that the post editor uses. */
   // deno-lint-ignore no-explicit-any -- answers of a foreign program, looked at field by field in tests
   async api(method: string, route: string, body?: unknown, headers: HeadersInit = {}): Promise<any> {
     const isFile = body instanceof Uint8Array;
@@ -147,7 +147,7 @@ export class WordPress implements AsyncDisposable {
     return JSON.parse(text);
   }
 
-  /** What the database refused, without that a page showed it. */
+  /** Returns the logged database errors, which WordPress does not show on its pages. */
   async refusedStatements(): Promise<string> {
     const log = await Deno.readTextFile(this.#log).catch(() => "");
     return log.split("\n").filter((line) => line.includes("WordPress database error")).join("\n");

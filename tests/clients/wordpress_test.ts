@@ -1,4 +1,4 @@
-/** The first evening with WordPress: installed by its own page, then everything that a person tries. */
+/** Installs WordPress through its setup page and exercises a typical first session. */
 import { match, ok, strictEqual } from "node:assert/strict";
 import { hasProgram } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
@@ -6,7 +6,7 @@ import { writeWhileTheLeaderDies } from "./leader_loss.ts";
 import { MysqlCluster } from "./mysql_cluster.ts";
 import { ADMIN, installWordPress, WordPress } from "./wordpress.ts";
 
-/** A plugin with a table of its own; its second version has a column and a key more. */
+/** A plugin that creates a table, and then adds a column and an index to it. */
 const PLUGIN = `<?php
 /* Plugin Name: Visits */
 function visits_table($more) {
@@ -30,12 +30,12 @@ register_activation_hook(__FILE__, function () {
 });
 `;
 
-/** A picture of one point. */
+/** A one-pixel PNG image. */
 const PICTURE = Uint8Array.fromBase64(
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",
 );
 
-/** The titles in a list of posts. */
+/** Extracts the titles from a page that lists posts. */
 function titles(page: string): string[] {
   return [...page.matchAll(/class="[^"]*(?:wp-block-post-title|row-title)[^"]*"[^>]*>(?:<a [^>]*>)?([^<]+)/g)]
     .map(([, title]) => title!);
@@ -113,7 +113,7 @@ const installed = await installWordPress();
 
 Deno.test({
   name: "WordPress installs, writes, finds, and goes on when the leader is killed while it writes",
-  // Where programs are installed for the tests, a missing one is an error.
+  // CI installs the programs, so a missing one is a failure there.
   ignore: (!hasProxy || installed === undefined) && Deno.env.get("CI") !== "true",
   fn: async () => {
     ok(installed !== undefined, "WordPress could not be installed");

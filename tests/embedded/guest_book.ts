@@ -1,4 +1,4 @@
-/** A web server that is a member of its own database cluster: start it as 1, 2 and 3, then end any one of them. */
+/** A web server with an embedded database node. Start instances 1, 2 and 3, and then stop any one of them. */
 import { sql } from "walraft";
 import { open } from "walraft/embedded";
 

@@ -1,6 +1,7 @@
 /**
- * Files of archives, walraft's and Litestream's: what lies in a store can be read for ever. Each folder has two files of one database. How
- * those of Litestream were made: `litestream replicate -once notes.db file://FOLDER`, before and after the change.
+ * Golden archive files from walraft and Litestream, which must stay readable forever. Each directory has two
+ * files from one database. The Litestream files were created by running `litestream replicate -once notes.db
+ * file://FOLDER` before and after the change.
  */
 import { Buffer } from "node:buffer";
 import { deepStrictEqual } from "node:assert/strict";
@@ -64,7 +65,7 @@ if (Deno.env.get("UPDATE_FORMATS") === "1") {
   });
 }
 
-// Before 0.5.16, Litestream packed pages as frames of LZ4, and not as blocks.
+// Before 0.5.16, Litestream compressed pages as LZ4 frames rather than blocks.
 for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
   Deno.test(`files of an archive that ${writer} has written give their database back`, () => {
     withDirectory((directory) => {

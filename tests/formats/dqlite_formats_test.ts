@@ -1,8 +1,8 @@
 /**
- * The dqlite client protocol, byte by byte. `v1/dqlite_captured.hex` was recorded between dqlite 1.11.1 and 1.18.6 and
- * their clients: what is sent must be the same, and must be understood. `v1/dqlite_all.hex` has at least one frame of
- * every type and schema as walraft sends it.
- * `deno test -A tests/formats/dqlite_formats_test.ts -- --update` writes missing lines to the second.
+ * Golden frames of the dqlite client protocol. `v1/dqlite_captured.hex` was recorded from dqlite 1.11.1 and
+ * 1.18.6 and their clients; walraft must encode and decode the same bytes. `v1/dqlite_all.hex` adds walraft's
+ * own frames, so that every type and schema is covered.
+ * `deno test -A tests/formats/dqlite_formats_test.ts -- --update` adds missing lines to the second file.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
@@ -113,7 +113,7 @@ const CAPTURED: Messages = {
   request_dump: { kind: "dump", name: "test.db" },
 };
 
-/** What the captured ones leave out. */
+/** Messages that the capture does not cover. */
 const OTHERS: Messages = {
   request_heartbeat: { kind: "heartbeat", timestamp: 1_700_000_000_000 },
   request_connect: { kind: "connect", nodeId: 0x2dc171858c3155ben, address: "127.0.0.1:9000" },
@@ -200,7 +200,7 @@ const urlOf = (file: string) => new URL(`v1/${file}`, import.meta.url);
 
 function encode(message: Request | Response): string {
   const writer = new TupleWriter();
-  // Requests and answers have no kind in common.
+  // Request and response kinds do not overlap.
   if (message.kind in RequestType) writeRequest(writer, message as Request);
   else writeResponse(writer, message as Response);
   return writer.take().toHex();
@@ -214,7 +214,7 @@ function frameOf(hex: string): Frame {
   return frame;
 }
 
-/** Lines of `name hex`. */
+/** Parses a file of `name hex` lines. */
 function readGolden(file: string): Map<string, string> {
   const lines = Deno.readTextFileSync(urlOf(file)).trim().split("\n");
   return new Map(lines.map((line) => {
@@ -223,7 +223,7 @@ function readGolden(file: string): Map<string, string> {
   }));
 }
 
-/** Adds what is missing; a line that is there is never changed. */
+/** Appends missing lines and never changes existing ones. */
 function addMissing(file: string, messages: Messages): void {
   let lines = new Map<string, string>();
   try {
@@ -237,7 +237,7 @@ function addMissing(file: string, messages: Messages): void {
   Deno.writeTextFileSync(urlOf(file), [...lines].map(([name, hex]) => `${name} ${hex}\n`).join(""));
 }
 
-/** Values as plain data: what is read has views, and lists of types of another kind. */
+/** Normalizes a value for comparison, because decoded messages use typed arrays and buffer views. */
 const plain = (value: unknown) =>
   JSON.stringify(value, (_, each) => {
     if (each instanceof Uint8Array) return [...each];
@@ -329,7 +329,7 @@ Deno.test("dqlite protocol: types of a captured row follow from storage classes 
   deepEqual(types, [1, 5, 5, 4, 9, 5]);
 });
 
-/** A declared type with which a column is sent as this type. */
+/** Returns a declared column type that maps to this wire type. */
 function declaredTypeBehind(type: number | undefined): string | undefined {
   if (type === ValueType.boolean) return "BOOLEAN";
   return type === ValueType.unixTime || type === ValueType.iso8601 ? "DATETIME" : undefined;

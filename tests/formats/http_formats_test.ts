@@ -1,6 +1,6 @@
 /**
- * The JSON contract as files: an answer or a value that changes its bytes changes API version 1. To accept a change that
- * is meant, run with UPDATE_FORMATS=1 and review the difference.
+ * Golden files for the JSON API. Any change to the bytes of a response or value changes API version 1. To
+ * accept an intended change, run with UPDATE_FORMATS=1 and review the diff.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -16,7 +16,7 @@ import { appFixture, bodyText, request } from "../support/http_fixture.ts";
 
 interface ValueCase {
   readonly storage: "null" | "integer" | "real" | "text" | "blob";
-  /** Digits, a JavaScript number, the text itself, or hex digits. */
+  /** The value as decimal digits, a JavaScript number, literal text or hex digits, depending on `storage`. */
   readonly value: string;
   readonly json: string;
 }
@@ -29,7 +29,7 @@ interface ResponseCase {
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string;
   };
-  /** Failure of the node, where it is not the request that is wrong. */
+  /** An error for the node to throw, in cases where the request itself is valid. */
   readonly failure?: {
     readonly code: "commit_unknown" | "constraint_failed" | "view_expired";
     readonly statement_index?: number;
@@ -37,14 +37,14 @@ interface ResponseCase {
   readonly response: { readonly status: number; readonly headers: readonly string[]; readonly body: string };
 }
 
-/** Of the answers, before their release. */
+/** The golden responses for the next release. */
 const NEWEST_RESPONSES = "v2/http_answers.json";
 
 function read<T>(name: string): T {
   return JSON.parse(Deno.readTextFileSync(new URL(name, import.meta.url)));
 }
 
-/** The value as SQLite holds it and as an executor meets it. */
+/** Converts a case to the value that an executor gets from SQLite. */
 function toSql({ storage, value }: ValueCase) {
   switch (storage) {
     case "null":
@@ -95,10 +95,10 @@ Deno.test("values: executors write them, requests and the client read them back 
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(narrowInteger);
 const blob = fc.uint8Array({ maxLength: 40 });
 const text = fc.string({ unit: "binary" });
-/** Large integral ones included: without a fraction they are digits only. */
+/** Includes large whole numbers, which print without a fraction and so look like integers. */
 const real = fc.oneof(fc.double({ noNaN: true }), fc.integer().map((value) => value * 1e12));
 
-/** Bodies as the decoder leaves them, one parameter each. */
+/** Decodes a request body with one JSON parameter, and returns that parameter. */
 function bindThroughJson(json: string): SqlParameter | undefined {
   const body = new TextEncoder().encode(`{"sql":"x","params":{"p":${json}}}`);
   const { params } = validate(ExecuteRequestBody, decodeJsonBody(body));
@@ -130,7 +130,7 @@ Deno.test("values of answers sent back as parameters are the same values", () =>
   }));
 });
 
-/** How `SqlParameter` says a value is bound. */
+/** Returns the storage class and value that `SqlParameter` specifies for binding. */
 function storageOf(value: SqlParameter | undefined): readonly [string, unknown] {
   if (typeof value === "boolean") return ["integer", value ? 1 : 0];
   if (typeof value === "bigint") return ["integer", value];
@@ -141,7 +141,7 @@ function storageOf(value: SqlParameter | undefined): readonly [string, unknown] 
   return typeof value === "object" && value !== null ? ["real", value.real] : [typeof value, value];
 }
 
-/** The cases with what is answered now. */
+/** Returns the cases with the current implementation's responses. */
 async function respond(cases: readonly ResponseCase[]): Promise<ResponseCase[]> {
   const seen: ResponseCase[] = [];
   for (const each of cases) {
@@ -151,7 +151,7 @@ async function respond(cases: readonly ResponseCase[]): Promise<ResponseCase[]> 
       node.failure = new NodeError(code, "Told by the node", details);
     }
     const response = await app(request(each.request));
-    // Wording is not part of the contract.
+    // Error wording is not part of the contract.
     const body = (await bodyText(response)).replace(/"message":"(\\.|[^"\\])*"/, '"message":"…"');
     seen.push({ ...each, response: { status: response.status, headers: response.headers, body } });
   }

@@ -1,7 +1,7 @@
 /**
- * The files of version 1 as they were written when it was new. They stay readable for ever: a later version may write
- * other bytes, and then gets golden files of its own beside these. `deno run -A` of this file with `--update` writes
- * them anew, which is right only before the first release.
+ * Golden log files for format version 1, which must stay readable forever. A later format gets its own golden
+ * files. Running this file with `deno run -A` and `--update` regenerates them, which is allowed only before a
+ * format is released.
  */
 import assert from "node:assert/strict";
 import { HARD_STATE_PATH, HardStateFile } from "../../core/log/hard_state.ts";
@@ -121,7 +121,7 @@ Deno.test("version 1 is still written byte for byte", async () => {
   for (const path of paths(disk)) assert.deepEqual(disk.contentOf(path), golden.contentOf(path), path);
 });
 
-/** A node that was about to found a cluster with others. */
+/** The identity of a node that was about to bootstrap a cluster with others. */
 const FOUNDING: NodeIdentity = {
   clusterId: "",
   nodeId: 0,

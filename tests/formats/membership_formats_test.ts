@@ -1,4 +1,4 @@
-/** Memberships as they lie in logs, snapshots and `raft/state`, byte by byte: each format is written as ever and can be read. */
+/** Golden files for memberships as stored in logs, snapshots and `raft/state`. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import {
   decodeMembership,
@@ -37,7 +37,7 @@ const SECOND: Membership = {
   members: FIRST.members.map((member) => member.id === 2 ? { ...member, wireAddress: "two:9001" } : member),
 };
 
-/** Version 0.1 reads it as well, without the address of the protocol that it does not know. */
+/** Version 0.1 can also read this one, and ignores the unknown protocol's address. */
 const FURTHER: Membership = {
   ...SECOND,
   members: SECOND.members.map((member) =>

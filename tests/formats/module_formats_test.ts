@@ -1,4 +1,4 @@
-/** Modules that are stored in databases run on all later versions. */
+/** Checks that modules stored in databases keep running on later versions. */
 import assert from "node:assert/strict";
 import { callText } from "../../core/base/call_statement.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";

@@ -1,12 +1,15 @@
-/** Whether programs that were written after one OpenAPI document work with the API of another. */
+/** Checks that clients written against one OpenAPI document still work with another. */
 
 // deno-lint-ignore no-explicit-any walraft/no-any -- a document is looked at field by field
 export type Schema = any;
 
-/** `request`: the new one takes what the old one took. `answer`: it has what the old one had. */
+/**
+ * A new request schema must accept everything that the old one did. A new response schema must keep every old
+ * field.
+ */
 type Direction = "request" | "answer";
 
-/** What is missing in `now` of what `then` had, a line each. */
+/** Lists the incompatible changes from `then` to `now`, one per line. */
 export function openapiLosses(then: Schema, now: Schema): string[] {
   const losses: string[] = [];
   const seen = new Set<string>();
@@ -23,7 +26,7 @@ export function openapiLosses(then: Schema, now: Schema): string[] {
       compare(`${where}.${name}`, direction, schema, after.properties?.[name]);
     }
     compare(`${where}[]`, direction, before.items, after.items ?? (before.items && after.prefixItems?.[0]));
-    // Alternatives are compared one by one: each old one must still be among the new ones.
+    // Each old alternative must still be among the new ones.
     for (const list of ["anyOf", "oneOf"]) {
       for (const each of before[list] ?? []) {
         const others = after.anyOf ?? after.oneOf ?? [after];

@@ -1,4 +1,4 @@
-/** Entry bodies, checkpoint records and page checksums: what is on a disk today can be read for ever. */
+/** Golden files for entry bodies, checkpoint records and page checksums, which must stay readable forever. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { copyPages } from "../../core/pages/checkpoint_file.ts";
 import { decodeCheckpointMeta, encodeCheckpointMeta } from "../../core/pages/checkpoint_meta.ts";
@@ -17,7 +17,7 @@ import { SimDisk } from "../support/sim_disk.ts";
 const DIRECTORY = new URL("./v1/", import.meta.url);
 const WALL_MS = 1_795_219_200_123;
 const META = { databaseId: 2, pageSize: 4_096, pageCount: 17, index: 4_711 };
-/** Version 2 says more. */
+/** Version 2 adds two fields. */
 const META_2 = { ...META, hasSums: true, copiedThrough: 4_800 };
 
 const frame = (pageNumber: number) => ({ pageNumber, bytes: new Uint8Array(512).fill(pageNumber) });
@@ -40,7 +40,7 @@ const BODIES: Readonly<Record<string, Uint8Array>> = {
   pages_last_part: pages(1_200)[1]!,
 };
 
-/** One line for each: name, then its bytes. */
+/** Parses the golden file, which has one `name hex` line per entry body. */
 function golden(): Map<string, Uint8Array> {
   const text = Deno.readTextFileSync(new URL("pages_bodies.hex", DIRECTORY));
   return new Map(
@@ -51,10 +51,10 @@ function golden(): Map<string, Uint8Array> {
   );
 }
 
-/** Computed by another program: 512 bytes of 1, of 0 and of 3. */
+/** Independently computed checksums of 512-byte pages filled with 1, 0 and 3. */
 const CHECKSUMS = [0x83e5_c6ff, 0xb2aa_7578, 0xe17a_a1f1] as const;
 
-/** Pages 1 and 3 hold their number in every byte, page 2 is void. */
+/** Checkpoints pages 1 and 3, each filled with its page number. Page 2 is never written. */
 async function copyThreePages(): Promise<SimDisk> {
   const disk = new SimDisk({ seed: 1 });
   disk.makeDirectory("db");

@@ -1,4 +1,4 @@
-/** Golden files of released versions are never edited: each is as the first release had it that has it. */
+/** Checks that no golden file has changed since the first release that included it. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { RELEASES, writeOlderProgram } from "../cluster/older_program.ts";
 

@@ -1,4 +1,4 @@
-/** Files of the data folder that stand for what is gone from the log, byte by byte. */
+/** Golden files for the data directory files that hold state compacted out of the log. */
 import { deepStrictEqual } from "node:assert/strict";
 import { LEASE_NOTE } from "../../core/group/lease_note.ts";
 import { decodeManifest, encodeManifest, type Manifest } from "../../core/group/storage/snapshot_files.ts";
@@ -47,7 +47,7 @@ Deno.test("manifests of snapshots of version 1 are written as ever and can be re
   const { catalog, ...rest } = decodeManifest(kept);
   const { catalog: expected, ...others } = MANIFEST;
   deepStrictEqual(rest, others);
-  // JSON leaves out what is undefined.
+  // Compare as JSON, which omits undefined fields.
   deepStrictEqual(JSON.stringify(catalog), JSON.stringify(expected));
 });
 

@@ -1,6 +1,7 @@
 /**
- * What users of a version can name: options, exports, the HTTP API, metrics, events, dot commands, requests of dqlite's
- * protocol. `surface/COMMIT.json` has it for each release; `surface_test.ts` holds the present program to it.
+ * Extracts a version's public interface: options, exports, the HTTP API, metrics, events, dot commands and
+ * dqlite requests. `surface/COMMIT.json` records it for each release, and `surface_test.ts` checks the
+ * current version against those files.
  *
  * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
  */
@@ -12,9 +13,9 @@ import type { Schema } from "./openapi_cover.ts";
 export interface Surface {
   readonly commit: string;
   readonly version: string;
-  /** Of each command; each is a flag, a variable and a key of the config file. */
+  /** Options by command. Each option is also an environment variable and a config file key. */
   readonly options: { readonly [command: string]: readonly Option[] };
-  /** Of each module: its names, and those of members as `Client.databases`. */
+  /** Exported names by module, including members such as `Client.databases`. */
   readonly exports: { readonly [module: string]: readonly string[] };
   readonly metrics: readonly string[];
   readonly events: readonly string[];
@@ -32,7 +33,7 @@ export interface Option {
   readonly max?: number;
 }
 
-/** @param root of a source tree, which ends in `/` */
+/** @param root the root of a source tree, with a trailing `/` */
 export async function readSurface(root: string, commit: string): Promise<Surface> {
   const project = JSON.parse(await Deno.readTextFile(`${root}deno.json`));
   const { COMMANDS } = await import(`${root}net/cli/commands.ts`);
@@ -100,7 +101,7 @@ async function readExports(
   );
 }
 
-/** Of classes and interfaces, inherited ones too. */
+/** Returns the members of a class or interface, including inherited ones. */
 function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): string[] {
   return declarations.flatMap(({ def = {} }) => {
     const parent = all.find(({ name }) => name === def.extends);
@@ -109,7 +110,7 @@ function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): stri
   });
 }
 
-/** Those that stand in a call or in a list of events. */
+/** Finds the event names in `event()` calls and in the tables of log levels and former names. */
 async function readEvents(root: string): Promise<string[]> {
   const events = new Set<string>();
   for (const directory of ["core", "net"]) {
@@ -135,7 +136,7 @@ async function* sourcesIn(directory: string): AsyncGenerator<string> {
   }
 }
 
-/** What only a running program tells. */
+/** Starts a node to collect the parts of the interface that are available only at run time. */
 async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotCommands" | "openapi">> {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-surface-" }), [
     "--exit-with-parent",

@@ -1,4 +1,4 @@
-/** Whatever users of a release can name, the present program still takes. `surface.ts` records a release. */
+/** Checks that the current version supports each release's public interface, as recorded by `surface.ts`. */
 import { deepEqual, ok } from "node:assert/strict";
 import { openapiLosses } from "./openapi_cover.ts";
 import { type Option, readSurface, type Surface } from "./surface.ts";
@@ -10,10 +10,10 @@ for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {
   releases.push(JSON.parse(Deno.readTextFileSync(new URL(`surface/${name}`, import.meta.url))));
 }
 
-/** What `now` lacks. */
+/** Returns the names that are missing from `now`. */
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));
 
-/** Members of a type that is made of another one are not listed: `client_types_test.ts` looks at those. */
+/** Skips the members of derived types, which are not listed. `client_types_test.ts` covers them. */
 function lostExports(then: readonly string[], now: readonly string[] = []): string[] {
   const listed = new Set(now.filter((name) => name.includes(".")).map((name) => name.split(".")[0]));
   return lost(then, now).filter((name) => {
@@ -22,12 +22,15 @@ function lostExports(then: readonly string[], now: readonly string[] = []): stri
   });
 }
 
-/** The older document let any number be the id of a member; none ever had another one than these. */
+/**
+ * Accepted differences: the older document allowed any number as a member ID, but real IDs were always within
+ * the new bounds.
+ */
 const CORRECTED = ["maximum is lower", "minimum is higher"].map((change) =>
   `POST /v1/cluster/members/{member} ?member: ${change}`
 );
 
-/** One text is as good as several. */
+/** An option that accepted one string may now accept several. */
 const takes = (now: string, then: string) => now === then || (now === "texts" && then === "text");
 
 function lostOptions(command: string, then: readonly Option[], now: readonly Option[] = []): string[] {

@@ -1,4 +1,4 @@
-/** Tables that walraft keeps in databases, as released versions made them, and the report on a fork. */
+/** Golden files for system tables created by released versions, and for the fork report. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { SELECT_QUOTAS } from "../../core/base/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";

@@ -1,8 +1,8 @@
 /**
- * The peer protocol, byte by byte: what `tests/formats/v<version>/wire_*.hex` holds must be what is sent, and must be
- * understood, for as long as that version is spoken. A difference means a new version. A version has the files of the
- * layouts it changed; calls and the opening are those of version 1.
- * `deno test -A tests/formats/wire_formats_test.ts -- --update` writes missing lines for frames that are new.
+ * Golden frames of the peer protocol. As long as a version is supported, nodes must encode and decode exactly
+ * the bytes in `tests/formats/v<version>/wire_*.hex`; any change requires a new version. Each version has
+ * files only for the layouts that it changed.
+ * `deno test -A tests/formats/wire_formats_test.ts -- --update` adds lines for new frames.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mustHave } from "../../core/base/assert.ts";
@@ -39,7 +39,7 @@ import type { Message } from "../../core/raft/message.ts";
 interface Golden {
   readonly name: string;
   readonly frame: EncodedFrame;
-  /** What the frame says, read back; undefined for frames that say nothing. */
+  /** Decodes the frame. Returns undefined for frames without a payload. */
   readonly decode: (frame: Frame) => unknown;
   readonly value: unknown;
 }
@@ -167,7 +167,7 @@ const CALLS: readonly Golden[] = [
   ),
 ];
 
-/** Where the dialler is reached, said from version 4 on. */
+/** Since version 4, a hello includes the dialer's address. */
 const HELLO_WITH_ADDRESS = golden(
   "hello",
   {
@@ -184,7 +184,7 @@ const HELLO_WITH_ADDRESS = golden(
   decodeHello,
 );
 
-/** Version 1 knows nothing of leases. */
+/** Version 1 does not support leases. */
 const messagesOf = (version: number): readonly Golden[] =>
   messagesWith(version === 1 ? 0 : 200).map((message) =>
     golden(
@@ -195,7 +195,7 @@ const messagesOf = (version: number): readonly Golden[] =>
     )
   );
 
-/** The first thing each side says with a secret: a ping, sealed with the keys of a known opening. */
+/** Each side's first encrypted frame: a ping, sealed with keys derived from a fixed handshake. */
 function sealedPing(side: "dialler" | "listener"): Golden {
   const key = deriveKeys(nonce, "golden secret", proof)[side];
   const ping = frameBytes(encodeFrame(FrameKind.ping, encodeControl([])));
@@ -223,7 +223,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
 const urlOf = (file: string) => new URL(file, import.meta.url);
 const hexOf = (frame: EncodedFrame) => frameBytes(frame).toHex();
 
-/** Lines of `name hex`. */
+/** Parses a file of `name hex` lines. */
 function readGolden(file: string): Map<string, string> {
   const lines = Deno.readTextFileSync(urlOf(file)).trim().split("\n");
   return new Map(lines.map((line) => {
@@ -232,7 +232,7 @@ function readGolden(file: string): Map<string, string> {
   }));
 }
 
-/** Adds what is missing; a line that is there is never changed. */
+/** Appends missing lines and never changes existing ones. */
 function addMissing(file: string, frames: readonly Golden[]): void {
   let lines = new Map<string, string>();
   try {

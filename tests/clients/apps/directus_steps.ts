@@ -1,4 +1,4 @@
-/** The first evening with Directus. `directus_test.ts` runs it without a network. */
+/** Exercises a typical first session with Directus. `directus_test.ts` runs this script without network access. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { startProxy } from "../haproxy.ts";
 import { writeWhileTheLeaderDies } from "../leader_loss.ts";
@@ -31,7 +31,7 @@ async function logIn(directus: NodeProgram): Promise<void> {
   directus.headers.set("authorization", `Bearer ${data.access_token}`);
 }
 
-/** Two collections with a relation, then a column more. */
+/** Creates two related collections, and then adds a column. */
 async function design(directus: NodeProgram): Promise<void> {
   const id = { field: "id", type: "integer", schema: { is_primary_key: true, has_auto_increment: true } };
   const name = { field: "name", type: "string", schema: { is_nullable: false } };
@@ -116,7 +116,7 @@ async function evening(): Promise<void> {
   });
   await logIn(directus);
   await useDirectus(directus);
-  // Its connections are spread over all nodes then, so that it loses some with the leader.
+  // Concurrent requests spread the pool across all nodes, so that killing the leader breaks some connections.
   await Promise.all(Array.from({ length: 9 }, () => directus.call("GET", "/items/post")));
   const acknowledged = await writeWhileTheLeaderDies(
     cluster,

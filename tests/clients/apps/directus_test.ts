@@ -3,8 +3,9 @@ import { hasNode, installOnce } from "./node_program.ts";
 import { canBeOffline, runOffline } from "./offline.ts";
 
 /**
- * Scripts of packages are left out, but for the one that Directus cannot start without: it compiles `isolated-vm` with the headers
- * beside Node. Builds of Node with a shared libuv have its headers and the library elsewhere.
+ * Install scripts are skipped, except for compiling `isolated-vm`, which Directus needs to start. The flags
+ * point at Node's headers and libraries, because Node builds with a shared libuv keep them in nonstandard
+ * locations.
  */
 const INSTALL = `
   npm init -y
@@ -15,7 +16,8 @@ const INSTALL = `
 
 Deno.test({
   name: "Directus",
-  // Without a licence it sends a report of its use when it starts, whatever TELEMETRY says. A test must not.
+  // Without a license, Directus sends a usage report at startup regardless of TELEMETRY, so it must run
+  // offline.
   ignore: !await hasNode() || !await canBeOffline(),
   fn: async () => {
     await installOnce("directus", INSTALL);

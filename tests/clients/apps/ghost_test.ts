@@ -1,4 +1,4 @@
-/** The first evening with Ghost, installed from npm. */
+/** Exercises a typical first session with Ghost, installed from npm. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { startProxy } from "../haproxy.ts";
 import { writeWhileTheLeaderDies } from "../leader_loss.ts";
@@ -6,7 +6,10 @@ import { MysqlCluster } from "../mysql_cluster.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { hasNode, installOnce, NodeProgram } from "./node_program.ts";
 
-/** Ghost's own installer is for servers. Its migrations bring a second copy of Knex, which does not know the dialect. */
+/**
+ * Ghost's installer targets production servers, so it is not used. The migrator's second copy of Knex is
+ * removed because it does not support the dialect.
+ */
 const INSTALL = `
   npm pack --silent ghost@6.52.0
   tar xzf ghost-*.tgz --strip-components=1
@@ -14,7 +17,7 @@ const INSTALL = `
   rm -rf node_modules/knex-migrator/node_modules/knex`;
 const ADMIN = { name: "Ann", email: "ann@example.com", password: "correct horse battery" };
 
-/** Nothing leaves the machine: no search for updates, no mail. */
+/** The settings disable update checks and mail, so that Ghost makes no external requests. */
 function settings(url: string, port: number, mysqlPort: number): Record<string, string> {
   return {
     NODE_ENV: "production",

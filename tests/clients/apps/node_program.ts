@@ -1,10 +1,10 @@
-/** Applications of npm: installed once below `data/apps`, then started with their settings in the environment. */
+/** Installs npm applications once under `data/apps`, and runs them with settings from environment variables. */
 import { fail } from "node:assert/strict";
 
 const ROOT = new URL("../../../data/apps/", import.meta.url).pathname;
 const NODE_VERSION_MIN = 22;
 
-/** @returns whether the Node of this machine is new enough; says so where it is not */
+/** Returns whether the installed Node is recent enough, and prints a skip notice if not. */
 export async function hasNode(): Promise<boolean> {
   const { stdout } = await new Deno.Command("node", { args: ["--version"] }).output();
   const [, version = "0"] = /v(\d+)/.exec(new TextDecoder().decode(stdout)) ?? [];
@@ -18,8 +18,8 @@ export function appDirectory(name: string): string {
 }
 
 /**
- * @param script for `sh`, in an empty folder
- * @returns the folder; the next run takes it as it is
+ * @param script a shell script to run in an empty directory
+ * @returns the directory, which later runs reuse
  */
 export async function installOnce(name: string, script: string): Promise<string> {
   const folder = appDirectory(name);
@@ -27,7 +27,7 @@ export async function installOnce(name: string, script: string): Promise<string>
     await Deno.stat(`${folder}/installed`);
     return folder;
   } catch {
-    // It is not there, or an installation was interrupted.
+    // The application is not installed, or its installation was interrupted.
   }
   await Deno.remove(folder, { recursive: true }).catch(() => {});
   await Deno.mkdir(folder, { recursive: true });
@@ -39,7 +39,7 @@ export async function installOnce(name: string, script: string): Promise<string>
   return folder;
 }
 
-/** One running application, and a browser's part: cookies and JSON. */
+/** A running application, with a minimal HTTP client that handles cookies and JSON. */
 export class NodeProgram implements AsyncDisposable {
   readonly url: string;
   readonly #child: Deno.ChildProcess;
@@ -53,7 +53,7 @@ export class NodeProgram implements AsyncDisposable {
       .then((texts) => texts.join(""));
   }
 
-  /** @returns the program once `path` answers */
+  /** Starts the program and waits until a request for `path` succeeds. */
   static async start(
     options: { folder: string; args: string[]; url: string; path: string; env: Record<string, string> },
   ): Promise<NodeProgram> {

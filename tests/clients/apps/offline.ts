@@ -1,8 +1,8 @@
-/** Programs that must reach this machine and no other. */
+/** Runs programs with access to loopback only. */
 import { ok } from "node:assert/strict";
 import { run } from "../foreign_programs.ts";
 
-/** A namespace with a loopback of its own, and no other network. */
+/** A command prefix that creates a network namespace with only a loopback interface. */
 const WITHOUT_NETWORK = [
   "unshare",
   "--map-root-user",
@@ -13,7 +13,7 @@ const WITHOUT_NETWORK = [
   "sh",
 ];
 
-/** Says so where Linux does not allow it. */
+/** Returns whether network namespaces are available, and prints a skip notice if not. */
 export async function canBeOffline(): Promise<boolean> {
   const [program = "", ...args] = WITHOUT_NETWORK;
   try {
@@ -25,12 +25,12 @@ export async function canBeOffline(): Promise<boolean> {
   }
 }
 
-/** Runs a module without a network, and fails with it; what it prints is printed. */
+/** Runs a module without network access, passing its output through. Fails the test if the module fails. */
 export async function runOffline(module: string): Promise<void> {
   const [program = "", ...args] = WITHOUT_NETWORK;
   const config = new URL("../deno.json", import.meta.url).pathname;
   const path = new URL(module, import.meta.url).pathname;
-  // What they import is downloaded before: the module, and the nodes that it starts.
+  // Download the dependencies of the module and of its nodes while the network is still available.
   await run(Deno.execPath(), "cache", "--config", config, path);
   await run(Deno.execPath(), "cache", new URL("../../../main.ts", import.meta.url).pathname);
   const deno = [Deno.execPath(), "run", "-A", "--no-check", "--cached-only", "--config", config, path];

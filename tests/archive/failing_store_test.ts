@@ -89,8 +89,7 @@ class FaultyWay implements Disposable {
 }
 
 Deno.test({
-  name:
-    "the archive catches up after a store that is slow, answers 503, is full, loses connections after the body, and is gone",
+  name: "the archive catches up after slow responses, 503s, a full store, dropped connections and an outage",
   ignore: isLitestreamMissing || isMinioMissing,
   async fn() {
     using minio = await Minio.start();

@@ -63,7 +63,7 @@ async function checkImport({ url, replica, environment }: Place): Promise<void> 
 }
 
 Deno.test({
-  name: "restore takes Litestream's archives from a folder",
+  name: "restore imports Litestream archives from a directory",
   ignore: isLitestreamMissing,
   async fn() {
     using directory = temporaryDirectory();
@@ -76,7 +76,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "restore takes Litestream's archives from MinIO",
+  name: "restore imports Litestream archives from MinIO",
   ignore: isLitestreamMissing || isMinioMissing,
   async fn() {
     using minio = await Minio.start();

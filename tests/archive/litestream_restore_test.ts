@@ -98,7 +98,7 @@ async function checkRestores(place: Place): Promise<void> {
 const DEPS = { clock: new SystemClock(), random: new SystemRandom() };
 
 Deno.test({
-  name: "litestream restores three moments of a cluster from a folder, over the death of its leader",
+  name: "litestream restores three points in time from a directory, across a failover",
   ignore: isLitestreamMissing,
   async fn() {
     const directory = await Deno.makeTempDir({ prefix: "walraft-archive-" });
@@ -117,7 +117,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "litestream restores three moments of a cluster from MinIO, over the death of its leader",
+  name: "litestream restores three points in time from MinIO, across a failover",
   ignore: isLitestreamMissing || isMinioMissing,
   async fn() {
     using minio = await Minio.start();

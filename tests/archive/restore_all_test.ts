@@ -36,8 +36,7 @@ const MODULE = {
 const archiveFlags = (url: string) => ["--exit-with-parent", "--archive", url, "--archive-every", "1s"];
 
 Deno.test({
-  name:
-    "restore --all brings a lost cluster back from MinIO although it is stopped once, and the archive goes on",
+  name: "restore --all recovers a lost cluster from MinIO despite an interruption, and archiving resumes",
   ignore: isMinioMissing || isLitestreamMissing,
   async fn() {
     using minio = await Minio.start();
@@ -105,7 +104,7 @@ Deno.test({
   },
 });
 
-Deno.test("restore from the folder of an archive", async (test) => {
+Deno.test("restore from an archive directory", async (test) => {
   using directory = temporaryDirectory();
   const url = `${directory.path}/archive`;
   const store = storeAt(url);
@@ -126,7 +125,7 @@ Deno.test("restore from the folder of an archive", async (test) => {
   }
   const objects = await namesIn(store);
 
-  await test.step("a copy leaves the archive alone", async () => {
+  await test.step("restoring into a cluster with a different archive leaves the source unchanged", async () => {
     await using copy = await ProcessCluster.start(1, archiveFlags(`${directory.path}/other`));
     const client = clientOf(copy);
     const one = await restore(copy, ["single", `${url}/a`]);
@@ -161,7 +160,7 @@ Deno.test("restore from the folder of an archive", async (test) => {
     deepStrictEqual(await namesIn(store), objects);
   });
 
-  await test.step("a restore that is not complete takes nothing over", async () => {
+  await test.step("an incomplete restore does not take over the archive", async () => {
     await using cluster = await ProcessCluster.start(1, archiveFlags(url));
     const client = clientOf(cluster);
     const { number } = await findNewest(store, "b");
@@ -190,7 +189,7 @@ Deno.test("restore from the folder of an archive", async (test) => {
   });
 });
 
-Deno.test("a cluster that is made by recover continues the archive", async () => {
+Deno.test("a cluster created by recover continues the archive", async () => {
   using directory = temporaryDirectory();
   const store = storeAt(directory.path);
   await using cluster = await ProcessCluster.start(2, archiveFlags(directory.path));

@@ -65,9 +65,9 @@ async function restoreNotes(executable: BuiltExecutable, url: string): Promise<v
   assert.match(text.decode(stdout), /^notes: restored as of/);
 }
 
-Deno.test("the executable runs in an empty folder on a machine without Deno", async (test) => {
+Deno.test("the executable runs in an empty directory on a machine without Deno", async (test) => {
   await withBuiltExecutable(async (executable) => {
-    await test.step("--version, and it leaves nothing in the working folder", async () => {
+    await test.step("--version works and leaves the working directory empty", async () => {
       for (
         const [run, said] of [["first run", /^walraft: Unpacking 1\d\d MB .*\n$/], [
           "later run",
@@ -82,7 +82,7 @@ Deno.test("the executable runs in an empty folder on a machine without Deno", as
       assert.deepEqual([...Deno.readDirSync(executable.workDirectory)], []);
     });
 
-    await test.step("serve: a lone node needs nothing but --data", async () => {
+    await test.step("serve: a single node needs only --data", async () => {
       const http = freePorts(2);
       const raft = http + 1;
       const args = ["serve", "--data", "node", "--http", `127.0.0.1:${http}`, "--raft", `127.0.0.1:${raft}`];
@@ -123,7 +123,7 @@ Deno.test("the executable runs in an empty folder on a machine without Deno", as
   });
 });
 
-Deno.test("an executable for another platform holds Deno for that one, signed as Macs demand", async () => {
+Deno.test("a cross-built macOS executable contains a signed Deno for that platform", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-macos-" });
   try {
     const outputPath = `${directory}/walraft`;

@@ -14,7 +14,7 @@ console.log((await db.first("SELECT a FROM t")).a);
 `;
 
 Deno.test(
-  "walraft is installed with npm alone, and runs",
+  "walraft installs and runs with only npm",
   { ignore: Deno.build.os !== "linux" },
   async (test) => {
     await using user = await NewUser.create();
@@ -31,7 +31,7 @@ Deno.test(
       const later = await run(walraft, ["--version"], { cwd: project, env: user.env });
       assert.deepEqual(later, { code: 0, out: version, err: "" });
     });
-    await test.step("a node serves the client of the package, and ends with its launcher", async () => {
+    await test.step("a node serves the package's client and exits with its launcher", async () => {
       await Deno.writeTextFile(`${project}/write.mjs`, WRITE);
       for (const signal of ["SIGTERM", "SIGKILL"] as const) {
         await serveUntil(
@@ -43,9 +43,11 @@ Deno.test(
       }
     });
     await test.step("standard input and exit codes pass through", () => passThrough(user, walraft));
-    await test.step("the demo shows a page, and loses its leader at a key", () => demo(user, walraft));
-    await test.step("where it cannot run, one sentence says what to do", () => rejections(user, walraft));
-    await test.step("a first run that cannot build says why", () => failedBuilds(user, walraft, copy));
+    await test.step("the demo serves the console and kills its leader on a keypress", () =>
+      demo(user, walraft));
+    await test.step("an unsupported environment gets a one-line error with a fix", () =>
+      rejections(user, walraft));
+    await test.step("a failed first-run build reports the cause", () => failedBuilds(user, walraft, copy));
   },
 );
 

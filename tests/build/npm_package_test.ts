@@ -106,7 +106,7 @@ Deno.test({
         assert.equal(await run("node", ["more.js"], directory), PRINTED);
       });
 
-      await test.step("the program of the page about procedures works as it stands", async () => {
+      await test.step("the documented procedures example works unchanged", async () => {
         const blocks = (await Deno.readTextFile(PROCEDURES_PAGE)).matchAll(/^```ts\n(.*?)^```/gms);
         const names = ["orders", "program", "orders.test"];
         for (const [i, [, text = ""]] of [...blocks].slice(0, names.length).entries()) {
@@ -129,14 +129,14 @@ Deno.test({
         await run(Deno.execPath(), ["test", "-A", "--no-check", "--no-lock", "orders.test.ts"], directory);
       });
 
-      await test.step("Deno runs a program that is a member itself, and it ends after close()", async () => {
+      await test.step("a Deno program embeds a node and exits after close()", async () => {
         await Deno.writeTextFile(`${directory}/member.ts`, MEMBER);
         const args = ["run", "-A", "--check", "member.ts", `${directory}/data`, String(freePorts(1))];
         assert.equal(await run(Deno.execPath(), args, directory), "5\n");
       });
 
       await test.step({
-        name: "a page runs them from a bundle",
+        name: "a browser runs the bundled programs",
         ignore: browser === undefined,
         fn: async () => {
           const bundle = ["bundle", "--no-lock", "--platform", "browser", "--output", "bundle.js", "more.js"];

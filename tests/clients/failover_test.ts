@@ -22,7 +22,7 @@ async function killEach(cluster: ProcessCluster, use: (killed: string) => Promis
 }
 
 Deno.test({
-  name: "clients of one address go on behind HAProxy when the node that they are connected to is killed",
+  name: "clients behind HAProxy fail over when their node is killed",
   // CI installs the program, so a missing one is a failure there.
   ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
   fn: async () => {

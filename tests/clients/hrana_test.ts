@@ -57,7 +57,7 @@ async function use(stream: Stream, hasCursors: boolean): Promise<unknown[]> {
   return heard;
 }
 
-Deno.test("libSQL's protocol says the same in JSON and in Protocol Buffers, over HTTP and WebSockets", async () => {
+Deno.test("libSQL's protocol returns the same results in JSON and Protocol Buffers, over HTTP and WebSockets", async () => {
   await using cluster = await ProcessCluster.start(1);
   const [node] = cluster.nodes;
   const url = `${node!.url}/v1/databases/main/`;

@@ -216,7 +216,7 @@ Deno.test("libSQL's clients with three nodes", async (test) => {
     },
   });
 
-  await test.step("a body without a type is JSON, as libSQL's own library sends it, but not from a page", async () => {
+  await test.step("a body without a content type is treated as JSON, unless it comes from a web page", async () => {
     const ask = async (headers: Record<string, string>) => {
       const body = new TextEncoder().encode('{"requests":[{"type":"close"}]}');
       return (await fetch(`${baseUrl(follower, "main")}v3/pipeline`, { method: "POST", headers, body }))
@@ -225,14 +225,14 @@ Deno.test("libSQL's clients with three nodes", async (test) => {
     deepStrictEqual([await ask({}), await ask({ origin: "http://elsewhere.example" })], [200, 415]);
   });
 
-  await test.step("a URL without its last slash is told so; the root is the database main", async () => {
+  await test.step("a URL without a trailing slash gets a helpful error, and the root URL serves the main database", async () => {
     const client = createHttpClient({ url: baseUrl(follower, "main").slice(0, -1) });
     await rejects(client.execute("SELECT 1"), /ends with a slash/);
     await createHttpClient({ url: follower.url }).execute("CREATE TABLE at_the_root (a)");
     strictEqual((await follower.query("SELECT count(*) FROM at_the_root")).status, 200);
   });
 
-  await test.step("a leader killed in the middle of a transaction: its client hears that nothing is committed", async () => {
+  await test.step("killing the leader during a transaction returns an error stating that nothing was committed", async () => {
     const client = createHttpClient({ url: baseUrl(follower, "killed") });
     await client.execute("CREATE TABLE t (a)");
     const transaction = await client.transaction("write");

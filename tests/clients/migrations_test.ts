@@ -163,7 +163,7 @@ async function useSequelize(port: number): Promise<void> {
   }
 }
 
-Deno.test("frameworks change their tables", async (test) => {
+Deno.test("frameworks can migrate their schemas", async (test) => {
   await using cluster = await MysqlCluster.of(1);
   const [node] = cluster.nodes;
   const port = cluster.portOf(node!);
@@ -173,9 +173,9 @@ Deno.test("frameworks change their tables", async (test) => {
   }
   await connection.end();
 
-  await test.step("Knex: foreign keys, other types, other names", () => useKnex(port));
+  await test.step("Knex: foreign keys, type changes and renames", () => useKnex(port));
 
-  await test.step("TypeORM keeps tables with relations in step, and finds nothing to do afterwards", async () => {
+  await test.step("TypeORM synchronizes related tables and finds no differences afterward", async () => {
     await useTypeOrm(port, false, async (source) => {
       const tag = await source.getRepository("Tag").save({ label: "x" });
       const user = await source.getRepository("User").save({ name: "Ann", tags: [tag] });
@@ -195,11 +195,11 @@ Deno.test("frameworks change their tables", async (test) => {
     }
   });
 
-  await test.step("Sequelize: sync({ alter: true }), again and again", () => useSequelize(port));
+  await test.step("Sequelize: repeated sync({ alter: true })", () => useSequelize(port));
 
   const python = await installPython("Django==5.2.20", "PyMySQL==1.2.4");
   await test.step({
-    name: "Django migrates its own applications and another one, there and back",
+    name: "Django applies and reverts migrations for built-in and custom applications",
     ignore: python === undefined,
     fn: async () => {
       const said = await run(
@@ -214,7 +214,7 @@ Deno.test("frameworks change their tables", async (test) => {
   });
 
   await test.step({
-    name: "a dump of such tables makes the same tables again",
+    name: "a dump of the migrated tables recreates them exactly",
     ignore: !await hasProgram("mysqldump", "mariadb-client"),
     fn: async () => {
       const server = ["-h", HOST, "-P", String(port), "-u", USER];

@@ -4,7 +4,7 @@ import type { NodeProcess } from "../cluster/process_cluster.ts";
 import { hasProgram, run } from "./foreign_programs.ts";
 import { MysqlCluster } from "./mysql_cluster.ts";
 
-Deno.test("admins of MySQL with three nodes", async (test) => {
+Deno.test("MySQL administration with three nodes", async (test) => {
   await using cluster = await MysqlCluster.of(3);
   const leader = await cluster.leader();
   const [follower, other] = await cluster.followers() as [NodeProcess, NodeProcess];
@@ -26,7 +26,7 @@ Deno.test("admins of MySQL with three nodes", async (test) => {
     },
   });
 
-  await test.step("who waits for the writer is told, at whatever members the connections are", async () => {
+  await test.step("a lock wait times out with an error, whichever nodes the connections use", async () => {
     const holder = await cluster.connect(other, "shop");
     for (const node of [leader, follower]) {
       const waiting = await cluster.connect(node, "shop");

@@ -104,7 +104,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     });
   }
 
-  await test.step("a follower lists each database that it has just created, and none that it has dropped", async () => {
+  await test.step("a follower immediately lists databases that it created, and omits those that it dropped", async () => {
     const connection = await cluster.connect(follower);
     for (let at = 0; at < 10; at += 1) {
       const list = `SHOW DATABASES LIKE 'new${at}'`;
@@ -184,7 +184,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     });
   }
 
-  await test.step("KILL QUERY stops a query and a write of another member's client", async () => {
+  await test.step("KILL QUERY cancels a query or write on another node", async () => {
     const victim = await cluster.connect(follower);
     const killer = await cluster.connect(leader);
     await victim.query("CREATE TABLE number (i)");
@@ -208,7 +208,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     await killer.end();
   });
 
-  await test.step("a leader killed in the middle of a transaction: its client hears that nothing is committed", async () => {
+  await test.step("killing the leader during a transaction returns an error stating that nothing was committed", async () => {
     const connection = await cluster.connect(follower, "follower");
     await connection.beginTransaction();
     await connection.query("INSERT INTO item (name) VALUES ('lost')");

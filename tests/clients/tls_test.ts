@@ -8,7 +8,7 @@ import { run } from "./foreign_programs.ts";
 const PROGRAM = new URL("tls_client.ts", import.meta.url).pathname;
 const CONFIG = new URL("deno.json", import.meta.url).pathname;
 
-Deno.test("@libsql/client and mysql2 speak TLS with certificates of `walraft certs`, over HTTP, WebSocket and MySQL's protocol", async () => {
+Deno.test("@libsql/client and mysql2 connect over TLS with certificates from `walraft certs`", async () => {
   await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-tls-" }), []);
   const certs = `${cluster.folder}/certs`;
   const made = await walraft(["certs", certs, "node-1", "--host", "127.0.0.1"]);

@@ -112,7 +112,7 @@ const hasProxy = await hasProgram("haproxy", "haproxy");
 const installed = await installWordPress();
 
 Deno.test({
-  name: "WordPress installs, writes, finds, and goes on when the leader is killed while it writes",
+  name: "WordPress installs, writes, searches, and survives a failover during writes",
   // CI installs the programs, so a missing one is a failure there.
   ignore: (!hasProxy || installed === undefined) && Deno.env.get("CI") !== "true",
   fn: async () => {

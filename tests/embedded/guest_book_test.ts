@@ -36,7 +36,7 @@ class GuestBook {
   }
 }
 
-Deno.test("programs that are members themselves go on when one is killed, and it comes back with everything", async () => {
+Deno.test("embedded nodes continue when one is killed, and it catches up after a restart", async () => {
   await using book = new GuestBook();
   for (const number of [1, 2, 3]) book.start(number);
   for (const number of [1, 2, 3]) {

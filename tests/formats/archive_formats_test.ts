@@ -85,7 +85,7 @@ for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
   });
 }
 
-Deno.test("headers of files of an archive are written as they were", () => {
+Deno.test("archive file headers match their golden files", () => {
   for (const number of [1, 2]) {
     const file = Deno.readFileSync(new URL(`walraft/${number}.ltx`, DIRECTORY));
     const pageCount = new DataView(file.buffer).getUint32(12);
@@ -93,7 +93,7 @@ Deno.test("headers of files of an archive are written as they were", () => {
   }
 });
 
-Deno.test("notes of an archive are written as they were, and read", () => {
+Deno.test("archive notes match their golden files and can be read", () => {
   const drop = { index: 4_713, timeMs: 1_798_106_400_003, last: 2 };
   const running = { index: 4_712, after: 2, provenCount: 1, hasGap: false };
   const check = {

@@ -291,7 +291,7 @@ function parametersHex(form: 0 | 1, tuple: Tuple): string {
   return writer.take().toHex();
 }
 
-Deno.test("dqlite protocol: captured headers of tuples", () => {
+Deno.test("dqlite protocol: tuple headers match the capture", () => {
   const integers = (count: number): Tuple => tupleOf(Array(count).fill(1));
   ok(parametersHex(0, integers(8)).startsWith("08010101010101010100000000000000" + "0100000000000000"));
   ok(parametersHex(1, integers(5)).startsWith("0500000001010101" + "0100000000000000" + "0100000000000000"));
@@ -304,7 +304,7 @@ Deno.test("dqlite protocol: captured headers of tuples", () => {
   );
 });
 
-Deno.test("dqlite protocol: a captured row with a time, and NULL as dqlite sends it in columns of times and booleans", () => {
+Deno.test("dqlite protocol: rows with times, and NULLs in time and boolean columns, match the capture", () => {
   const hex = "5145b90000000000" + "0200000000000000" + "00".repeat(24) + "00f1536500000000" + "00".repeat(8);
   const captured: Tuple = {
     types: [1, 5, 5, 4, 9, 11],
@@ -319,7 +319,7 @@ Deno.test("dqlite protocol: a captured row with a time, and NULL as dqlite sends
   ok(rowHex(nullTime).startsWith("3155ba0000000000"));
 });
 
-Deno.test("dqlite protocol: types of a captured row follow from storage classes and declared types, but NULL is NULL", () => {
+Deno.test("dqlite protocol: wire types follow from storage class and declared type, except for NULL", () => {
   const { integer, blob } = StorageClass;
   const declared = ["INTEGER", "TEXT", "FLOAT", "BLOB", "DATETIME", "BOOLEAN"].map(declaredTypeOf);
   const classes = [integer, StorageClass.null, StorageClass.null, blob, integer, StorageClass.null];
@@ -348,7 +348,7 @@ Deno.test("dqlite protocol: DqliteResultWriter sends the captured results", () =
   }
 });
 
-Deno.test("dqlite protocol: captured heads of the two files of a dump", () => {
+Deno.test("dqlite protocol: a dump's two file headers match the capture", () => {
   const heads = encodeFilesHeads([{ name: "test.db", bytes: 4_096 }, { name: "test.db-wal", bytes: 8_272 }]);
   deepEqual(heads.map((head) => head.toHex()), [
     "1006000009000000" + "0200000000000000" + "746573742e646200" + "0010000000000000",

@@ -78,7 +78,7 @@ function writeJson(value: ValueCase): string {
   return new TextDecoder().decode(writer.take());
 }
 
-Deno.test("values: executors write them, requests and the client read them back as they were", () => {
+Deno.test("values encoded by executors are decoded unchanged by requests and by the client", () => {
   for (const value of read<ValueCase[]>("v1/http_values.json")) {
     const name = `${value.storage} ${value.value}`;
     assert.equal(writeJson(value), value.json, name);
@@ -105,7 +105,7 @@ function bindThroughJson(json: string): SqlParameter | undefined {
   return Array.isArray(params) ? undefined : (params as Readonly<Record<string, SqlParameter>>).p;
 }
 
-Deno.test("parameters of the client reach the node as they were, with their storage class", () => {
+Deno.test("client parameters reach the node with their value and storage class", () => {
   const boxed = real.map((value) => ({ real: value }));
   fc.assert(
     fc.property(fc.oneof(fc.constant(null), fc.boolean(), int64, real, boxed, text, blob), (value) => {
@@ -115,7 +115,7 @@ Deno.test("parameters of the client reach the node as they were, with their stor
   );
 });
 
-Deno.test("values of answers sent back as parameters are the same values", () => {
+Deno.test("response values are unchanged when sent back as parameters", () => {
   const cases = fc.oneof(
     int64.map((value) => ({ storage: "integer" as const, value: String(value) })),
     real.map((value) => ({ storage: "real" as const, value: Object.is(value, -0) ? "-0" : String(value) })),
@@ -158,7 +158,7 @@ async function respond(cases: readonly ResponseCase[]): Promise<ResponseCase[]> 
   return seen;
 }
 
-Deno.test("answers keep their bytes", async () => {
+Deno.test("responses match their golden files", async () => {
   const cases = read<ResponseCase[]>(NEWEST_RESPONSES);
   const seen = await respond(cases);
   if (Deno.env.get("UPDATE_FORMATS") === "1") {
@@ -167,7 +167,7 @@ Deno.test("answers keep their bytes", async () => {
   assert.deepEqual(seen, cases);
 });
 
-Deno.test("answers have every field that those of version 1 had, with its value", async () => {
+Deno.test("responses keep every field and value of version 1", async () => {
   const cases = read<ResponseCase[]>("v1/http_answers.json");
   for (const [i, { response }] of (await respond(cases)).entries()) {
     const { name, response: { status, headers, body } } = cases[i]!;

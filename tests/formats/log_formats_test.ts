@@ -97,7 +97,7 @@ async function readGolden(): Promise<SimDisk> {
   return disk;
 }
 
-Deno.test("a data folder of version 1 is opened", async () => {
+Deno.test("a version 1 data directory can be opened", async () => {
   const disk = await readGolden();
   assert.deepEqual(readNodeIdentity(disk), IDENTITY);
   const state = await HardStateFile.open(disk);
@@ -135,7 +135,7 @@ const FOUNDING: NodeIdentity = {
   },
 };
 
-Deno.test("a node that was founding a cluster goes on with what it had saved", async () => {
+Deno.test("the saved state of a bootstrapping node matches its golden file", async () => {
   const golden = await Deno.readFile(new URL("./v2/node.json", import.meta.url));
   const disk = new SimDisk({ seed: 3 });
   disk.putFile(NODE_IDENTITY_PATH, golden);

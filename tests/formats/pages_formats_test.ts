@@ -80,7 +80,7 @@ if (Deno.env.get("UPDATE_FORMATS") === "1") {
   Deno.writeFileSync(new URL("pages.sum", DIRECTORY), (await copyThreePages()).contentOf("db/main.sum"));
 }
 
-Deno.test("entry bodies of version 1 are written as ever", () => {
+Deno.test("version 1 entry bodies match their golden file", () => {
   const kept = golden();
   deepStrictEqual([...kept.keys()], Object.keys(BODIES));
   for (const [name, bytes] of Object.entries(BODIES)) deepStrictEqual(bytes, kept.get(name), name);
@@ -105,25 +105,25 @@ Deno.test("entry bodies of version 1 can be read", () => {
   deepStrictEqual(bytes.subarray(body.offsets[1]!, body.offsets[1]! + 512), frame(7).bytes);
 });
 
-Deno.test("the entry of a rollback is written as ever and can be read", () => {
+Deno.test("the rollback entry matches its golden file and can be read", () => {
   const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("rollback_body.hex", DIRECTORY)).trim());
   const body = { wallMs: WALL_MS, databaseId: 2 ** 40, name: "main", keepAs: "main-undone" };
   deepStrictEqual(encodeRollback(body), kept);
   deepStrictEqual(decodeEntryBody(kept), { kind: "rollback", ...body });
 });
 
-Deno.test("checkpoint records of version 1 can be read: no checksums lie beside their file", () => {
+Deno.test("version 1 checkpoint records can be read and have no checksum file", () => {
   const kept = Deno.readFileSync(new URL("checkpoint.meta", DIRECTORY));
   deepStrictEqual(decodeCheckpointMeta(kept), { ...META, hasSums: false, copiedThrough: META.index });
 });
 
-Deno.test("checkpoint records of version 2 are written as ever and can be read", () => {
+Deno.test("version 2 checkpoint records match their golden file and can be read", () => {
   const kept = Deno.readFileSync(new URL("../v2/checkpoint.meta", DIRECTORY));
   deepStrictEqual(decodeCheckpointMeta(kept), META_2);
   deepStrictEqual(encodeCheckpointMeta(META_2), kept);
 });
 
-Deno.test("page checksums of version 1 are written as ever and can be read", async () => {
+Deno.test("version 1 page checksums match their golden file and can be read", async () => {
   const kept = Deno.readFileSync(new URL("pages.sum", DIRECTORY));
   const disk = await copyThreePages();
   deepStrictEqual(disk.contentOf("db/main.sum"), kept);
@@ -132,7 +132,7 @@ Deno.test("page checksums of version 1 are written as ever and can be read", asy
   deepStrictEqual([1, 2, 3, 4].map((pageNumber) => sums.get(pageNumber)), [...CHECKSUMS, undefined]);
 });
 
-Deno.test("the entry of a branch has the bytes that it always had", () => {
+Deno.test("the branch entry matches its golden file", () => {
   const bytes = Uint8Array.fromHex(Deno.readTextFileSync(new URL("branch_body.hex", DIRECTORY)).trim());
   const body = {
     wallMs: WALL_MS,

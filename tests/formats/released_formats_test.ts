@@ -19,7 +19,7 @@ function goldenFiles(root: string): Map<string, string> {
   return found;
 }
 
-Deno.test("golden files of releases are as they were released; lists of frames may have grown", async (test) => {
+Deno.test("released golden files are unchanged, except for appended frames", async (test) => {
   const present = goldenFiles(PRESENT);
   const known = new Set<string>();
   for (const commit of RELEASES) {
@@ -43,7 +43,7 @@ Deno.test("golden files of releases are as they were released; lists of frames m
   }
 });
 
-Deno.test("of every release it is recorded what its users can name", () => {
+Deno.test("every release has a recorded public interface", () => {
   const recorded = Array.from(Deno.readDirSync(`${PRESENT}surface`), ({ name }) => name.replace(".json", ""));
   deepStrictEqual(recorded.sort(), RELEASES.map((commit) => commit.slice(0, 7)).sort());
 });

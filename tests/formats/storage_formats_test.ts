@@ -23,7 +23,7 @@ const MANIFEST: Manifest = {
 
 const golden = (name: string): Uint8Array => Deno.readFileSync(new URL(`v1/${name}`, import.meta.url));
 
-Deno.test("catalogs of version 1 are written as ever and can be read", () => {
+Deno.test("version 1 catalogs match their golden file and can be read", () => {
   deepStrictEqual(
     new TextDecoder().decode(encodeCatalog(CATALOG)),
     new TextDecoder().decode(golden("catalog")),
@@ -31,7 +31,7 @@ Deno.test("catalogs of version 1 are written as ever and can be read", () => {
   deepStrictEqual(decodeCatalog(golden("catalog")), CATALOG);
 });
 
-Deno.test("the names that a rollback has left in a catalog are written as ever and can be read", () => {
+Deno.test("a catalog with rollback renames matches its golden file and can be read", () => {
   const names = [{ name: "main", from: 2 }, { name: "undone", from: 40, isUndone: true }] as const;
   const catalog = {
     index: 4711,
@@ -41,7 +41,7 @@ Deno.test("the names that a rollback has left in a catalog are written as ever a
   deepStrictEqual(decodeCatalog(golden("catalog_renamed")), catalog);
 });
 
-Deno.test("manifests of snapshots of version 1 are written as ever and can be read", () => {
+Deno.test("version 1 snapshot manifests match their golden file and can be read", () => {
   const kept = golden("snapshot.manifest");
   deepStrictEqual(new TextDecoder().decode(encodeManifest(MANIFEST)), new TextDecoder().decode(kept));
   const { catalog, ...rest } = decodeManifest(kept);
@@ -51,6 +51,6 @@ Deno.test("manifests of snapshots of version 1 are written as ever and can be re
   deepStrictEqual(JSON.stringify(catalog), JSON.stringify(expected));
 });
 
-Deno.test("the note on leases of version 1 is written as ever", () => {
+Deno.test("the version 1 lease marker matches its golden file", () => {
   deepStrictEqual(LEASE_NOTE, golden("leases"));
 });

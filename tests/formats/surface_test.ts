@@ -48,7 +48,7 @@ function lostOptions(command: string, then: readonly Option[], now: readonly Opt
   });
 }
 
-Deno.test("what users of a release can name is there", async (test) => {
+Deno.test("every release's public interface is still supported", async (test) => {
   const present = await readSurface(ROOT, "");
   for (const release of releases) {
     const name = `${release.version} (${release.commit.slice(0, 7)})`;

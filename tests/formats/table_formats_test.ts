@@ -25,7 +25,7 @@ for (const version of ["v1", "v2"]) {
   });
 }
 
-Deno.test("v2/settings.db: its tokens and quotas are read", async () => {
+Deno.test("v2/settings.db: tokens and quotas can be read", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const { clock } = cluster.network;
@@ -43,7 +43,7 @@ Deno.test("v2/settings.db: its tokens and quotas are read", async () => {
   await cluster.close();
 });
 
-Deno.test("v1/fork.json is written as ever and can be read", async () => {
+Deno.test("the fork report matches v1/fork.json and can be read", async () => {
   const disk = new SimDisk({ seed: 1 });
   const report = {
     wallMs: 1_700_000_000_000,

@@ -262,7 +262,7 @@ for (const [file, frames] of Object.entries(FILES)) {
   });
 }
 
-Deno.test("wire: every kind of frame has a golden one", () => {
+Deno.test("wire: every frame kind has a golden frame", () => {
   ok(SPOKEN_VERSIONS.min <= 1, "version 1 is no longer spoken; its golden files may go");
   const kinds = new Set<number>();
   for (const file of Object.keys(FILES)) {

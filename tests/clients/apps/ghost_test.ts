@@ -79,7 +79,7 @@ async function useGhost(ghost: NodeProgram): Promise<void> {
 }
 
 Deno.test({
-  name: "Ghost installs, writes, and goes on when the leader is killed and after a restart",
+  name: "Ghost installs, writes, and survives a failover and a restart",
   ignore: !await hasNode(),
   fn: async () => {
     const folder = await installOnce("ghost", INSTALL);

@@ -136,7 +136,7 @@ Deno.test({
     await write();
     await eventually("the archive falls behind", async () => (await archive()).behindMs > 2_000);
     await minio.restart();
-    await caughtUp("the store has come back");
+    await caughtUp("the store's restart");
 
     const path = `${cluster.folder}/restored.db`;
     await litestream([

@@ -152,7 +152,7 @@ Deno.test("restore from an archive directory", async (test) => {
     match(
       (await restore(copy, ["--all", url])).err,
       /Not restored: a, b, late\./,
-      "it does not pass for done",
+      "an unrelated database must not count as restored",
     );
     const replaced = await restore(copy, ["--all", url, "--replace"]);
     match(replaced.out, /Databases: 3 restored, 1 dropped/, replaced.err);

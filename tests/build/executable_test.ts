@@ -26,7 +26,7 @@ async function startUntil(
     }
   };
   Promise.all([read(child.stdout), read(child.stderr)]).then(() =>
-    ready.reject(new Error(`It ended before it was ready: ${printed}`))
+    ready.reject(new Error(`The process exited before it was ready: ${printed}`))
   );
   await ready.promise;
   return { child, printed };

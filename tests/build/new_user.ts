@@ -84,7 +84,7 @@ export class NewUser {
 
 export async function until(isSo: () => boolean | Promise<boolean>, found: () => string): Promise<void> {
   for (const start = Date.now(); !await isSo();) {
-    assert.ok(Date.now() - start < WAIT_MS_MAX, `Waited for too long: ${found()}`);
+    assert.ok(Date.now() - start < WAIT_MS_MAX, `Timed out: ${found()}`);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }

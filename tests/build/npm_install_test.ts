@@ -152,7 +152,7 @@ async function serveUntil(
 ): Promise<void> {
   const { node, url } = await startNode(user, walraft, signal);
   assert.equal(await user.run("node", ["write.mjs", url], project), "42\n");
-  assert.ok(user.processes().length > 1, "the node and what runs its SQL");
+  assert.ok(user.processes().length > 1, "expected the node and at least one executor");
   node.kill(signal);
   const { code, signal: endedBy } = await node.status;
   assert.deepEqual([code, endedBy], signal === "SIGTERM" ? [0, null] : [137, "SIGKILL"]);

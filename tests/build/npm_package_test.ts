@@ -191,7 +191,7 @@ async function printedByPage(browser: string, directory: string, url: string): P
   }).spawn();
   const output = new Response(child.stderr).text();
   child.status.then(async () =>
-    printed.reject(new Error(`${browser} ended without an answer: ${await output}`))
+    printed.reject(new Error(`${browser} exited without a result: ${await output}`))
   );
   const end = () => child.stdin.close().catch(() => {});
   const timer = setTimeout(end, PAGE_MS_MAX);

@@ -62,7 +62,7 @@ for (
 ) {
   const jar = await installJar(group, name, version);
   Deno.test({
-    name: `${name} goes on with the next of its hosts when one is killed`,
+    name: `${name} fails over to its next host`,
     ignore: jar === undefined,
     fn: async () => {
       await using cluster = await MysqlCluster.of(3);

@@ -18,7 +18,7 @@ export async function hasProgram(program: string, debianPackage: string): Promis
     await run(program, VERSION_ARGUMENTS[program] ?? "--version");
     return true;
   } catch {
-    console.error(`SKIPPED: ${program} is not installed; "apt-get install ${debianPackage}" would bring it`);
+    console.error(`SKIPPED: ${program} is not installed; run "apt-get install ${debianPackage}"`);
     return false;
   }
 }

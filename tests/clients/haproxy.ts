@@ -37,7 +37,7 @@ export async function startProxy(cluster: MysqlCluster): Promise<Proxy> {
   const path = await writeConfiguration(cluster, { 4000: httpPort, 3306: mysqlPort });
   const program = new Deno.Command("haproxy", { args: ["-db", "-f", path], stdout: "null", stderr: "null" })
     .spawn();
-  await eventually("the proxy answers", async () => {
+  await eventually("the proxy responds", async () => {
     const response = await fetch(`http://127.0.0.1:${httpPort}/readyz`);
     await response.body?.cancel();
     return response.ok;

@@ -66,11 +66,11 @@ Deno.test("libSQL's protocol returns the same results in JSON and Protocol Buffe
     const http = openHttp(url, undefined, undefined, undefined, version);
     const socket = openWs(url.replace("http", "ws"), undefined, version);
     for (const [name, client] of [["HTTP", http], ["WebSocket", socket]] as const) {
-      strictEqual(await client.getVersion(), version, `${name} speaks version ${version}`);
+      strictEqual(await client.getVersion(), version, `${name} must use version ${version}`);
       const heard = await use(client.openStream(), version === 3);
       responses.push([`${name} ${version}`, heard.slice(0, 8)]);
       if (version === 3) {
-        deepStrictEqual(heard.slice(8), heard.slice(4, 8), "a cursor says what a batch says");
+        deepStrictEqual(heard.slice(8), heard.slice(4, 8), "a cursor must return the same results as a batch");
       }
       if (version === 3) strictEqual(await client.openStream().getAutocommit(), true);
     }

@@ -20,10 +20,10 @@ export async function writeWhileTheLeaderDies(
     }
   })();
   try {
-    await eventually("it writes", () => Promise.resolve(acknowledged.length >= 3));
+    await eventually("writes succeed", () => Promise.resolve(acknowledged.length >= 3));
     await leader.kill();
     const before = acknowledged.length;
-    await eventually("it goes on", () => Promise.resolve(acknowledged.length >= before + 5));
+    await eventually("writes resume", () => Promise.resolve(acknowledged.length >= before + 5));
   } finally {
     isOver = true;
     await writing;

@@ -50,7 +50,7 @@ Deno.test("embedded nodes continue when one is killed, and it catches up after a
   strictEqual(await book.visit(3, "?name=Barbara"), "Ada\nGrace\nEdsger\nBarbara\n");
 
   book.start(1);
-  await eventually("program 1 answers again", async () => (await book.visit(1)) !== undefined);
+  await eventually("program 1 responds again", async () => (await book.visit(1)) !== undefined);
   strictEqual(await book.visit(1), "Ada\nGrace\nEdsger\nBarbara\n");
   strictEqual((await book.end(3, "SIGTERM")).code, 0);
 });

@@ -67,7 +67,7 @@ if (Deno.env.get("UPDATE_FORMATS") === "1") {
 
 // Before 0.5.16, Litestream compressed pages as LZ4 frames rather than blocks.
 for (const writer of ["walraft", "litestream_0.5.14", "litestream_0.5.18"]) {
-  Deno.test(`files of an archive that ${writer} has written give their database back`, () => {
+  Deno.test(`archive files written by ${writer} restore their database`, () => {
     withDirectory((directory) => {
       Deno.copyFileSync(new URL(`${writer}/1.ltx`, DIRECTORY), `${directory}/1.ltx`);
       Deno.copyFileSync(new URL(`${writer}/2.ltx`, DIRECTORY), `${directory}/2.ltx`);

@@ -247,13 +247,13 @@ const plain = (value: unknown) =>
 if (Deno.args.includes("--update")) addMissing("dqlite_all.hex", OTHERS);
 
 for (const [file, messages] of [["dqlite_captured.hex", CAPTURED], ["dqlite_all.hex", OTHERS]] as const) {
-  Deno.test(`dqlite protocol: ${file} is what is sent`, () => {
+  Deno.test(`dqlite protocol: encoding matches ${file}`, () => {
     const lines = readGolden(file);
     deepEqual(Object.keys(messages), [...lines.keys()]);
     for (const [name, message] of Object.entries(messages)) equal(encode(message), lines.get(name), name);
   });
 
-  Deno.test(`dqlite protocol: ${file} is understood`, () => {
+  Deno.test(`dqlite protocol: ${file} can be decoded`, () => {
     for (const [name, hex] of readGolden(file)) {
       const version = name === "response_node_legacy" ? "legacy" : "one";
       const frame = frameOf(hex);

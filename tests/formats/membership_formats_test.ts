@@ -74,7 +74,7 @@ const GOLDEN: readonly [string, Membership, Membership | undefined][] = [
 ];
 
 for (const [name, membership, previous] of GOLDEN) {
-  Deno.test(`${name} is written as ever and can be read`, () => {
+  Deno.test(`${name} matches its golden file and can be read`, () => {
     const kept = Deno.readFileSync(new URL(name, import.meta.url));
     strictEqual(
       new TextDecoder().decode(encodeMembership(membership, previous)),

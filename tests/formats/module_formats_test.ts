@@ -8,7 +8,7 @@ const directory = new URL("./modules/", import.meta.url).pathname;
 const BIG = { int64: String(2n ** 60n) };
 
 for (const origin of ["contract_1.txt", "everything.ts"]) {
-  Deno.test(`a module runs as ${origin} has it`, async () => {
+  Deno.test(`the module in ${origin} runs`, async () => {
     const code = origin.endsWith(".txt")
       ? await Deno.readTextFile(directory + origin)
       : (await bundleModule(directory + origin)).code;

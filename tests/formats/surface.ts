@@ -151,7 +151,7 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
     args: ["run", "-A", node.program, "shell", node.url, "-c", ".help"],
   });
   const { stdout, success } = await shell.output();
-  if (!success) fail("The shell does not run");
+  if (!success) fail("walraft shell failed");
   return {
     metrics: [...String(metrics).matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name as string).sort(),
     dotCommands: [...new TextDecoder().decode(stdout).matchAll(/^ *(\.\w+)/gm)].map(([, name]) =>
@@ -162,7 +162,7 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
 }
 
 if (import.meta.main) {
-  const [commit = fail("Name the commit of the release, with all its digits")] = Deno.args;
+  const [commit = fail("Specify the release's full commit hash")] = Deno.args;
   const directory = await Deno.makeTempDir({ prefix: "walraft-release-" });
   const missing = await writeOlderProgram(commit, directory);
   if (missing !== undefined) fail(missing);

@@ -64,7 +64,7 @@ Deno.test("every release's public interface is still supported", async (test) =>
       );
       deepEqual(missing, []);
     });
-    await test.step(`${name}: metrics, events, dot commands, requests of dqlite's protocol`, () => {
+    await test.step(`${name}: metrics, events, dot commands and dqlite requests`, () => {
       for (const list of ["metrics", "events", "dotCommands"] as const) {
         ok(release[list].length > 0, list);
         deepEqual(lost(release[list], present[list]), []);

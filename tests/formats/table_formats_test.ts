@@ -13,7 +13,7 @@ import { decodeJson, job, SqlDatabase } from "../support/sql_database.ts";
 const golden = (name: string): Uint8Array<ArrayBuffer> => Deno.readFileSync(new URL(name, import.meta.url));
 
 for (const version of ["v1", "v2"]) {
-  Deno.test(`${version}/idempotency.db: a write that is repeated with its key gets the first answer`, async () => {
+  Deno.test(`${version}/idempotency.db: a retry with the same key gets the original response`, async () => {
     const pages = MemoryPages.fromFile(golden(`${version}/idempotency.db`), 1);
     const database = await SqlDatabase.open({ pages });
     const write = job("INSERT INTO t VALUES ('once') RETURNING a, 1.5 AS r");

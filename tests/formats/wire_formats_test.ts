@@ -247,13 +247,13 @@ function addMissing(file: string, frames: readonly Golden[]): void {
 for (const [file, frames] of Object.entries(FILES)) {
   if (Deno.args.includes("--update")) addMissing(file, frames);
 
-  Deno.test(`wire: ${file} is what is sent`, () => {
+  Deno.test(`wire: encoding matches ${file}`, () => {
     const lines = readGolden(file);
     deepEqual(frames.map(({ name }) => name), [...lines.keys()]);
     for (const { name, frame } of frames) equal(hexOf(frame), lines.get(name), name);
   });
 
-  Deno.test(`wire: ${file} is understood`, () => {
+  Deno.test(`wire: ${file} can be decoded`, () => {
     for (const [name, hex] of readGolden(file)) {
       const [frame] = readFrames(Uint8Array.fromHex(hex), 10_000);
       const known = mustHave(frames.find((each) => each.name === name), name);
@@ -263,7 +263,7 @@ for (const [file, frames] of Object.entries(FILES)) {
 }
 
 Deno.test("wire: every frame kind has a golden frame", () => {
-  ok(SPOKEN_VERSIONS.min <= 1, "version 1 is no longer spoken; its golden files may go");
+  ok(SPOKEN_VERSIONS.min <= 1, "version 1 is no longer supported; its golden files can be removed");
   const kinds = new Set<number>();
   for (const file of Object.keys(FILES)) {
     for (const hex of readGolden(file).values()) {

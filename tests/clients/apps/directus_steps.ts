@@ -72,12 +72,12 @@ async function useDirectus(directus: NodeProgram): Promise<void> {
   await rejects(
     directus.call("POST", "/items/city", { name: "Rome" }),
     /RECORD_NOT_UNIQUE/,
-    "the person hears which value is taken",
+    "Directus must recognize the duplicate key error",
   );
   await rejects(
     directus.call("POST", "/items/post", { name: "Nowhere", city: 99 }),
     /INVALID_FOREIGN_KEY/,
-    "the person hears which value refers to nothing",
+    "Directus must recognize the foreign key error",
   );
   const sorted = await directus.call(
     "GET",

@@ -9,7 +9,7 @@ export async function hasNode(): Promise<boolean> {
   const { stdout } = await new Deno.Command("node", { args: ["--version"] }).output();
   const [, version = "0"] = /v(\d+)/.exec(new TextDecoder().decode(stdout)) ?? [];
   if (Number(version) >= NODE_VERSION_MIN) return true;
-  console.error(`SKIPPED: needs Node ${NODE_VERSION_MIN} on the PATH, this is ${version}`);
+  console.error(`SKIPPED: needs Node ${NODE_VERSION_MIN} on the PATH, but found ${version}`);
   return false;
 }
 
@@ -31,7 +31,7 @@ export async function installOnce(name: string, script: string): Promise<string>
   }
   await Deno.remove(folder, { recursive: true }).catch(() => {});
   await Deno.mkdir(folder, { recursive: true });
-  console.error(`${name} is being installed in ${folder}; that takes some minutes`);
+  console.error(`Installing ${name} in ${folder}; this takes a few minutes`);
   const { success } = await new Deno.Command("sh", { args: ["-ec", script], cwd: folder, stdout: "null" })
     .output();
   if (!success) fail(`${name} could not be installed`);

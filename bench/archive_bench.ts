@@ -1,6 +1,6 @@
 /**
- * What does `--archive` cost a write, and how far behind is the archive? Two clusters of three, one with an archive, get the same writes
- * in the same moments: whatever else the machine does hits both.
+ * Measures the CPU cost per write of `--archive`, and the archive lag. Two three-node clusters, one with an
+ * archive, receive the same writes at the same time, so that background load affects both equally.
  *
  *   deno run -A bench/archive_bench.ts [--seconds 60] [--rate 500] [--databases 1,100] [--minio]
  */
@@ -12,26 +12,26 @@ import { NODE_FLAGS } from "./cluster_lines.ts";
 import { markdownTable } from "./report.ts";
 import { cpuMs, metricIn } from "./usage.ts";
 
-/** Each insert touches another page of the index, as in a database that has grown. */
+/** Enough rows that each insert touches a different index page, as in a mature database. */
 const ROWS = 100_000;
 const STEP_MS = 20;
 const SAMPLE_STEPS = 10;
 
 export interface ArchiveBenchOptions {
   readonly seconds: number;
-  /** Writes a second, for all databases together. */
+  /** Writes per second across all databases. */
   readonly rate: number;
   readonly databases: number;
-  /** For `--archive`, with the variables that it needs. */
+  /** The value of `--archive`. Its credentials go in `environment`. */
   readonly url: string;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
 export interface ArchiveCost {
-  /** Of all nodes and their executors, for each write. */
+  /** CPU time per write, summed over all nodes and their executors. */
   readonly plainCpuMs: number;
   readonly archivingCpuMs: number;
-  /** What would be lost with all machines, looked at five times a second. */
+  /** Archive lag, sampled five times per second. This much data would be lost if all nodes failed. */
   readonly medianBehindSeconds: number;
   readonly longestBehindSeconds: number;
   readonly requestsPerSecond: number;
@@ -49,7 +49,7 @@ export async function benchArchive(options: ArchiveBenchOptions): Promise<Archiv
   );
   const clusters = [plain, archiving];
   await Promise.all(clusters.map((cluster) => fill(cluster, databases)));
-  // V8 compiles what is hot; the first snapshots are written, and checked.
+  // Warm up until V8 has compiled the hot paths and the first snapshots are written and verified.
   await load(clusters, { ...options, seconds: seconds / 2 });
   const usage = async () => ({
     cpu: clusters.map(({ nodes }) => cpuMs(nodes.map(({ processId }) => processId)) ?? NaN),
@@ -88,7 +88,7 @@ async function metricsOf(cluster: ProcessCluster): Promise<string> {
   return (await (await cluster.leader()).request("GET", "/metrics")).body;
 }
 
-/** @returns the writes of each cluster, and how far behind the last one's archive was */
+/** Returns the number of writes per cluster, and the samples of the last cluster's archive lag. */
 async function load(
   clusters: readonly ProcessCluster[],
   { seconds, rate, databases }: ArchiveBenchOptions,
@@ -98,13 +98,13 @@ async function load(
   const endMs = performance.now() + seconds * 1_000;
   let count = 0;
   for (let step = 0; performance.now() < endMs; step++) {
-    // Who is asked first gathers other batches.
+    // Alternate the order, because it affects how each cluster batches writes.
     const inTurn = step % 2 === 0 ? leaders : leaders.toReversed();
     const names = Array.from({ length: Math.ceil(rate * STEP_MS / 1_000) }, () => `d${count++ % databases}`);
     const writes = names.flatMap((name) => inTurn.map((leader) => insert(leader, name)));
     await Promise.all([...writes, sleep(STEP_MS)]);
     if (step % SAMPLE_STEPS > 0) continue;
-    // Both are asked, so that both pay for it.
+    // Scrape both clusters, so that both incur the cost.
     const responses = await Promise.all(leaders.map((leader) => leader.request("GET", "/metrics")));
     behind.push(metricIn(responses.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
   }

@@ -1,15 +1,15 @@
-/** Horizontal bars as SVG, without a library: readable on a light and on a dark page, by the reader's setting. */
+/** Draws horizontal bar charts as SVG that follows the viewer's light or dark color scheme. */
 
 export interface Bar {
   readonly label: string;
   readonly value: number;
-  /** Bars of one series have one colour. */
+  /** The series determines the bar's color. */
   readonly series: Series;
 }
 
 export type Series = "own" | "native" | "other";
 
-/** Bars that share a scale, which begins at 0. */
+/** A group of bars that share a zero-based scale. */
 export interface BarPanel {
   readonly title: string;
   readonly bars: readonly Bar[];

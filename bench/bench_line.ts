@@ -1,34 +1,34 @@
 import type { LatencySummary } from "./http_load.ts";
 
-/** One workload with one number of connections, on one system. */
+/** The result of one workload on one system with a given number of connections. */
 export interface BenchLine {
   /** `walraft`, or the baseline's name. */
   readonly system: string;
-  /** `WorkloadId` of the same work for all systems. */
+  /** The `WorkloadId`, which identifies the same work across systems. */
   readonly workload: string;
   readonly title: string;
   readonly connections: number;
-  /** Calls answered while it was measured. */
+  /** Calls completed during the measurement. */
   readonly operations: number;
   readonly perSecond: number;
   readonly rowsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
-  /** Calls that failed, or were refused. */
+  /** Calls that failed or were rejected. */
   readonly errors: number;
   readonly firstFailure: string | null;
-  /** Processor time of all server processes for one call; null where it cannot be read. */
+  /** CPU time per call across all server processes, or null if unavailable. */
   readonly serverCpuMs: number | null;
-  /** Processor time of the load generator for one call. */
+  /** CPU time per call in the load generator. */
   readonly clientCpuMs: number | null;
-  /** What the leader's log grew by for one call. */
+  /** Bytes written to the leader's Raft log per call. */
   readonly logBytes: number | null;
-  /** What all members sent each other for one call. */
+  /** Bytes sent between nodes per call. */
   readonly networkBytes: number | null;
 }
 
-/** What a line needs beside its figures. */
+/** The fields that identify a result. */
 export type LineHead = Pick<BenchLine, "system" | "workload" | "title" | "connections">;
 
 export interface Measured {
@@ -40,7 +40,7 @@ export interface Measured {
   readonly rowsPerRequest?: number;
 }
 
-/** What one call cost; all null where nothing can be said. */
+/** Per-call costs. A field is null if it could not be measured. */
 export type Costs = Pick<BenchLine, "serverCpuMs" | "clientCpuMs" | "logBytes" | "networkBytes">;
 
 export const NO_COSTS: Costs = { serverCpuMs: null, clientCpuMs: null, logBytes: null, networkBytes: null };

@@ -13,17 +13,20 @@ import { type WorkloadId, workloads, type WorkloadSizes } from "./workloads.ts";
 export interface RunOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** What runs before anything is measured; see cluster_lines.ts. */
+  /** How long each workload runs before its first measurement. */
   readonly settleMs: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
-  /** What is measured: it sees `SYSTEM/WORKLOAD`, such as `walraft/insert_append`, and `lifecycle`. */
+  /**
+   * Selects measurements. It is matched against `lifecycle` and against `SYSTEM/WORKLOAD`, such as
+   * `walraft/insert_append`.
+   */
   readonly only: RegExp;
   readonly kills: number;
   readonly idleSeconds: number;
   /** Path of rqlited. */
   readonly rqlite?: string | undefined;
-  /** The folder with the source of another version, whose cluster is measured in turns with the present one. */
+  /** The source directory of another version, to be measured alternately with the current one. */
   readonly before?: string | undefined;
 }
 
@@ -32,9 +35,12 @@ export interface BenchRun {
   readonly nodes: number;
   readonly seconds: number;
   readonly lines: readonly BenchLine[];
-  /** Appending a page to a file and waiting for the disk. */
+  /** Time to append one page to a file and sync it. */
   readonly syncMs: number;
-  /** Factor between the two measurements of native SQLite around the cluster's; null without two. */
+  /**
+   * Ratio between the native SQLite results from before and after the cluster's run, or null if it ran only
+   * once.
+   */
   readonly drift: number | null;
   readonly lifecycle: Lifecycle | null;
   readonly targets: readonly TargetResult[];
@@ -42,7 +48,7 @@ export interface BenchRun {
 
 const SYNCS = 200;
 
-/** Everything asked for, one after the other, so that nothing but nodes and load share the machine. */
+/** Runs the selected measurements sequentially, so that they do not compete for the machine. */
 export async function runBench(
   options: RunOptions,
   onLine: (line: BenchLine) => void = () => {},
@@ -73,7 +79,7 @@ export async function runBench(
       only: (id: WorkloadId) => id.startsWith("read_linearizable") && wants(`walraft, leases/${id}`),
     };
     lines.push(...await measureCluster({ ...options, ...leased }, onLine));
-    // A second time: what else the machine did must not make the baseline look slower than it is.
+    // Measure the baseline again, so that background load does not make it look slower than it is.
     const again = native(options);
     drift = driftBetween(baseline, again);
     baseline = fasterOf(baseline, again);
@@ -96,7 +102,7 @@ function native(options: RunOptions): BenchLine[] {
   });
 }
 
-/** Of two measurements of the same work the faster one. */
+/** Picks the faster of two results for each workload. */
 function fasterOf(first: readonly BenchLine[], second: readonly BenchLine[]): BenchLine[] {
   return first.map((line) => {
     const again = second.find((each) => each.system === line.system && each.workload === line.workload);
@@ -104,14 +110,14 @@ function fasterOf(first: readonly BenchLine[], second: readonly BenchLine[]): Be
   });
 }
 
-/** The largest factor by which a workload got faster or slower from one measurement to the other. */
+/** Returns the largest factor by which any workload's rate changed between two runs. */
 function driftBetween(first: readonly BenchLine[], second: readonly BenchLine[]): number | null {
   const factors = first.map((line, at) => (second[at]?.perSecond ?? 0) / line.perSecond);
   const known = factors.filter((factor) => factor > 0 && factor < Infinity);
   return known.length === 0 ? null : Math.max(...known.map((factor) => Math.max(factor, 1 / factor)));
 }
 
-/** Seconds, for tests. */
+/** Options for a smoke test that takes a few seconds. */
 export const SMOKE: Pick<
   RunOptions,
   "seconds" | "warmupMs" | "settleMs" | "connections" | "sizes" | "kills" | "idleSeconds"

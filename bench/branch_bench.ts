@@ -1,5 +1,5 @@
 /**
- * What a copy of a database costs three nodes: as a branch, and as a backup that is restored under another name.
+ * Compares two ways to copy a database on three nodes: branching, and restoring a backup under another name.
  *
  *   deno run -A bench/branch_bench.ts [MIB]
  */
@@ -8,7 +8,7 @@ import { eventually, ProcessCluster } from "../tests/cluster/process_cluster.ts"
 import { markdownTable } from "./report.ts";
 import { metricIn } from "./usage.ts";
 
-/** Adds 4 MiB: each row takes a page. */
+/** Adds 4 MiB, with one row per page. */
 const FILL = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1024)
   INSERT INTO t (bytes) SELECT randomblob(3000) FROM n`;
 const ROUNDS = 3;
@@ -38,7 +38,7 @@ for (let round = 1; round <= ROUNDS; round++) {
     const startMs = performance.now();
     await copy();
     const ms = performance.now() - startMs;
-    // The slowest member is not to finish in the time of the next one.
+    // Wait for the slowest node, so that its work does not overlap the next measurement.
     for (const node of cluster.nodes) {
       const query = () => node.request("POST", "/v1/databases/copy/query", { sql: "SELECT max(id) FROM t" });
       await eventually("each member has the copy", async () => (await query()).status === 200);

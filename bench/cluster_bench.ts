@@ -1,8 +1,9 @@
 /**
- * The benchmark: three node processes on loopback with fsync on, the load from a process of its own, and beside it, in the
- * same run, native SQLite, dqlite and rqlite where they are there. bench/README.md says what is measured.
+ * The main benchmark. It runs three node processes on loopback with fsync enabled, and generates load from a
+ * separate process. The same run measures native SQLite, and dqlite and rqlite if available.
  *
- *     deno task bench [--seconds 2] [--connections 1,4,16,64,256] [--only PATTERN] [--json FILE] [--chart FILE.svg]
+ *     deno task bench [--seconds 2] [--connections 1,4,16,64,256] [--only PATTERN] [--json FILE] [--chart
+ * FILE.svg]
  *                     [--rqlite PATH] [--before PATH] [--smoke] [--profile]
  */
 import { parseArgs } from "node:util";

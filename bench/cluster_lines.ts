@@ -19,15 +19,18 @@ import {
 export interface ClusterBenchOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** Each workload runs that long with the most connections before it is measured; 0 or left out: not at all. */
+  /** How long each workload runs at the highest connection count before it is measured. The default is 0. */
   readonly settleMs?: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
-  /** Only workloads that it accepts. */
+  /** Selects the workloads to run. */
   readonly only?: (id: WorkloadId) => boolean;
-  /** More than one: each line is the median of some rounds in turns. Left out: the present one. */
+  /**
+   * Defaults to the current version. Multiple versions alternate, and each result is the median of several
+   * rounds.
+   */
   readonly versions?: readonly Version[];
-  /** Further options of the nodes, and how they are named behind the version. */
+  /** Extra node options. `variant` labels them and is appended to the version's name. */
   readonly flags?: readonly string[];
   readonly variant?: string;
 }
@@ -40,26 +43,26 @@ export const SIZES: WorkloadSizes = {
   index: 0,
 };
 
-/** 100,000 rows with an index take seconds, and more while others use the machine. */
+/** Inserting 100,000 indexed rows takes seconds, and longer on a busy machine. */
 const FILLING_MS_MAX = 60_000;
 const CALIBRATION_STEPS = 20_000;
 const CALIBRATIONS = 3;
 export const NODE_FLAGS = ["--log-level", "error"];
 
-/** A cluster of one version that is up, with its tables. */
+/** A running cluster of one version, with its tables filled. */
 interface Running {
   readonly system: string;
   readonly cluster: ProcessCluster;
   readonly leader: NodeProcess;
   readonly follower: NodeProcess;
   readonly workloads: readonly Workload[];
-  /** Rows by workload. */
+  /** Number of acknowledged rows per workload. */
   readonly acknowledged: Map<WorkloadId, number>;
 }
 
 /**
- * Runs every workload with every number of connections on a fresh cluster of three, the load in a further process. Of several
- * versions each has a cluster of its own; those that wait for their turn idle.
+ * Runs each workload at each connection count on a new three-node cluster, with load from a separate process.
+ * Each version has its own cluster, which is idle while another is measured.
  */
 export async function measureCluster(
   options: ClusterBenchOptions,
@@ -118,7 +121,7 @@ async function startCluster(
   };
 }
 
-/** What was acknowledged is there, and nothing else: figures of a load that did not do its work would mean nothing. */
+/** Checks that exactly the acknowledged rows exist, because results are meaningless if the work was not done. */
 async function checkRows({ follower: node, acknowledged }: Running): Promise<void> {
   const many = (acknowledged.get("batch") ?? 0) + (acknowledged.get("bulk") ?? 0);
   const expected = [acknowledged.get("insert_append") ?? 0, acknowledged.get("update_hot") ?? 0, many];
@@ -129,7 +132,7 @@ async function checkRows({ follower: node, acknowledged }: Running): Promise<voi
   }
 }
 
-/** The tables of the workloads, filled; the log index of the last of it. */
+/** Creates and fills the workloads' tables, and returns the log index of that write. */
 export async function prepareTables(leader: NodeProcess, rows: number): Promise<number> {
   const statements = [...SCHEMA, ...fillPoint(rows), ...fillIndexed(rows)].map((sql) => ({ sql }));
   const { status, body } = await leader.request("POST", "/v1/databases/main/batch", {
@@ -140,7 +143,7 @@ export async function prepareTables(leader: NodeProcess, rows: number): Promise<
   return body.index;
 }
 
-/** How many steps make the analytical query take its time on this machine, with nothing else running. */
+/** Returns the step count at which the analytical query takes its target time on this machine when idle. */
 async function calibrate(node: NodeProcess): Promise<number> {
   let fastestMs = Infinity;
   for (let round = 0; round < CALIBRATIONS; round++) {
@@ -159,7 +162,7 @@ interface Measurement {
   readonly options: ClusterBenchOptions;
 }
 
-/** @returns the line of the workload, and that of the queries beside it, if it has any */
+/** Returns the workload's result, followed by the result of its background queries, if any. */
 async function measure(
   running: Running,
   { id, connections, options, client }: Measurement,

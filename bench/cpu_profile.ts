@@ -1,10 +1,10 @@
-/** Where the time of a thread went, from a profile of V8. Pure. */
+/** A V8 CPU profile of one thread. */
 
 export interface CpuProfile {
   readonly nodes: readonly ProfileNode[];
-  /** Node of each sample. */
+  /** The ID of the profile node for each sample. */
   readonly samples: readonly number[];
-  /** Microseconds before each sample. */
+  /** Microseconds between each sample and the previous one. */
   readonly timeDeltas: readonly number[];
 }
 
@@ -14,7 +14,7 @@ export interface ProfileNode {
   readonly children?: readonly number[];
 }
 
-/** In the order in which a write meets them. */
+/** The stages, in the order in which a write passes through them. */
 export const STAGES = [
   "idle",
   "parse",
@@ -31,7 +31,7 @@ export const STAGES = [
 ] as const;
 export type Stage = typeof STAGES[number];
 
-/** By file; the first that fits decides. */
+/** Maps source paths to stages. The first match wins. */
 const STAGE_OF_PATH: readonly (readonly [RegExp, Stage])[] = [
   [/net\/server\/http\/(response_writer|response_encoding|connection_io)\.ts/, "answer"],
   [/net\/server\/(http|api)\//, "parse"],
@@ -48,19 +48,19 @@ const STAGE_OF_PATH: readonly (readonly [RegExp, Stage])[] = [
 ];
 
 export interface FunctionTime {
-  /** `function file.ts:line` */
+  /** Formatted as `function file.ts:line`. */
   readonly name: string;
   readonly us: number;
 }
 
-/** Microseconds of each stage. What Deno does for a caller counts for the caller. */
+/** Returns the microseconds spent in each stage. Time inside Deno is attributed to the caller. */
 export function timeByStage(profile: CpuProfile): Map<Stage, number> {
   const parents = new Map<number, ProfileNode>();
   for (const node of profile.nodes) for (const child of node.children ?? []) parents.set(child, node);
   return sumBy(profile, (node) => stageOf(node, parents));
 }
 
-/** Functions by the time in their own code, the longest first. */
+/** Returns the functions with the most self time, in descending order. */
 export function hottestFunctions(profile: CpuProfile, count: number): FunctionTime[] {
   const times = sumBy(profile, ({ callFrame: { functionName, url, lineNumber } }) => {
     const file = url.split("/").slice(-3).join("/");
@@ -76,7 +76,7 @@ function sumBy<Key>(profile: CpuProfile, keyOf: (node: ProfileNode) => Key): Map
   profile.samples.forEach((id, at) => {
     const key = keys.get(id);
     if (key === undefined) return;
-    // The time after a sample belongs to it.
+    // The interval after a sample is attributed to that sample.
     times.set(key, (times.get(key) ?? 0) + (profile.timeDeltas[at + 1] ?? 0));
   });
   return times;

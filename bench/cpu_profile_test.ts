@@ -3,7 +3,7 @@ import { type CpuProfile, hottestFunctions, timeByStage } from "./cpu_profile.ts
 
 const frame = (functionName: string, url = "") => ({ functionName, url, lineNumber: 9 });
 
-/** A write to a socket inside the HTTP layer, one by itself, work in Raft, and nothing to do. */
+/** Contains a socket write inside the HTTP layer, a standalone socket write, Raft work and idle time. */
 const PROFILE: CpuProfile = {
   nodes: [
     { id: 1, callFrame: frame("(root)"), children: [2, 4, 5, 6] },

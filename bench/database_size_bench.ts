@@ -1,6 +1,6 @@
 /**
- * Does anything get slower or larger with the size of the database? One cluster of three node processes on loopback; its
- * database grows step by step, and after each step the same things are measured.
+ * Measures how speed and memory use scale with database size. It grows one database on a three-node loopback
+ * cluster in steps, and repeats the same measurements after each step.
  *
  *   deno run -A bench/database_size_bench.ts [--mib 10,100,1000,2000] [--seconds 3]
  */
@@ -16,18 +16,18 @@ export interface SizeBenchLine {
   readonly linearizableReadsPerSecond: number;
   readonly updatesPerSecond: number;
   readonly updateP50Ms: number;
-  /** From kill -9 of the leader to the next acknowledged write. */
+  /** Time from kill -9 of the leader to the next acknowledged write. */
   readonly failoverMs: number;
-  /** From the start of that process to ready. */
+  /** Time from restarting the killed node until it is ready. */
   readonly restartMs: number;
-  /** Largest of the three nodes. */
+  /** The highest resident memory among the three nodes. */
   readonly residentMebibytes: number;
   readonly errors: number;
 }
 
 const MIB = 1024 * 1024;
 const ROW_BYTES = 1_000;
-/** One statement adds this much. */
+/** Amount of data that each INSERT adds. */
 const STEP_MIB = 4;
 const CONNECTIONS = 16;
 

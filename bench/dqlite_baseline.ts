@@ -1,7 +1,7 @@
 /**
- * Servers that speak dqlite's protocol, three processes each: the same tables and statements, one connection of the
- * protocol per client. dqlite answers a write that meets another one with "database is locked"; the client tries again
- * after a moment, each refusal is counted as an error, and the time of a call goes from its first try to its success.
+ * Benchmarks three-node clusters over dqlite's protocol, with the same tables and statements and one
+ * connection per client. dqlite rejects concurrent writes with "database is locked". The client retries after
+ * a short delay, each rejection counts as an error, and latency is measured from the first attempt.
  */
 import { freePorts } from "../tests/support/free_ports.ts";
 import { eventually } from "../tests/cluster/process_cluster.ts";
@@ -26,22 +26,22 @@ import {
 export interface DqliteOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** Each workload runs that long with the most connections before it is measured. */
+  /** How long each workload runs at the highest connection count before it is measured. */
   readonly settleMs: number;
   readonly connections: readonly number[];
-  /** In each table before anything is measured. */
+  /** Initial number of rows in each table. */
   readonly rows: number;
-  /** Only workloads that it accepts. */
+  /** Selects the workloads to run. */
   readonly only: (system: string, workload: string) => boolean;
 }
 
 const NODES = 3;
 const DATABASE = "bench";
-/** Before a refused write is tried again: up to twice this. */
+/** Mean delay before retrying a rejected write. The maximum is twice this value. */
 const RETRY_MS = 1;
 const LATE_MS_MAX = 10_000;
 
-/** What one client does over and over. */
+/** The call that each client repeats. */
 interface WireWorkload {
   readonly id: string;
   readonly title: string;
@@ -67,7 +67,7 @@ const WORKLOADS: readonly WireWorkload[] = [
   },
 ];
 
-/** A cluster of three that is up. */
+/** A running three-node cluster. */
 interface Running {
   readonly system: WireSystem;
   readonly servers: ServerProcesses;
@@ -75,8 +75,8 @@ interface Running {
 }
 
 /**
- * All systems whose program is on PATH, measured in turns: what else the machine does in a moment hits one as it hits the
- * others. Those that wait for their turn idle.
+ * Measures each system whose program is on PATH. The systems alternate, so that background load affects them
+ * equally, and each is idle while another is measured.
  */
 export async function measureWire(
   systems: readonly WireSystem[],
@@ -120,13 +120,13 @@ interface Level {
   readonly connections: number;
 }
 
-/** The port of the leader; undefined where there is no such program. */
+/** Starts a cluster and returns the leader's port, or undefined if the program is not installed. */
 async function startNodes(system: WireSystem, servers: ServerProcesses): Promise<number | undefined> {
   const ports = Array.from({ length: NODES }, () => freePorts(system.portsPerNode));
   const [first] = ports as [number];
   for (const [at, port] of ports.entries()) {
     if (!system.start(servers, `${servers.folder}/node-${at + 1}`, port, first)) return undefined;
-    // The others join one that leads already.
+    // The first node must be the leader before the others can join.
     if (at === 0) await voters(first, 1);
   }
   await voters(first, NODES);
@@ -205,7 +205,7 @@ interface Run {
   readonly startMs: number;
   readonly endMs: number;
   readonly latency: LatencyHistogram;
-  /** Calls done, those before measuring included. */
+  /** Completed calls, including the warmup. */
   inAll: number;
   rejections: number;
 }
@@ -229,12 +229,12 @@ async function load(client: DqliteClient, run: Run): Promise<void> {
   }
 }
 
-/** On a slow machine a run lasts until there is something to report, within limits. */
+/** On a slow machine, the run is extended by up to LATE_MS_MAX until at least one call has completed. */
 function continues(run: Run, nowMs: number): boolean {
   return nowMs < run.endMs || (run.latency.count === 0 && nowMs < run.endMs + LATE_MS_MAX);
 }
 
-/** False when it met another one. */
+/** Returns false if the call was rejected because of a concurrent write. */
 async function isDone(call: Promise<void>): Promise<boolean> {
   try {
     await call;

@@ -1,4 +1,4 @@
-/** A client of dqlite's protocol that does what the bench needs. */
+/** A minimal client for dqlite's protocol, for benchmarks. */
 import { tupleOf } from "../net/protocols/dqlite/parameters.ts";
 import { type Request, Role } from "../net/protocols/dqlite/request.ts";
 import type { Response } from "../net/protocols/dqlite/response.ts";
@@ -16,7 +16,7 @@ export class DqliteFailure extends Error {
     this.code = code;
   }
 
-  /** Another connection is in a write transaction. */
+  /** Whether the call failed because another connection is in a write transaction. */
   get isBusy(): boolean {
     return this.code === 5;
   }
@@ -41,7 +41,7 @@ export class DqliteClient {
     this.#connection.close();
   }
 
-  /** Address of the leader as the node knows it; empty when it knows none. */
+  /** Returns the leader's address, or an empty string if the node knows no leader. */
   async leader(): Promise<string> {
     return (await this.#ask("node", { kind: "leader" })).address;
   }
@@ -76,7 +76,7 @@ export class DqliteClient {
 
   async #ask<K extends Response["kind"]>(kind: K, request: Request): Promise<ResponseOf<K>> {
     let response = await this.#connection.ask(request);
-    // A result may come in parts.
+    // A result can span several responses.
     while (response.kind === "rows" && !response.isLast) response = await this.#connection.receive();
     if (response.kind === "failure") throw new DqliteFailure(response.code, response.message);
     if (response.kind !== kind) {

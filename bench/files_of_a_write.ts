@@ -1,6 +1,7 @@
 /**
- * How many source files does a write run through? One-row INSERTs over HTTP at the leader of three, which runs them on its main
- * thread. A file counts when one of its functions runs as often as there are INSERTs: heartbeats and ticks are rarer.
+ * Counts the source files on the write path. It sends single-row INSERTs over HTTP to the leader of three
+ * nodes, which runs them on its main thread. A file counts if one of its functions runs at least once per
+ * INSERT, which excludes heartbeats and ticks.
  *
  *     deno run -A bench/files_of_a_write.ts [--before PATH]
  */
@@ -12,7 +13,7 @@ import { versionsOf } from "./versions.ts";
 
 const INSERTS = 100;
 
-/** @returns the files, as paths in their source tree */
+/** Returns the files' paths relative to their source tree. */
 export async function filesOfWrite(program?: string): Promise<string[]> {
   await using cluster = await ProcessCluster.start(3, NODE_FLAGS, program);
   const first = await cluster.leader();
@@ -25,7 +26,7 @@ export async function filesOfWrite(program?: string): Promise<string[]> {
       if (status !== 200) throw new Error(`Cannot insert: ${JSON.stringify(body)}`);
     }
   };
-  // From here on the text is known to be short, and its session is open.
+  // Warm up, so that the statement runs inline and its session is open.
   await insert();
   const files = await inspector.filesRun(INSERTS, insert);
   const { body } = await node.request("GET", "/v1/cluster");

@@ -1,9 +1,10 @@
 /**
- * Requests per second of the HTTP layer alone: the real server and application over a node that answers at once.
+ * Measures the throughput of the HTTP layer alone, using the real server with a stub node that responds
+ * immediately.
  *
  *     deno run -A bench/http_bench.ts [seconds]
  *
- * Server and load share a machine, in two processes; on two cores the server has about one of them.
+ * The server and the load generator are separate processes, so on two cores the server gets about one.
  */
 import type { NodeService } from "../core/service/node_service.ts";
 import type { QueryAnswer, WriteResponse } from "../core/service/sql.ts";
@@ -45,7 +46,7 @@ function serve(): void {
   console.log(server.port);
 }
 
-/** Answers of the size of a one-row write and a one-row read. */
+/** Returns a stub node whose responses have the size of a single-row write or read. */
 function instantNode(): NodeService {
   const bytes = (text: string) => new TextEncoder().encode(text);
   const write: WriteResponse = {

@@ -1,7 +1,8 @@
 /**
- * A load generator for HTTP/1.1 over plain sockets: each connection sends one prepared request, waits for the whole
- * response and goes on. It shares the processors with what it measures, so it has callbacks and one buffer for each
- * connection instead of promises: 14 µs a call where `Deno.connect` took 21, and `fetch` many times as much.
+ * An HTTP/1.1 load generator on raw sockets. Each connection sends a prepared request and waits for the full
+ * response before sending the next. Because it shares CPUs with the server, it uses callbacks and one buffer
+ * per connection instead of promises. That costs 14 µs per call, compared with 21 µs for `Deno.connect` and
+ * far more for `fetch`.
  */
 import { connect, type Socket } from "node:net";
 
@@ -10,26 +11,26 @@ export interface LoadOptions {
   readonly port: number;
   readonly connections: number;
   readonly durationMs: number;
-  /** Sent before measuring starts. */
+  /** How long to send requests before measuring starts. */
   readonly warmupMs?: number;
-  /** Bytes of a request: the same each time, or one made for the connection and its nth request. */
+  /** A fixed request, or a function that builds a connection's nth request. */
   readonly request: Uint8Array | ((connection: number, sequence: number) => Uint8Array);
 }
 
 export interface LoadResult {
-  /** Successful ones while it was measured. */
+  /** Successful requests during the measurement. */
   readonly requests: number;
-  /** Successful ones, those before measuring included. */
+  /** Successful requests, including the warmup. */
   readonly requestsInAll: number;
   readonly seconds: number;
   readonly requestsPerSecond: number;
-  /** Of the successful ones. */
+  /** Latency of successful requests. */
   readonly latency: LatencyHistogram;
-  /** Responses by status, and broken connections under 0. */
+  /** Response counts by status. Status 0 counts broken connections. */
   readonly statuses: ReadonlyMap<number, number>;
-  /** Everything but status 200 and 201. */
+  /** Number of results other than status 200 or 201. */
   readonly failures: number;
-  /** Body of the first failure, to see what went wrong. */
+  /** The body of the first failed response, for diagnosis. */
   readonly firstFailure: string | undefined;
 }
 
@@ -41,7 +42,7 @@ export interface LatencySummary {
   readonly p999Ms: number;
 }
 
-/** Counts latencies in steps of a twentieth of their size, from 1 µs to 1,000 s: no sample is kept. */
+/** A latency histogram from 1 µs to 1,000 s with buckets 5% apart. It stores no individual samples. */
 export class LatencyHistogram {
   readonly #counts = new Uint32Array(430);
   #count = 0;
@@ -69,7 +70,7 @@ export class LatencyHistogram {
     return this.#maxMs;
   }
 
-  /** Upper bound of the bucket that holds the `fraction` quantile, at most the largest value recorded. */
+  /** Returns the upper bound of the bucket that contains the quantile, capped at the largest recorded value. */
   quantileMs(fraction: number): number {
     let left = Math.ceil(this.#count * fraction);
     for (let at = 0; at < this.#counts.length; at++) {
@@ -92,7 +93,7 @@ export class LatencyHistogram {
 
 const LOG_STEP = Math.log(1.05);
 
-/** A request as bytes, with keep-alive implied. */
+/** Encodes a keep-alive request. */
 export function prepareRequest(
   method: string,
   path: string,
@@ -110,7 +111,7 @@ export function prepareRequest(
   return whole;
 }
 
-/** Runs the load and waits for its end. A connection that breaks is counted once and opened again. */
+/** Runs the load to completion. A broken connection counts as one failure and is reopened. */
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   const startMs = performance.now() + (options.warmupMs ?? 0);
   const run: LoadRun = {
@@ -146,7 +147,7 @@ interface LoadRun {
   firstFailure: string | undefined;
 }
 
-/** One connection after the other until the run is over: a server may close one, or break it. */
+/** Reconnects until the run is over, because the server may close or reset a connection. */
 async function runConnection(options: LoadOptions, run: LoadRun, id: number): Promise<void> {
   let sequence = 0;
   const next = (): Uint8Array =>
@@ -158,12 +159,12 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
     if (failure === undefined) continue;
     count(run, 0, performance.now());
     run.firstFailure ??= failure;
-    // A server that refuses connections must not be asked in a tight loop.
+    // Avoid a tight loop if the server refuses connections.
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
 
-/** On a slow machine a run lasts until there is something to report. */
+/** On a slow machine, the run is extended until it has at least one result. */
 function continues(run: LoadRun): boolean {
   return performance.now() < run.endMs || run.statuses.size === 0;
 }
@@ -172,20 +173,20 @@ function count(run: LoadRun, status: number, sentMs: number): void {
   if (sentMs >= run.startMs) run.statuses.set(status, (run.statuses.get(status) ?? 0) + 1);
 }
 
-/** One keep-alive connection that reads responses with a content-length. */
+/** A keep-alive connection. It supports only responses with a content-length. */
 class LoadConnection {
   readonly #run: LoadRun;
   readonly #next: () => Uint8Array;
   readonly #onEnd: (failure: string | undefined) => void;
   readonly #socket: Socket;
   #sentMs = 0;
-  /** What has come of the response, as far as it is kept: a whole head, and all of a failure. */
+  /** Buffered response bytes: incomplete headers, or all of an error response. */
   #kept: Uint8Array = NOTHING;
   #status = 0;
-  /** Bytes of the response that are still to come; undefined while its head is not complete. */
+  /** Number of response bytes still expected, or undefined until the headers are complete. */
   #missing: number | undefined;
 
-  /** @param onEnd hears what broke the connection, or undefined when it ended in order; the first call counts */
+  /** @param onEnd receives the error, or undefined after a clean close; only its first call counts */
   constructor(
     { hostname, port }: LoadOptions,
     run: LoadRun,
@@ -250,7 +251,7 @@ class LoadConnection {
       run.requestsInAll++;
       if (sentMs >= run.startMs) run.latency.record(performance.now() - sentMs);
     } else {
-      // Successful answers of a benchmark never close; looking costs time only where something failed.
+      // Successful responses never close the connection, so only failures are decoded and checked.
       const text = decoder.decode(this.#kept);
       closes = /\r\nconnection: close\r\n/i.test(text);
       run.firstFailure ??= text.slice(text.indexOf("\r\n\r\n") + 4);
@@ -283,7 +284,7 @@ function digit(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0x30) - 0x30;
 }
 
-/** Position behind the empty line, or -1. */
+/** Returns the offset after the blank line that ends the headers, or -1. */
 function headEnd(bytes: Uint8Array, length: number): number {
   for (let lf = bytes.indexOf(0x0a); lf >= 0 && lf < length; lf = bytes.indexOf(0x0a, lf + 1)) {
     if (bytes[lf + 1] === 0x0d && bytes[lf + 2] === 0x0a && lf + 2 < length) return lf + 3;

@@ -1,5 +1,6 @@
 /**
- * What an idle database costs in the memory of the main thread: heap after garbage collection, with and without them.
+ * Measures the main thread's memory per idle database, by comparing the heap after garbage collection with
+ * and without the databases.
  *
  *   deno run -A --v8-flags=--expose-gc bench/idle_database_bench.ts [count]
  */
@@ -7,7 +8,7 @@ import { PageStore, type StoredCheckpoint } from "../core/pages/page_store.ts";
 
 const COUNT = Number(Deno.args[0] ?? 10_000);
 
-/** As after a start: everything is in the `.db` files. */
+/** Builds a store as it is after startup, with all pages in the `.db` files. */
 function makeStore(): PageStore {
   const databases = Array.from({ length: COUNT }, (_, i) => {
     const id = 10 + 3 * i;

@@ -5,7 +5,7 @@ import { V8_FLAGS } from "../net/cli/self_command.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { Inspector } from "./inspector.ts";
 
-/** A member of a cluster, started again so that its threads can be looked into, and made the leader. */
+/** A cluster node that was restarted with the inspector enabled and made the leader. */
 export class InspectedNode {
   readonly node: NodeProcess;
   readonly inspector: Inspector;
@@ -43,7 +43,7 @@ export class InspectedNode {
         async () => (await node.request("GET", "/readyz")).status === 200,
       );
       await lead(cluster, node);
-      // Its threads start with the first write.
+      // The node's threads start on the first write.
       await node.execute("UPDATE hot SET n = 0");
       return new InspectedNode(node, await Inspector.attach(port), child);
     } catch (error) {
@@ -71,6 +71,6 @@ async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
 async function end(child: Deno.ChildProcess): Promise<void> {
   try {
     child.kill("SIGKILL");
-  } catch { /* It has ended already. */ }
+  } catch { /* The process has already exited. */ }
   await child.status;
 }

@@ -1,8 +1,8 @@
-/** Takes processor profiles of all threads of a Deno process that was started with `--inspect`. */
+/** Collects CPU profiles from all threads of a Deno process started with `--inspect`. */
 import type { CpuProfile } from "./cpu_profile.ts";
 
 export interface ThreadProfile {
-  /** `main`, or `worker 1` and so on. */
+  /** The thread's name, such as `main` or `worker 1`. */
   readonly thread: string;
   readonly profile: CpuProfile;
 }
@@ -20,14 +20,14 @@ interface Response {
   readonly params?: { readonly sessionId?: string; readonly message?: string };
 }
 
-/** Between two samples. */
+/** The sampling interval. */
 const INTERVAL_US = 500;
 const MAIN = "";
 
 export class Inspector {
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, PromiseWithResolvers<Response>>();
-  /** Sessions of the threads; the main thread has none. */
+  /** Inspector session IDs, one per thread. The main thread uses the empty string. */
   readonly #sessions = [MAIN];
   #lastId = 0;
 
@@ -39,7 +39,7 @@ export class Inspector {
     };
   }
 
-  /** @param port where it listens for inspectors */
+  /** @param port the process's inspector port */
   static async attach(port: number): Promise<Inspector> {
     const response = await fetch(`http://127.0.0.1:${port}/json/list`);
     const [target] = await response.json() as { webSocketDebuggerUrl: string }[];
@@ -50,13 +50,13 @@ export class Inspector {
       socket.onerror = reject;
     });
     const inspector = new Inspector(socket);
-    // Workers that run already announce themselves before the answer to the second call.
+    // Existing workers are reported before the second call returns.
     await inspector.#call(MAIN, "NodeWorker.enable", { waitForDebuggerOnStart: false });
     await inspector.#call(MAIN, "Profiler.enable");
     return inspector;
   }
 
-  /** All threads, while `work` runs. */
+  /** Profiles all threads while `work` runs. */
   async profile(work: () => Promise<void>): Promise<ThreadProfile[]> {
     const threads = [...this.#sessions];
     const all = (method: string, params: object = {}) =>
@@ -72,10 +72,13 @@ export class Inspector {
     });
   }
 
-  /** Addresses of the files of which the main thread runs a function `leastCalls` times or more, while `work` runs. */
+  /**
+   * Returns the URLs of files with a function that the main thread calls at least `leastCalls` times during
+   * `work`.
+   */
   async filesRun(leastCalls: number, work: () => Promise<void>): Promise<string[]> {
     await this.#call(MAIN, "Profiler.startPreciseCoverage", { callCount: true, detailed: false });
-    // What ran before does not count.
+    // Reset the call counts.
     await this.#call(MAIN, "Profiler.takePreciseCoverage");
     await work();
     const { result } = await this.#call(MAIN, "Profiler.takePreciseCoverage");
@@ -96,7 +99,7 @@ export class Inspector {
     const message = { id, method, params };
     if (session === MAIN) this.#socket.send(JSON.stringify(message));
     else {
-      // Its own answer says only that the message was passed on.
+      // The outer message's response only confirms forwarding, so it is ignored.
       const wrapped = { sessionId: session, message: JSON.stringify(message) };
       this.#socket.send(
         JSON.stringify({ id: ++this.#lastId, method: "NodeWorker.sendMessageToWorker", params: wrapped }),

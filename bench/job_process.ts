@@ -1,12 +1,15 @@
 const LATE_MS_MAX = 60_000;
 
-/** A script of this folder as a process of its own that is given jobs, one at a time: a line of JSON for a line of JSON. */
+/**
+ * Runs a script from this directory as a child process and sends it one job at a time. Each job and result is
+ * a line of JSON.
+ */
 export class JobProcess<Job, Outcome> {
   readonly #child: Deno.ChildProcess;
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
   readonly #lines: AsyncIterator<string>;
 
-  /** @param script its file name */
+  /** @param script the script's file name */
   constructor(script: string) {
     this.#child = new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", new URL(script, import.meta.url).pathname],
@@ -22,7 +25,7 @@ export class JobProcess<Job, Outcome> {
     return this.#child.pid;
   }
 
-  /** @param runMs how long the job takes as planned */
+  /** @param runMs the job's expected duration */
   async ask(job: Job, runMs: number): Promise<Outcome> {
     await this.#input.write(new TextEncoder().encode(JSON.stringify(job) + "\n"));
     const { value, done } = await this.#nextLine(runMs);
@@ -30,7 +33,7 @@ export class JobProcess<Job, Outcome> {
     return JSON.parse(value) as Outcome;
   }
 
-  /** Servers that do not answer any more must not stop the benchmark for good. */
+  /** Reads the next line with a timeout, so that an unresponsive server cannot hang the benchmark. */
   async #nextLine(runMs: number): Promise<IteratorResult<string>> {
     const limitMs = LATE_MS_MAX + runMs;
     let timer: ReturnType<typeof setTimeout> | undefined;

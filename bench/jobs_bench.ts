@@ -1,5 +1,6 @@
 /**
- * Jobs a second with 8 workers on three nodes, beside plain inserts of as many clients; and what workers cost that wait beside them.
+ * Compares job throughput for 8 workers on three nodes with plain inserts from 8 clients, and measures the
+ * overhead of idle workers.
  *
  *     deno run -A bench/jobs_bench.ts [jobs]
  */
@@ -34,7 +35,7 @@ const insert = () =>
     for (let i = 0; i < jobs / WORKERS; i++) await db.execute("INSERT INTO note (text) VALUES ('later')");
   }));
 
-/** `each` takes the next job with the request that ends one. */
+/** Uses `each`, which finishes one job and claims the next in a single request. */
 async function workEach(): Promise<void> {
   const end = new AbortController();
   let left = jobs;
@@ -74,7 +75,7 @@ const waiting = Array.from(
   { length: WAITING },
   () => open().jobs("sms.*", { signal: end.signal }).each(() => {}),
 );
-// Their connections, and their first looks.
+// Warm up while the workers connect and poll for the first time.
 await insert();
 await measure(`inserts, ${WAITING} workers wait`, jobs, insert);
 end.abort();

@@ -1,16 +1,16 @@
-/** What nodes cost and take apart from calls: idle, starting, and when the leader is killed. */
+/** Idle resource use, startup time and failover time. */
 import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { processMemory } from "./process_memory.ts";
 import { cpuMs } from "./usage.ts";
 
 export interface Lifecycle {
-  /** Median from kill -9 of the leader to the next acknowledged write. */
+  /** Median time from kill -9 of the leader to the next acknowledged write. */
   readonly failoverMs: number;
   readonly failoverWorstMs: number;
-  /** Median from the start of a process that was killed to its being ready. */
+  /** Median time from restarting a killed node until it is ready. */
   readonly startMs: number;
-  /** Of a core, the largest of the nodes; null where it cannot be read. */
+  /** The busiest idle node's CPU use as a fraction of one core, or null if unavailable. */
   readonly idleShare: number | null;
   readonly idleResidentMib: number | null;
 }
@@ -23,7 +23,7 @@ export interface LifecycleOptions {
 const MIB = 1024 * 1024;
 const ASK_AGAIN_MS = 5;
 const WAIT_MS_MAX = 60_000;
-/** Nodes that start do more than nodes that idle. */
+/** Delay before measuring idle use, to exclude startup work. */
 const SETTLE_MS = 2_000;
 
 export async function measureLifecycle(options: LifecycleOptions): Promise<Lifecycle> {
@@ -81,7 +81,7 @@ function residentMib(nodes: readonly NodeProcess[]): number | null {
   }
 }
 
-/** A client that goes from node to node until one of them has written. */
+/** Tries each node in turn until a write succeeds. */
 async function nextWrite(nodes: readonly NodeProcess[]): Promise<void> {
   await soon("a write succeeds", async () => {
     for (const node of nodes) {
@@ -99,7 +99,7 @@ async function ready(node: NodeProcess): Promise<void> {
   );
 }
 
-/** Asks often, because the time until then is what is measured. */
+/** Polls at a short interval, because the wait itself is being measured. */
 async function soon(what: string, condition: () => Promise<boolean>): Promise<void> {
   const untilMs = performance.now() + WAIT_MS_MAX;
   while (!await condition()) {

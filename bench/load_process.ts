@@ -1,6 +1,6 @@
 /**
- * The client of the benchmark as a process of its own: reads jobs from its input, one JSON object a line, and answers each
- * with one line on its output. It lives as long as its input is open, so later jobs find warm code.
+ * The load generator process. It reads one JSON job per line from stdin and writes one result line per job.
+ * It runs until stdin closes, so later jobs benefit from JIT-compiled code.
  *
  *     deno run -A bench/load_process.ts
  */
@@ -13,18 +13,18 @@ export interface Load {
   readonly port: number;
   readonly connections: number;
   readonly durationMs: number;
-  /** Sent before measuring starts. */
+  /** How long to send requests before measuring starts. */
   readonly warmupMs: number;
   readonly requests: readonly RequestShape[];
 }
 
-/** What runs at the same time. */
+/** A set of loads that run concurrently. */
 export interface LoadJob {
   readonly loads: readonly Load[];
 }
 
 export interface LoadOutcome {
-  /** Successful calls, those before measuring included. */
+  /** Successful calls, including the warmup. */
   readonly callsInAll: number;
   readonly seconds: number;
   readonly latency: LatencySummary;
@@ -32,7 +32,7 @@ export interface LoadOutcome {
   readonly firstFailure: string | null;
 }
 
-/** @param seed of the first connection; another job has another one, or it would write the same keys again */
+/** @param seed the first connection's seed, which must differ between jobs to avoid writing the same keys */
 async function run(load: Load, seed: number): Promise<LoadOutcome> {
   const senders = Array.from(
     { length: load.connections },
@@ -57,7 +57,10 @@ async function run(load: Load, seed: number): Promise<LoadOutcome> {
 
 const SEED_STEP = 7_919;
 
-/** The requests of one connection: by their weights, each connection beginning elsewhere. */
+/**
+ * Returns a connection's request generator. It cycles through the shapes by weight, from a seed-dependent
+ * offset.
+ */
 function sender(shapes: readonly RequestShape[], seed: number): () => Uint8Array {
   const templates = shapes.map((shape) => new RequestTemplate(shape, seed));
   const order = templates.flatMap((template, at) =>

@@ -1,7 +1,8 @@
 /**
- * What appending to the log costs: the work of the main thread for one entry, and appends per second when every batch
- * waits for its sync, as on a real disk. `deno run -A bench/log_append_bench.ts [folder]`; the folder decides which
- * disk is measured.
+ * Measures Raft log appends: main thread time per entry, and appends per second when each batch waits for its
+ * sync. The optional directory selects the disk to measure.
+ *
+ *   deno run -A bench/log_append_bench.ts [directory]
  */
 import type { Disk, DiskFile } from "../core/base/ports.ts";
 import { DenoDisk } from "../core/host/deno_disk.ts";
@@ -11,7 +12,7 @@ import { type Entry, EntryType } from "../core/raft/message.ts";
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 
-/** Syncs of one log before the other takes its turn. */
+/** Number of syncs on one log before switching to the other. */
 const ROUND_SYNCS = 50;
 
 export interface LogBenchLine {
@@ -26,7 +27,7 @@ interface BenchSize {
   readonly fills: number;
 }
 
-/** @param options.smoke few repetitions: shows that everything runs, the numbers mean nothing */
+/** @param options.smoke runs only a few repetitions, which checks the code but gives meaningless results */
 export async function runLogAppendBench(
   options: { readonly smoke: boolean; readonly folder?: string },
 ): Promise<LogBenchLine[]> {
@@ -50,7 +51,7 @@ export async function runLogAppendBench(
   }
 }
 
-/** Makes entries one after the other, as the Raft core does. */
+/** Generates consecutive hash-chained entries, like the Raft core. */
 class EntrySource {
   readonly #data: Uint8Array;
   #hash = 0;
@@ -69,7 +70,7 @@ class EntrySource {
   }
 }
 
-/** A disk that swallows what is written: leaves the log's own work. */
+/** A disk that discards writes, to isolate the log's CPU cost. */
 class NoDisk implements Disk {
   openFile(): DiskFile {
     let size = 0;
@@ -145,8 +146,9 @@ async function syncedAppends(
 }
 
 /**
- * Whether zeros ahead of the end pay. Two logs take turns in rounds, so that both see the same disk; the cost of the
- * zeros is included. Mean and median differ by the few slow syncs, among them those that carry zeros.
+ * Measures whether zero-filling ahead of the log's end pays off, including the cost of the zeros. Two logs
+ * alternate so that both see the same disk conditions. The mean exceeds the median because of a few slow
+ * syncs, including those that write zeros.
  */
 async function fillAhead(root: string, bytes: number, syncs: number): Promise<LogBenchLine[]> {
   const kinds = [{ name: "none", fillAheadBytes: 0 }, { name: "1 MiB", fillAheadBytes: 1024 * 1024 }];

@@ -1,6 +1,6 @@
 import { availableParallelism, cpus, totalmem } from "node:os";
 
-/** Where and when figures were measured. */
+/** The machine and date of a benchmark run. */
 export interface Machine {
   readonly date: string;
   readonly processor: string;
@@ -8,7 +8,7 @@ export interface Machine {
   readonly memoryGib: number;
   readonly system: string;
   readonly deno: string;
-  /** Runnable threads of everything on the machine, mean of the last minute, before the run began. */
+  /** The one-minute load average before the run. */
   readonly loadBefore: number;
 }
 

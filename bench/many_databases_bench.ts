@@ -1,10 +1,13 @@
 /**
- * What many databases cost: three node processes on loopback, a table of 100 rows in each database. Prints a line for each step.
+ * Measures the cost of many databases, each with a 100-row table, on three loopback nodes. Prints one line
+ * per step.
  *
- *   deno run -A bench/many_databases_bench.ts [--databases 10000] [--seconds 60] [--steps create,write,list,start,snapshot]
+ *   deno run -A bench/many_databases_bench.ts [--databases 10000] [--seconds 60] [--steps
+ * create,write,list,start,snapshot]
  *     [--folder FOLDER --port 25000] [--log-bytes SIZE] [--archive FOLDER]
  *
- * With `--folder` the data stays: another run with the same `--port` goes on with it, and creates only what is missing.
+ * With `--folder`, the data is kept. A later run with the same `--port` reuses it and creates only the
+ * missing databases.
  */
 import { parseArgs } from "node:util";
 import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
@@ -14,16 +17,16 @@ import { delaysOf } from "./turns_bench.ts";
 
 export interface ManyBenchOptions {
   readonly databases: number;
-  /** Of the step `write`. */
+  /** Duration of the `write` step. */
   readonly seconds: number;
   readonly steps?: readonly Step[];
-  /** Where the data stays, and the first of the eight ports of its members. */
+  /** The directory in which to keep the data, and the first of the nodes' eight ports. */
   readonly kept?: { readonly folder: string; readonly port: number } | undefined;
-  /** Of `serve`. */
+  /** Extra options for `walraft serve`. */
   readonly flags?: readonly string[];
 }
 
-/** What a step has measured. */
+/** A step's measurements, by name. */
 export type Figures = Readonly<Record<string, number>>;
 
 const STEPS = { create, write, list, start, snapshot };
@@ -31,7 +34,7 @@ export type Step = keyof typeof STEPS;
 
 const CONNECTIONS = 32;
 const WRITES_PER_MINUTE = 1_000;
-/** A prime: steps of it reach every database before they reach one again. */
+/** A prime stride visits every database before repeating one. */
 const STRIDE = 7_919;
 const COLD_QUERIES = 300;
 const SAMPLE_MS = 1_000;
@@ -42,7 +45,10 @@ const FILL = [{ sql: "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v TE
     INSERT OR IGNORE INTO t SELECT i, hex(randomblob(16)) FROM n`,
 }];
 
-/** Runs the steps in their order. @throws Error when a call fails */
+/**
+ * Runs the steps in order.
+ * @throws Error if a call fails
+ */
 export async function* benchManyDatabases(options: ManyBenchOptions): AsyncGenerator<[Step, Figures]> {
   const { kept, flags = [], steps = Object.keys(STEPS) as Step[] } = options;
   const folder = kept?.folder ?? await Deno.makeTempDir({ prefix: "walraft-bench-" });
@@ -60,7 +66,10 @@ export async function* benchManyDatabases(options: ManyBenchOptions): AsyncGener
   }
 }
 
-/** Adds to the figures of a step its time, the most memory of any node with its executors, and the longest turn of any since its start. */
+/**
+ * Runs a step and adds its duration, the peak memory of any node with its executors, and the longest event
+ * loop delay since startup.
+ */
 async function watched(cluster: ProcessCluster, step: () => Promise<Figures>): Promise<Figures> {
   let mostBytes = 0;
   const sample = (): void => {
@@ -74,10 +83,10 @@ async function watched(cluster: ProcessCluster, step: () => Promise<Figures>): P
   return { ...figures, seconds: ms / 1_000, mostMiB: mostBytes / MIB, longestTurnMs };
 }
 
-/** Each database is created by its first write. */
+/** Creates each database implicitly, by writing to it. */
 async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
-  // A run that was broken off may have left some without rows.
+  // An interrupted run may have left its last databases empty.
   const first = Math.max(0, await metricOf(leader, "databases") - 2 * CONNECTIONS);
   const used = cpuMsSinceNow(cluster.running);
   let next = first;
@@ -89,7 +98,7 @@ async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions):
   return { created, perSecond: created / ms * 1_000, cpuMsEach: used() / created };
 }
 
-/** A row changes in 1,000 databases a minute, each time in others. */
+/** Updates one row in each of 1,000 different databases per minute. */
 async function write(cluster: ProcessCluster, { databases, seconds }: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
   const used = cpuMsSinceNow([leader]);
@@ -110,7 +119,7 @@ async function write(cluster: ProcessCluster, { databases, seconds }: ManyBenchO
   };
 }
 
-/** Milliseconds of each call that tells about databases. */
+/** Times each endpoint that lists or reports on databases. */
 async function list(cluster: ProcessCluster): Promise<Figures> {
   const leader = await cluster.leader();
   const paths = {
@@ -128,7 +137,7 @@ async function list(cluster: ProcessCluster): Promise<Figures> {
   return figures;
 }
 
-/** A follower stops and starts; then it is asked for rows of databases that are not open. */
+/** Restarts a follower, and then queries databases that it has not opened yet. */
 async function start(cluster: ProcessCluster, { databases }: ManyBenchOptions): Promise<Figures> {
   const [node] = await cluster.followers() as [NodeProcess];
   const [, stopMs] = await timed(() => node.stop());
@@ -139,7 +148,7 @@ async function start(cluster: ProcessCluster, { databases }: ManyBenchOptions): 
   return { stopMs, startMs, startCpuMs, startedMiB, ...await queryCold(node, databases) };
 }
 
-/** A new member joins, is asked for rows, and is removed. It gets a snapshot if the log has lost its beginning. */
+/** Adds, queries and removes a node. The node receives a snapshot if the log has been compacted. */
 async function snapshot(cluster: ProcessCluster, options: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
   const usedByLeader = cpuMsSinceNow([leader]);
@@ -184,7 +193,10 @@ function addNode(cluster: ProcessCluster, { kept }: ManyBenchOptions): NodeProce
 const pathOf = (number: number): string => `/v1/databases/tenant-${number}`;
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** On a busy machine the leader may change, and calls may run out of time: every call here may be repeated. */
+/**
+ * Retries server errors, because a busy machine can cause leader changes and timeouts. All calls here are
+ * safe to retry.
+ */
 async function call(node: NodeProcess, method: string, path: string, body?: object): Promise<string> {
   for (let attempt = 1;; attempt++) {
     const headers = { "content-type": "application/json" };
@@ -200,7 +212,10 @@ async function call(node: NodeProcess, method: string, path: string, body?: obje
   }
 }
 
-/** With so many databases that may take longer than tests wait. */
+/**
+ * Waits for readiness with a long timeout, because startup with many databases can exceed the test fixture's
+ * limit.
+ */
 async function ready(node: NodeProcess): Promise<void> {
   const untilMs = performance.now() + READY_MS_MAX;
   while ((await node.request("GET", "/readyz").catch(() => undefined))?.status !== 200) {

@@ -1,9 +1,10 @@
 /**
- * A SQLite that has mounted a database of three nodes over gRPC: transactions, and reads whose pages it has to fetch, or has already.
+ * Measures a SQLite client that mounts a database from three nodes over gRPC: transactions, cold reads and
+ * cached reads.
  *
  *     deno run -A bench/mounted_bench.ts [--smoke]
  *
- * The SQLite is that of the tests, in a thread that waits for another one at each call.
+ * It uses the test suite's SQLite client, which blocks on another thread for each gRPC call.
  */
 import { MountedSqlite } from "../tests/grpsqlite/mounted_sqlite.ts";
 import { PagesCluster } from "../tests/grpsqlite/pages_cluster.ts";
@@ -12,7 +13,7 @@ import { SeededRandom } from "../tests/support/seeded_random.ts";
 const ROWS = 20_000;
 const VERSION = 2;
 
-/** Prints the median and the calls of one statement. */
+/** Prints the median latency and the number of gRPC calls per statement. */
 async function measure(name: string, mounted: MountedSqlite, statements: readonly string[]): Promise<void> {
   const times: number[] = [];
   mounted.calls.length = 0;

@@ -1,5 +1,6 @@
 /**
- * Point reads and inserts over MySQL's protocol, beside the same over HTTP: one node, a process of its own, and 16 connections.
+ * Compares point reads and inserts over the MySQL protocol and over HTTP, with one node process and 16
+ * connections.
  *
  *     deno run -A bench/mysql_bench.ts [seconds]
  */
@@ -13,7 +14,10 @@ const CONNECTIONS = 16;
 const ROWS = 10_000;
 const INSERT = "INSERT INTO person (name) VALUES ('Ada')";
 const SELECT = "SELECT id, name FROM person WHERE id = 4711";
-/** Columns, their EOF, a row, its EOF; or OK. */
+/**
+ * Packets per response: a column count, two columns, EOF, a row and EOF for the query; a single OK for the
+ * insert.
+ */
 const PACKETS = { [SELECT]: 6, [INSERT]: 1 };
 
 const durationMs = Number(Deno.args[0] ?? 3) * 1_000;

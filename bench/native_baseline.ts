@@ -1,6 +1,6 @@
 /**
- * SQLite as part of the program, alone on the machine: the same tables, statements and values, without network, log or
- * replication. The database lies on the file system the nodes use.
+ * The baseline of in-process SQLite, with the same tables, statements and values but no network or
+ * replication. The database is stored on the same file system as the nodes' data.
  */
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import { type BenchLine, NO_COSTS, toBenchLine } from "./bench_line.ts";
@@ -26,7 +26,7 @@ export interface NativeOptions {
   readonly seconds: number;
   readonly rows: number;
   readonly rowsPerBatch: number;
-  /** Only workloads that it accepts. */
+  /** Selects the workloads to run. */
   readonly only: (workload: string) => boolean;
 }
 
@@ -34,7 +34,7 @@ export const nativeName = (synchronous: Synchronous): string => `node:sqlite ${s
 
 const WORKLOADS = ["insert_append", "insert_indexed", "update_hot", "read", "bulk"] as const;
 
-/** Every workload that a single program can do, one call after the other. */
+/** Runs the workloads that apply to a single process, one call at a time. */
 export function measureNative(options: NativeOptions, synchronous: Synchronous): BenchLine[] {
   if (!WORKLOADS.some(options.only)) return [];
   const directory = Deno.makeTempDirSync({ prefix: "walraft-native-" });
@@ -125,7 +125,7 @@ function run(job: Job, seconds: number, system: string): BenchLine {
   }, { ...NO_COSTS, serverCpuMs });
 }
 
-/** Median of appending 4 KiB to a file and waiting for the disk, where the nodes have their data. */
+/** Returns the median time to append 4 KiB and sync it, on the file system that holds the nodes' data. */
 export function medianSyncMs(count: number): number {
   const directory = Deno.makeTempDirSync({ prefix: "walraft-sync-" });
   try {

@@ -13,7 +13,7 @@ import { ServerProcesses } from "./server_processes.ts";
 import { versionsOf } from "./versions.ts";
 
 export interface OverloadResult {
-  /** All executors of the node, including the first one. */
+  /** Number of executors that the node started, including the first one. */
   readonly executorsStarted: number;
   readonly queries: number;
   readonly failures: number;

@@ -1,6 +1,6 @@
 /**
- * What it costs to compare every page with its checksum: pages of 4 KiB in random order from a log and from a `.db` file
- * that the operating system has in its cache, and a checkpoint with and without checksums.
+ * Measures the cost of verifying page checksums. It reads 4 KiB pages in random order from a log and from a
+ * `.db` file in the OS page cache, with and without checksums, and also times checkpoints.
  *
  *     deno run -A bench/page_read_bench.ts [--smoke]
  */
@@ -39,7 +39,7 @@ class Bench {
     this.#rounds = rounds;
   }
 
-  /** Prints the fastest of some rounds. */
+  /** Prints the fastest of several rounds. */
   measure(name: string, read: (pageNumber: number, into: Uint8Array) => unknown): void {
     let bestMs = Infinity;
     for (let round = 0; round < this.#rounds; round++) {
@@ -128,7 +128,7 @@ if (import.meta.main) {
   const smoke = Deno.args.includes("--smoke");
   const sizes = smoke
     ? { pages: 200, reads: 200, rounds: 1 }
-    // 64 and 512 MiB: all checksums fit in what a reader keeps, and half of them.
+    // At 64 MiB all checksums fit in a reader's cache; at 512 MiB only half do.
     : [16_384, 131_072].map((pages) => ({ pages, reads: 100_000, rounds: 5 }));
   for (const each of [sizes].flat()) {
     console.log(`${each.pages} pages`);

@@ -1,6 +1,6 @@
 /**
- * What does a read-modify-write cost: as a procedure beside the data, as a transaction over several requests, and as a batch, which
- * cannot decide anything? Buying one item reads its stock, lowers it and notes the sale.
+ * Compares three ways to run a read-modify-write: a procedure, an interactive transaction, and a batch, which
+ * cannot branch on what it reads. Each purchase reads an item's stock, decrements it and records the sale.
  *
  *   deno run -A bench/procedures_bench.ts [--seconds 3] [--rounds 5] [--clients 1,32]
  */
@@ -16,10 +16,10 @@ const ITEMS = 1_000;
 
 type Way = "procedure" | "transaction" | "batch";
 
-/** Of one way to buy. */
+/** The measured cost of one method. */
 interface Cost {
   readonly perSecond: number;
-  /** Of all nodes, for each purchase. */
+  /** CPU time per purchase across all nodes. */
   readonly cpuMs: number;
 }
 
@@ -41,7 +41,7 @@ const WAYS: { readonly [way in Way]: (db: Database, item: number) => Promise<unk
     ]),
 };
 
-/** @returns the costs of each round, which takes the three ways in turns */
+/** Returns the costs per round. Each round measures the three methods in turn. */
 export async function benchProcedures(
   clients: number,
   rounds: number,
@@ -70,7 +70,7 @@ export async function benchProcedures(
     return { perSecond: count / passed, cpuMs: (cpu() - cpuBefore) * 1_000 / count };
   };
   const ways = Object.keys(WAYS) as Way[];
-  // V8 compiles what is hot.
+  // Warm up, so that V8 compiles the hot paths.
   for (const way of ways) await measure(way, seconds * 500);
   const results = [];
   for (let round = 0; round < rounds; round++) {

@@ -1,4 +1,7 @@
-/** Memory of a process and those it started, in bytes: all of it, shared pages once, and what belongs to no file (Linux). */
+/**
+ * Returns the total and anonymous memory of a process and its descendants in bytes, counting shared pages
+ * once. Linux only.
+ */
 export function processMemory(processId: number): { readonly resident: number; readonly anonymous: number } {
   const texts = family(processId).map((id) => textOf(`/proc/${id}/smaps_rollup`));
   const bytesOf = (name: string): number =>
@@ -9,20 +12,20 @@ export function processMemory(processId: number): { readonly resident: number; r
   return { resident: bytesOf("Pss"), anonymous: bytesOf("Pss_Anon") };
 }
 
-/** Processor seconds that a process and those it started have used so far (Linux). */
+/** Returns the CPU seconds used so far by a process and its descendants. Linux only. */
 export function processSeconds(processId: number): number {
   const TICKS_PER_SECOND = 100;
   return family(processId).reduce((sum, id) => {
     const fields = textOf(`/proc/${id}/stat`).split(") ")[1]?.split(" ") ?? [];
-    // Its own, and of children that have ended.
+    // The fields are user and system time, for the process and for its exited children.
     const ticks = fields.slice(11, 15).reduce((all, field) => all + Number(field), 0);
     return sum + ticks / TICKS_PER_SECOND;
   }, 0);
 }
 
-/** The running processes that a process started directly (Linux). */
+/** Returns the IDs of a process's running children. Linux only. */
 export function childProcessIds(processId: number): number[] {
-  // Which thread started a process is nobody's business; Deno does it in the first one.
+  // Linux lists children per thread, and Deno spawns them from the main thread.
   return textOf(`/proc/${processId}/task/${processId}/children`).split(" ").filter(Boolean).map(Number);
 }
 
@@ -30,7 +33,7 @@ function family(processId: number): number[] {
   return [processId, ...childProcessIds(processId).flatMap(family)];
 }
 
-/** Empty when the process has ended meanwhile. */
+/** Returns an empty string if the process has exited. */
 function textOf(path: string): string {
   try {
     return Deno.readTextFileSync(path);

@@ -1,7 +1,7 @@
 import { type Bar, barChart, type BarPanel, type Series } from "./bar_chart.ts";
 import type { BenchLine } from "./bench_line.ts";
 
-/** Connections whose rates are drawn, where a workload ran with that many; else its most. */
+/** The connection count to chart. Workloads that did not run with it use their closest count. */
 const CONNECTIONS = 64;
 
 interface Group {
@@ -9,7 +9,7 @@ interface Group {
   readonly workloads: readonly string[];
 }
 
-/** Rates that differ by more than a factor of ten do not share a scale. */
+/** Rates that differ by more than a factor of ten get separate panels. */
 const GROUPS: readonly Group[] = [
   { title: "Insert, random indexed key: rows per second", workloads: ["insert_indexed"] },
   { title: "Insert, append key: rows per second", workloads: ["insert_append"] },
@@ -26,7 +26,7 @@ const GROUPS: readonly Group[] = [
   { title: "Many rows at once: rows per second", workloads: ["batch", "bulk"] },
 ];
 
-/** Rates as bars, a panel for each kind of work, walraft beside the baselines of the same run. */
+/** Draws one panel per kind of workload, comparing walraft with the baselines from the same run. */
 export function rateChart(lines: readonly BenchLine[], foot: string): string {
   const panels = GROUPS.map((group): BarPanel => ({ title: group.title, bars: barsOf(group, lines) }));
   const title = "Durable writes and reads of one run; walraft on three nodes";
@@ -48,12 +48,12 @@ function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
   }));
 }
 
-/** What may lose commits when the power fails is in the table, but no measure for what may not. */
+/** Configurations that can lose commits on power failure are not comparable, so they appear only in the table. */
 function isDurable(system: string): boolean {
   return !system.endsWith(" NORMAL");
 }
 
-/** A baseline is drawn at its best, walraft at the fixed number of connections. */
+/** Baselines are charted at their best rate, and walraft at the fixed connection count. */
 function isBetter(line: BenchLine, than: BenchLine): boolean {
   if (line.system !== "walraft") return line.rowsPerSecond > than.rowsPerSecond;
   return Math.abs(line.connections - CONNECTIONS) < Math.abs(than.connections - CONNECTIONS);

@@ -1,4 +1,4 @@
-/** Tables for people: Markdown, aligned, so that the text can go into a page as it is. */
+/** Formats results as aligned Markdown tables that can be pasted into the docs. */
 import type { BenchLine } from "./bench_line.ts";
 import type { TargetResult } from "./targets.ts";
 
@@ -39,7 +39,7 @@ function lineCells(line: BenchLine): string[] {
   ];
 }
 
-/** One line while the run goes on. */
+/** Formats a one-line progress report. */
 export function progressText(line: BenchLine): string {
   const failure = line.firstFailure === null ? "" : `\n  first failure: ${line.firstFailure}`;
   return `${line.system.padEnd(18)} ${line.title.padEnd(38)} ${String(line.connections).padStart(3)} ` +
@@ -52,7 +52,7 @@ export function targetTable(results: readonly TargetResult[]): string {
   return markdownTable(["what", "target", "measured", "met"], rows, 4);
 }
 
-/** @param textColumns so many columns from the left are text; the others are numbers, to the right */
+/** @param textColumns the number of leading, left-aligned columns; the rest are right-aligned numbers */
 export function markdownTable(
   head: readonly string[],
   rows: readonly (readonly string[])[],

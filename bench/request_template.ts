@@ -9,8 +9,8 @@ const SPACE = 0x20;
 const ZERO = 0x30;
 
 /**
- * A whole HTTP request as bytes, into which the next values are written in place: making a request costs no more than its
- * digits. One for each connection, because the bytes are reused.
+ * An encoded HTTP request whose values are overwritten in place, so that building a request only writes
+ * digits. Each connection needs its own template, because the buffer is reused.
  */
 export class RequestTemplate {
   readonly #bytes: Uint8Array;
@@ -18,7 +18,7 @@ export class RequestTemplate {
   #random: number;
   #sequence = 0;
 
-  /** @param seed not 0; the same seed gives the same values */
+  /** @param seed must be nonzero; equal seeds produce equal values */
   constructor(shape: RequestShape, seed: number) {
     const { bytes, slots } = encode(shape.path, shape.body);
     this.#bytes = bytes;
@@ -26,7 +26,7 @@ export class RequestTemplate {
     this.#random = seed;
   }
 
-  /** The next request; valid until the next call. */
+  /** Returns the next request. The bytes are valid until the next call. */
   next(): Uint8Array {
     this.#sequence++;
     for (const { offset, slot } of this.#slots) {
@@ -36,7 +36,7 @@ export class RequestTemplate {
     return this.#bytes;
   }
 
-  /** Marsaglia's xorshift of 32 bits: even enough for keys, and a few instructions. */
+  /** Marsaglia's 32-bit xorshift, which is fast and uniform enough for keys. */
   #nextRandom(): number {
     let x = this.#random;
     x ^= x << 13;
@@ -72,7 +72,7 @@ function encode(path: string, body: readonly Chunk[]): { bytes: Uint8Array; slot
   return { bytes, slots };
 }
 
-/** Right-aligned, spaces before it. */
+/** Writes the value right-aligned and padded with spaces. */
 function writeDigits(bytes: Uint8Array, offset: number, value: number): void {
   let rest = value;
   let at = offset + SLOT_WIDTH - 1;

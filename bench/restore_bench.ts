@@ -1,6 +1,6 @@
 /**
- * Restores one archive of stock Litestream in turns: by `litestream restore`, by walraft into a file, and by `walraft restore` into a node.
- * Needs `litestream` and `minio`, and Linux for the processor time.
+ * Compares three ways to restore a Litestream archive: `litestream restore`, walraft into a file, and
+ * `walraft restore` into a node. Requires `litestream`, `minio`, and Linux for CPU times.
  *
  *     deno run -A bench/restore_bench.ts [MiB] [rounds]
  */
@@ -15,9 +15,9 @@ import { Minio } from "../tests/support/minio.ts";
 import { markdownTable, whole } from "./report.ts";
 
 const [mebibytes = 200, rounds = 3] = Deno.args.map(Number);
-/** With their index, rows take about this much. */
+/** Approximate size of a row, including its index entry. */
 const ROW_BYTES = 200;
-/** Files behind the first one; each changes a hundredth of the rows. */
+/** Number of files after the first. Each changes 1% of the rows. */
 const CHANGES = 3;
 
 using directory = temporaryDirectory();
@@ -31,7 +31,7 @@ const places = [["folder", `file://${directory.path}/archive/shop`, ""], [
   query,
 ]];
 
-/** @returns the size of the database */
+/** Creates and replicates a database, and returns its size in bytes. */
 async function replicate(path: string, replica: string): Promise<number> {
   using database = new DatabaseSync(path);
   database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF;
@@ -48,7 +48,7 @@ async function replicate(path: string, replica: string): Promise<number> {
   return Deno.statSync(path).size;
 }
 
-/** Of this process and of its children that have ended; not of the node and the store. */
+/** Returns the CPU time of this process and its exited children, which excludes the node and MinIO. */
 function ownCpuSeconds(): number {
   const ticks = Deno.readTextFileSync("/proc/self/stat").split(") ")[1]?.split(" ").slice(11, 15) ?? [];
   return ticks.reduce((sum, each) => sum + Number(each), 0) / 100;
@@ -68,7 +68,7 @@ for (const [place = "", url = "", options = ""] of places) {
     "walraft, into a file": async () => {
       using source = await ArchiveSource.open(url, capturedContext({ environment }));
       using fetched = await source.fetch("shop", undefined);
-      // As Litestream does.
+      // Sync the file, because Litestream does.
       using file = await Deno.open(fetched.path);
       await file.sync();
     },

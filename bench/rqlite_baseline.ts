@@ -1,6 +1,6 @@
 /**
- * rqlite, where its server's binary is given: three `rqlited` processes (version 8 or later), the same table and statement
- * over its HTTP API.
+ * The rqlite baseline. It runs three `rqlited` processes (version 8 or later) with the same table and
+ * statement over rqlite's HTTP API.
  */
 import { eventually } from "../tests/cluster/process_cluster.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
@@ -15,7 +15,7 @@ export interface RqliteOptions {
   readonly seconds: number;
   readonly warmupMs: number;
   readonly connections: readonly number[];
-  /** In the table before anything is measured. */
+  /** Initial number of rows in the table. */
   readonly rows: number;
 }
 

@@ -1,4 +1,4 @@
-/** The other side of `JobProcess`: answers each line of the input with one on the output, until the input ends. */
+/** The child side of `JobProcess`. Writes one result line for each input line until stdin closes. */
 export async function serveJobs<Job, Outcome>(run: (job: Job) => Promise<Outcome>): Promise<void> {
   const encoder = new TextEncoder();
   let text = "";

@@ -1,4 +1,7 @@
-/** Server processes of other makers, with a folder for their data; all end, and the folder goes, with it. */
+/**
+ * A set of server processes and their data directory. Disposing it kills the processes and removes the
+ * directory.
+ */
 export class ServerProcesses {
   readonly folder: string;
   readonly #children: Deno.ChildProcess[] = [];
@@ -15,7 +18,7 @@ export class ServerProcesses {
     return this.#children.map((child) => child.pid);
   }
 
-  /** False when there is no such program. */
+  /** Returns false if the program is not installed. */
   start(program: string, flags: readonly string[]): boolean {
     try {
       const streams = { stdin: "null", stdout: "null", stderr: "null" } as const;
@@ -31,7 +34,7 @@ export class ServerProcesses {
     for (const child of this.#children) {
       try {
         child.kill("SIGKILL");
-      } catch { /* It has ended already. */ }
+      } catch { /* The process has already exited. */ }
       await child.status;
     }
     await Deno.remove(this.folder, { recursive: true });

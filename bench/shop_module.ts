@@ -1,4 +1,4 @@
-/** What `procedures_bench.ts` calls. */
+/** The module that `procedures_bench.ts` calls. */
 import { procedures, sql } from "walraft/procedures";
 
 // deno-lint-ignore walraft/no-default-export -- So modules are written.

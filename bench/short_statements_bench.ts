@@ -1,5 +1,6 @@
 /**
- * How long can a short statement hold up the main thread? Random ones over tables made for that.
+ * Measures how long an inline statement can block the main thread, using random statements on worst-case
+ * tables.
  *
  *   deno run -A bench/short_statements_bench.ts [SEEDS]
  */
@@ -9,7 +10,7 @@ const seeds = Number(Deno.args[0] ?? 200);
 const runs = await ShortRuns.open();
 let slowest: ShortRun | undefined;
 for (let seed = 1; seed <= seeds; seed++) {
-  // The best of three: a collection of garbage may come in between.
+  // Take the best of three runs to exclude garbage collection pauses.
   const rounds = [await runs.run(seed), await runs.run(seed), await runs.run(seed)];
   for (const [i, run] of (rounds[0] as ShortRun[]).entries()) {
     const milliseconds = Math.min(...rounds.map((round) => (round[i] as ShortRun).milliseconds));

@@ -1,4 +1,4 @@
-/** Every bench once, tiny: it runs, and nothing it does fails. The numbers mean nothing here. */
+/** Runs each benchmark briefly to check that it works. The results are meaningless at this size. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { isLitestreamMissing } from "../tests/support/litestream.ts";
 import { isMinioMissing } from "../tests/support/minio.ts";
@@ -30,7 +30,7 @@ Deno.test("cluster_bench: every workload, no failed call, and the log grows with
     strictEqual((line.logBytes ?? 0) > 0, writes, JSON.stringify(line));
   }
   for (const { what, isMet } of run.targets) {
-    // dqlite, the life of nodes, and 64 writers have no part in this run.
+    // This run omits dqlite, the lifecycle measurements and the 64-connection workloads.
     const known =
       /^(point reads|dqlite's protocol|kill|start|idle|64 writers|one writer, p50, compared|log bytes)/.test(
         what,
@@ -66,7 +66,7 @@ Deno.test("cluster_bench: start, idling and the death of a leader are timed", as
 Deno.test("cluster_bench: the profile of a write names its stages", async () => {
   const profiles = await profileStages({
     ...SMOKE,
-    // Samples are half a millisecond apart: in less time the executor of a busy machine may not be met at work.
+    // Samples are 0.5 ms apart, so a shorter run on a busy machine might never catch the executor working.
     seconds: 0.5,
     connections: [4],
     only: (id) => id === "insert_indexed",
@@ -75,7 +75,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
   match(text, /^One write in ms: parse [0-9.]+, queue .* between members$/m);
   const { times } = profiles[0]!;
   ok(times !== undefined && times.logBytes > 100 && times.networkBytes > times.logBytes, text);
-  // The others may be faster than the leader's own disk.
+  // The network stage can be zero, because followers may sync before the leader does.
   for (const [stage, ms] of Object.entries(times.stagesMs)) ok(stage === "network" ? ms >= 0 : ms > 0, text);
   for (const stage of ["parse", "log", "SQLite", "Raft"]) {
     match(text, new RegExp(`^\\| ${stage} `, "m"));
@@ -86,7 +86,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
 Deno.test("cluster_bench: dqlite's protocol, and leases over it and over HTTP, no failed call", async () => {
   const { lines } = await runBench({ ...SMOKE, only: /^walraft, (dqlite|leases)/ });
   const reads = lines.filter(({ system }) => system.endsWith("leases"));
-  // Over HTTP from the leader and from a follower.
+  // The three lease results are one over dqlite's protocol and two over HTTP (leader and follower).
   deepStrictEqual([lines.length, reads.length].map((count) => count / SMOKE.connections.length), [5, 3]);
   for (const line of lines) ok(line.operations > 0 && line.errors === 0, JSON.stringify(line));
 });

@@ -1,9 +1,10 @@
 /**
- * What SQLite as WebAssembly costs over walraft's files, without disk, log or network. One thread.
+ * Measures WebAssembly SQLite on walraft's virtual file system, on one thread and without disk, log or
+ * network.
  *
- *     deno run -A bench/sql_bench.ts [--engine NAME]    one engine, full
- *     deno run -A bench/sql_bench.ts --compare          every engine in a process of its own, in turns; the best of 3
- *     … --smoke                                         a few hundred operations, to see that it runs
+ *     deno run -A bench/sql_bench.ts [--engine NAME]    full run of one engine
+ *     deno run -A bench/sql_bench.ts --compare          each engine in its own process, best of 3
+ *     … --smoke                                         a few hundred operations, as a smoke test
  */
 import { DatabaseSync } from "node:sqlite";
 import { parseArgs } from "node:util";
@@ -23,7 +24,7 @@ const COMPARED_ROUNDS = 3;
 
 interface Line {
   readonly name: string;
-  /** Of one operation. */
+  /** Microseconds per operation. */
   readonly micros: number;
   readonly extra: string;
 }
@@ -93,7 +94,7 @@ class EngineBench {
     if (batch.pages.length === 0) return;
     this.#index += 1;
     this.#pages.append(this.#index, batch.pages, batch.pageCount);
-    // As in a node: the places of a batch are known while the next one runs.
+    // As on a real node, a batch's log positions become known while the next batch runs.
     this.#writer.pagesLocated(this.#batchNumber - 1);
   }
 
@@ -110,7 +111,7 @@ class EngineBench {
 
   #reads(): void {
     const rows = this.#rows;
-    // Once unmeasured, so that V8 has compiled what both kinds share.
+    // Warm up, so that V8 compiles the code that both variants share.
     this.#pointReads(undefined, rows, () => this.#index);
     this.#pointReads("point reads, fixed view", rows, () => this.#index);
     this.#pointReads(
@@ -157,7 +158,7 @@ class EngineBench {
     return reader.query(query).fields.bytes;
   }
 
-  /** Each reads one row, so that what a working instance holds is counted. */
+  /** Each instance reads one row, so that its working memory is included. */
   async #openInstances(): Promise<void> {
     (globalThis as { gc?: () => void }).gc?.();
     const before = processMemory(Deno.pid).resident;
@@ -203,7 +204,7 @@ function job(sql: string, parameters: SqlParameters): WriteJob {
   return { kind: "execute", statements, format: "json", rowShape: "arrays", runMsMax: 60_000 };
 }
 
-/** A process of its own each time: one engine's calls must not be measured with code that V8 compiled for two. */
+/** Runs each engine in a separate process, so that V8's optimizations for one engine do not affect another. */
 async function runInProcess(engine: EngineName, isSmoke: boolean): Promise<Line[]> {
   const { success, stdout } = await new Deno.Command(Deno.execPath(), {
     args: [

@@ -1,7 +1,7 @@
 /**
- * Where the time of a call goes, by default of a write, measured twice: its way by the counters of the leader, then, in a run
- * of its own since it slows everything, a profile of every thread of the leader, sorted by what the code is for. A sync
- * of the disk is timed by itself.
+ * Breaks down the time of a call, by default a write, in two runs. The first reads the leader's stage
+ * counters. The second profiles all of the leader's threads and groups the samples by stage; it is separate
+ * because profiling slows everything down. Disk sync time is measured on its own.
  */
 import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS, prepareTables } from "./cluster_lines.ts";
@@ -22,22 +22,22 @@ export interface StageProfile {
   readonly p50Ms: number;
   readonly errors: number;
   readonly threads: readonly ThreadTimes[];
-  /** Syncs of the leader's log for one call. */
+  /** Number of syncs of the leader's log per call. */
   readonly syncsPerCall: number;
-  /** A sync of a page by itself, on the disk of the nodes. */
+  /** Time to sync one page on the nodes' disk, measured separately. */
   readonly syncMs: number;
-  /** Without the profiler, as all that follows. */
+  /** This field and the following ones are measured without the profiler. */
   readonly meanMs: number;
   readonly plainP50Ms: number;
-  /** Undefined for calls that write nothing. */
+  /** Undefined for read-only workloads. */
   readonly times: WriteTimes | undefined;
 }
 
 export interface ThreadTimes {
   readonly thread: string;
-  /** Microseconds for one call. */
+  /** Microseconds per call in each stage. */
   readonly stages: ReadonlyMap<Stage, number>;
-  /** Microseconds for one call. */
+  /** The hottest functions, in microseconds per call. */
   readonly hottest: readonly FunctionTime[];
 }
 
@@ -46,12 +46,12 @@ export interface ProfileOptions {
   readonly warmupMs: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
-  /** Workloads that it accepts; all are sent to the leader. */
+  /** Selects the workloads to run. All of them are sent to the leader. */
   readonly only: (id: WorkloadId) => boolean;
 }
 
 const SYNCS = 200;
-/** Functions shown of a thread. */
+/** Number of functions shown per thread. */
 const HOTTEST = 12;
 
 export async function profileStages(options: ProfileOptions): Promise<StageProfile[]> {
@@ -121,7 +121,7 @@ async function profileOnce(profiling: Profiling): Promise<StageProfile> {
   };
 }
 
-/** Markdown, a section for each number of connections. */
+/** Formats the profiles as Markdown, with one section per connection count. */
 export function profileText(profiles: readonly StageProfile[]): string {
   return profiles.map((profile) => {
     const { times } = profile;

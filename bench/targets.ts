@@ -1,4 +1,7 @@
-/** What the project has set itself for the cluster, as ratios inside one run, and what the run says to it. */
+/**
+ * One of the project's performance targets and how a run measured against it. Ratios compare results from the
+ * same run.
+ */
 import type { BenchLine } from "./bench_line.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { READER_CONNECTIONS, type WorkloadId } from "./workloads.ts";
@@ -8,13 +11,13 @@ export interface TargetResult {
   readonly what: string;
   readonly target: string;
   readonly measured: string;
-  /** Null when something for it was not measured. */
+  /** Null if a required measurement is missing. */
   readonly isMet: boolean | null;
 }
 
 export interface RunFigures {
   readonly lines: readonly BenchLine[];
-  /** Appending a page to a file and waiting for the disk. */
+  /** Time to append one page to a file and sync it. */
   readonly syncMs: number | null;
   readonly lifecycle: Lifecycle | null;
 }
@@ -35,7 +38,7 @@ export function judgeTargets(figures: RunFigures): TargetResult[] {
   ];
 }
 
-/** The same protocol, client and number of connections, dqlite against walraft. */
+/** Compares walraft with dqlite using the same protocol, client and connection count. */
 function wireTargets(lines: readonly BenchLine[]): TargetResult[] {
   const compared = (system: WireSystem, workload: string, connections: number) =>
     ratio(
@@ -66,7 +69,7 @@ function wireTargets(lines: readonly BenchLine[]): TargetResult[] {
   ];
 }
 
-/** Rows per second, the best of the lines of a system; undefined when there is none. */
+/** Returns a system's best rate in rows per second, or undefined if it has no matching result. */
 export function bestRate(
   lines: readonly BenchLine[],
   system: string,

@@ -1,6 +1,7 @@
 /**
- * Does a long statement in one database hold up the others? One-row writes and point reads of many databases on one node, alone
- * and then beside a long write in one more database and eight long queries in another.
+ * Measures whether long statements in one database delay the others. It runs single-row writes and point
+ * reads on many databases on one node, first alone and then during a long write in one extra database and
+ * eight long queries in another.
  *
  *   deno run -A bench/tenants_bench.ts [--databases 30] [--seconds 3] [--before PATH]
  */
@@ -17,7 +18,7 @@ export interface TenantsResult {
 }
 
 const CLIENTS = 4;
-/** Between two calls of a client: the node is busy, not overloaded. */
+/** Delay between a client's calls, which keeps the node busy but not overloaded. */
 const PAUSE_MS = 5;
 const LONG_QUERIES = 8;
 const COUNT =
@@ -25,8 +26,8 @@ const COUNT =
 const SAMPLE_ROWS = 300_000;
 
 /**
- * @param seconds for each of the two measurements, and for the work of the longest statement
- * @param program the `main.ts` of the node; left out: the present one
+ * @param seconds the duration of each of the two measurements, and of the longest statement
+ * @param program the node's `main.ts`; defaults to this source tree's
  */
 export async function benchTenants(
   databases: number,
@@ -39,7 +40,7 @@ export async function benchTenants(
   for (const name of [...names, "writes", "asks"]) {
     await call(node, name, "execute", "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)");
   }
-  // Texts become known, and sessions are open.
+  // Warm up, so that the statements are classified and the sessions are open.
   await load(node, names, 1_000);
   const beganMs = performance.now();
   await call(node, "asks", "query", COUNT, SAMPLE_ROWS);

@@ -1,6 +1,6 @@
 /**
- * How fast values become row tuples and row tuples values, by kind of value, and what a value costs in allocated bytes
- * (heap and buffers). One line per result; the hash shows that two runs did the same work.
+ * Measures row tuple encoding and decoding by value type: speed, and allocated bytes (heap and buffers) per
+ * value. Each result includes a hash, which shows whether two runs did the same work.
  *
  *     deno run -A bench/tuple_bench.ts [smoke]
  */
@@ -17,7 +17,7 @@ import {
 import { TupleReader } from "../net/protocols/dqlite/tuple/tuple_reader.ts";
 import { TupleWriter } from "../net/protocols/dqlite/tuple/tuple_writer.ts";
 
-/** A point read has one row, a part of a result about this many. */
+/** Approximate number of rows in one chunk of a large result. */
 const ROWS = 100;
 const COLUMNS = 10;
 
@@ -43,7 +43,7 @@ export interface TupleBenchResult {
   readonly name: string;
   readonly valuesPerSecond: number;
   readonly allocatedBytesPerValue: number;
-  /** On the wire, headers of rows included. */
+  /** Encoded size, including row headers. */
   readonly encodedBytesPerValue: number;
   readonly hash: number;
 }
@@ -82,7 +82,7 @@ function allocatedBytes(): number {
   return heapUsed + external;
 }
 
-/** Runs `work` in rounds until `runMs` have passed; rounds in which garbage was collected tell nothing of allocation. */
+/** Runs `work` in rounds for `runMs`. Rounds with a garbage collection are excluded from the allocation figure. */
 function measure(
   runMs: number,
   work: () => void,
@@ -105,7 +105,7 @@ function measure(
   return { valuesPerSecond: count / elapsedMs * 1_000, allocatedBytesPerValue: median / values };
 }
 
-/** @param runMs time per result */
+/** @param runMs the duration of each measurement */
 export function runTupleBench(runMs: number): TupleBenchResult[] {
   const results: TupleBenchResult[] = [];
   for (const [name, shape] of Object.entries(SHAPES)) {

@@ -1,6 +1,6 @@
 /**
- * How long does the main thread of a node keep everybody else waiting? A gibibyte of log is retained; then a full checkpoint, a
- * backup and a snapshot for a new member run at once, beside one-row writes.
+ * Measures event loop delay on a node's main thread. With 1 GiB of log retained, it runs a full checkpoint, a
+ * backup and a snapshot for a new node concurrently with single-row writes.
  *
  *   deno task bench:turns [--mebibytes 1024] [--before PATH]
  */
@@ -9,7 +9,7 @@ import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_clust
 import { markdownTable } from "./report.ts";
 import { versionsOf } from "./versions.ts";
 
-/** Timers that were at most so late, by bound in seconds, and how late the latest was. */
+/** A cumulative histogram of timer delays, keyed by upper bound in seconds, and the longest delay. */
 interface Delays {
   readonly atMost: ReadonlyMap<string, number>;
   readonly longestMs: number;
@@ -17,7 +17,7 @@ interface Delays {
 
 const ROWS = 20_000;
 const ROWS_PER_BATCH = 1_000;
-/** A row has a page of its own. */
+/** Large enough that each row fills a page. */
 const VALUE_BYTES = 3_900;
 const PAGE_MIB = 4_096 / 1024 / 1024;
 const PAUSE_MS = 2;
@@ -31,7 +31,7 @@ export async function benchTurns(
   const [node] = cluster.nodes as [NodeProcess];
   await node.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v BLOB)");
   await node.execute("CREATE TABLE small (id INTEGER PRIMARY KEY, n INTEGER)");
-  // More than is retained: a new member cannot get everything from the log.
+  // Write more than the log retains, so that a new node needs a snapshot.
   const statements = Math.ceil(mebibytes * 1.5 / PAGE_MIB / ROWS_PER_BATCH);
   for (let i = 0; i < statements; i++) {
     const first = i * ROWS_PER_BATCH % ROWS;
@@ -69,7 +69,7 @@ export async function delaysOf(node: NodeProcess): Promise<Delays> {
   return { atMost: new Map(atMost), longestMs: Number(longest) * 1_000 };
 }
 
-/** The longest one may be from before. */
+/** Subtracts two histograms. `longestMs` is a lifetime maximum, so it may predate the interval. */
 function since(before: Delays, after: Delays): Delays {
   const atMost = [...after.atMost].map(([bound, count]) =>
     [bound, count - (before.atMost.get(bound) ?? 0)] as const

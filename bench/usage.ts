@@ -1,17 +1,17 @@
 import type { Costs } from "./bench_line.ts";
 import { processSeconds } from "./process_memory.ts";
 
-/** What has been used up to a moment; null where it cannot be read here. */
+/** Cumulative resource use at one point in time. A field is null if it is unavailable on this machine. */
 export interface Usage {
   readonly serverCpuMs: number | null;
   readonly clientCpuMs: number | null;
   /** Bytes the leader wrote to its log. */
   readonly logBytes: number | null;
-  /** Bytes all members sent each other. */
+  /** Bytes sent between nodes. */
   readonly networkBytes: number | null;
 }
 
-/** Between two moments, for each of `operations` calls. */
+/** Returns the resource use per call between two samples. */
 export function costs(before: Usage, after: Usage, operations: number): Costs {
   const each = (from: number | null, to: number | null): number | null =>
     from === null || to === null || to < from || operations === 0 ? null : (to - from) / operations;
@@ -23,7 +23,7 @@ export function costs(before: Usage, after: Usage, operations: number): Costs {
   };
 }
 
-/** Processor time of some processes together, or null where there is no /proc. */
+/** Returns the total CPU time of the processes, or null without /proc. */
 export function cpuMs(processIds: readonly number[]): number | null {
   try {
     return processIds.reduce((sum, id) => sum + processSeconds(id) * 1_000, 0);
@@ -33,8 +33,8 @@ export function cpuMs(processIds: readonly number[]): number | null {
 }
 
 /**
- * Bytes that the ends of all connections at these ports have sent so far (`sport`: those that listen; `dport`: those that
- * dialled), as the system counts them (`ss -i`); null without that program. A connection that ends takes its count with it.
+ * Returns the bytes sent on open connections at these ports according to `ss -i`, or null if `ss` is missing.
+ * `sport` counts the listening side and `dport` the connecting side. Closed connections are not counted.
  */
 export async function bytesSentAtPorts(
   ports: readonly number[],
@@ -52,12 +52,12 @@ export async function bytesSentAtPorts(
   }
 }
 
-/** @param text what `ss -i` printed */
+/** @param text the output of `ss -i` */
 export function bytesSent(text: string): number {
   return [...text.matchAll(/\bbytes_sent:(\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
 }
 
-/** A metric of Prometheus text without labels; undefined when it is not there. */
+/** Returns an unlabeled metric's value from Prometheus text, or undefined if it is absent. */
 export function metricIn(text: string, name: string): number | undefined {
   const value = new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1];
   return value === undefined ? undefined : Number(value);

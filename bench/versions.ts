@@ -1,22 +1,28 @@
-/** Two versions of walraft, measured in turns: what else the machine does in a moment hits one as it hits the other. */
+/**
+ * Compares two versions of walraft. They are measured alternately, so that background load affects both
+ * equally.
+ */
 import { PRESENT_PROGRAM } from "../tests/cluster/process_cluster.ts";
 import type { BenchLine } from "./bench_line.ts";
 import { markdownTable } from "./report.ts";
 
-/** A version of the program, and how its lines are headed. */
+/** A version of the program and its label in the results. */
 export interface Version {
   readonly name: string;
-  /** Its `main.ts`. */
+  /** The path of the version's `main.ts`. */
   readonly program: string;
 }
 
 const PRESENT = "walraft";
 const BEFORE = "walraft before";
 
-/** Each line is the median of so many rounds, by rate. */
+/** Each result is the round with the median rate out of this many. */
 const ROUNDS = 3;
 
-/** The versions that a bench measures. @param before of `--before`: the folder with the source of another version */
+/**
+ * Returns the versions to measure.
+ * @param before the value of `--before`: another version's source directory
+ */
 export function versionsOf(before: string | undefined): readonly Version[] {
   const present = { name: PRESENT, program: PRESENT_PROGRAM };
   return before === undefined
@@ -24,7 +30,10 @@ export function versionsOf(before: string | undefined): readonly Version[] {
     : [{ name: BEFORE, program: `${Deno.realPathSync(before)}/main.ts` }, present];
 }
 
-/** Measures each of several systems, round after round, and gives the median line of each; errors are those of all rounds. */
+/**
+ * Measures the systems in turn for several rounds, and returns each one's median result with the errors of
+ * all rounds.
+ */
 export async function inTurns<T>(
   systems: readonly T[],
   measure: (system: T) => Promise<BenchLine>,
@@ -41,7 +50,10 @@ export async function inTurns<T>(
   });
 }
 
-/** What the present version does for one of the version before, as a table; nothing where only one was measured. */
+/**
+ * Returns a table of the current version's results relative to the earlier version's, or nothing if only one
+ * was measured.
+ */
 export function comparison(lines: readonly BenchLine[]): string[] {
   const rows = lines.flatMap((line) => {
     const { system, workload, title, connections } = line;

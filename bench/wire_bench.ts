@@ -1,6 +1,7 @@
 /**
- * How fast append messages become frames and frames become messages, for one entry of 1, 16 and 64 KiB, and for a
- * batch of sixteen small ones; and what sealing them with a cluster secret costs. One line per result; the hash shows that two runs did the same work.
+ * Measures encoding and decoding of append messages with one entry of 1, 16 or 64 KiB or with sixteen small
+ * entries, and the cost of encrypting them with a cluster secret. Each result includes a hash, which shows
+ * whether two runs did the same work.
  *
  *     deno run -A bench/wire_bench.ts [smoke]
  */
@@ -78,7 +79,7 @@ function measure(name: string, runMs: number, bytes: number, work: () => number)
   return { name, messagesPerSecond, mebibytesPerSecond: messagesPerSecond * bytes / KIB / KIB, hash };
 }
 
-/** Bytes of a write of small frames, of a page, and the largest sealed piece. */
+/** The sizes of a small frame, a page, and the largest encrypted chunk. */
 const SEALED_BYTES = [100, 4 * KIB, SEALED_CHUNK_BYTES_MAX];
 
 function runSealing(runMs: number): WireBenchResult[] {
@@ -101,7 +102,7 @@ function runSealing(runMs: number): WireBenchResult[] {
   });
 }
 
-/** @param runMs time per result */
+/** @param runMs the duration of each measurement */
 export function runWireBench(runMs: number): WireBenchResult[] {
   const results = runSealing(runMs);
   for (const shape of SHAPES) {

@@ -1,24 +1,23 @@
 import type { ServerProcesses } from "./server_processes.ts";
 
-/** Leader leases, where they are measured. */
+/** Node options for the benchmarks that use leader leases. */
 export const LEASE_FLAGS = ["--lease-ms", "200"];
 
-/** Servers that speak dqlite's client protocol. */
+/** A server that implements dqlite's client protocol. */
 export interface WireSystem {
   readonly name: string;
-  /** Ports one node needs, in a row; clients talk to the first. */
+  /** Number of consecutive ports per node. Clients connect to the first. */
   readonly portsPerNode: number;
-  /** Ids of the workloads it is measured with; all where it is left out. */
+  /** IDs of the workloads to run. The default is all of them. */
   readonly workloads?: readonly string[];
   /**
-   * Starts a node, the first one as a cluster of its own, the others as members of it.
-   *
-   * @returns false where the program is not installed
+   * Starts a node. The first node creates a cluster, and the others join it.
+   * @returns false if the program is not installed
    */
   start(servers: ServerProcesses, directory: string, port: number, firstPort: number): boolean;
 }
 
-/** dqlite as Debian packages it (`go-dqlite`). */
+/** dqlite from Debian's `go-dqlite` package. */
 export const DQLITE: WireSystem = {
   name: "dqlite",
   portsPerNode: 2,
@@ -42,7 +41,7 @@ export const WALRAFT_WIRE: WireSystem = {
   start: startWalraft,
 };
 
-/** Reads without a round to the followers. */
+/** Serves reads without a quorum round trip. */
 export const WALRAFT_WIRE_LEASES: WireSystem = {
   name: "walraft, dqlite's protocol, leases",
   portsPerNode: 3,

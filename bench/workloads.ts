@@ -1,22 +1,22 @@
 /**
- * The one definition of what is measured: tables, statements and values, as data. walraft gets them as HTTP requests, other
- * servers and native SQLite get the same statements with the same values.
+ * Defines the benchmark's tables, statements and values as data. walraft receives them as HTTP requests, and
+ * the baselines run the same statements with the same values.
  */
 
-/** A part of a request body that differs from call to call; numbers in JSON may have spaces before them. */
+/** A number in a request body that changes on each call. It is padded with leading spaces, which JSON allows. */
 export type Slot =
-  /** Counts the calls of one connection. */
+  /** The connection's call counter. */
   | { readonly slot: "sequence" }
-  /** From 1 up to and without `below`, evenly spread. */
+  /** A uniform random integer from 1 to `below` - 1. */
   | { readonly slot: "random"; readonly below: number };
 
 export type Chunk = string | Slot;
 
-/** A request, sent again and again with other values in its slots. */
+/** A request that is sent repeatedly with new values in its slots. */
 export interface RequestShape {
   readonly path: string;
   readonly body: readonly Chunk[];
-  /** How often it is sent, compared with the other requests of its workload. */
+  /** The request's frequency relative to the others in its workload. */
   readonly weight: number;
 }
 
@@ -40,21 +40,21 @@ export interface Workload {
   readonly node: Role;
   readonly requests: readonly RequestShape[];
   readonly rowsPerRequest: number;
-  /** Replaces the numbers of connections asked for. */
+  /** Overrides the requested connection counts. */
   readonly connections?: readonly number[];
-  /** Sent over and over by one further connection meanwhile. */
+  /** A background request that one extra connection sends repeatedly. */
   readonly beside?: RequestShape;
 }
 
 export interface WorkloadSizes {
-  /** Rows of the table that is read, and of the indexed one before anything is inserted. */
+  /** Number of rows in the point read table, and initially in the indexed table. */
   readonly rows: number;
   readonly rowsPerBatch: number;
-  /** Rows of one statement of the bulk load. */
+  /** Number of rows per bulk load statement. */
   readonly rowsPerBulk: number;
-  /** Steps of the analytical query; 0 as long as it is not known how many take 100 ms. */
+  /** Step count at which the analytical query takes 100 ms, or 0 before calibration. */
   readonly analysisSteps: number;
-  /** Log index that level `index` asks for. */
+  /** The log index that reads at level `index` request. */
   readonly index: number;
 }
 
@@ -69,21 +69,21 @@ export const SCHEMA: readonly string[] = [
 ];
 
 export const KEY_BELOW = 1_000_000_000;
-/** The text of a row is this with its number in the middle: 44 characters in all. */
+/** The prefix and suffix around a row's number. The full text is 44 characters long. */
 export const ROW_TEXT = ["row ", " with some text, as rows have"] as const;
 export const SLOT_WIDTH = 11;
 
-/** Rows of one statement that fills a table: one transaction that every system takes. */
+/** Rows per statement when filling a table. The transaction must be small enough for every system. */
 const FILL_STEP = 10_000;
 
-/** Statements that fill the table of the point reads. */
+/** Returns the statements that fill the point read table. */
 export function fillPoint(rows: number): string[] {
   return fill(rows, "INSERT INTO point", "SELECT i, 'value ' || i FROM n");
 }
 
 /**
- * Statements that fill the indexed table with keys spread like those of the inserts: how many pages an insert touches
- * must not depend on how many inserts were measured before it.
+ * Returns the statements that fill the indexed table with keys distributed like those of the measured
+ * inserts, so that the pages touched per insert do not depend on earlier measurements.
  */
 export function fillIndexed(rows: number): string[] {
   const key = `1 + (i * 2654435761) % ${KEY_BELOW - 1}`;
@@ -104,13 +104,13 @@ export const INSERT_INDEXED = "INSERT INTO indexed (k, v) VALUES (?1, ?2)";
 export const INSERT_BULK = "INSERT INTO bulk (k, v) VALUES (?1, ?2)";
 export const UPDATE_HOT = "UPDATE hot SET n = n + 1 WHERE id = 1";
 export const SELECT_POINT = "SELECT v FROM point WHERE id = ?1";
-/** One statement, many rows, one parameter: `[[k, "v"], …]`. */
+/** Inserts many rows from a single JSON parameter: `[[k, "v"], …]`. */
 export const INSERT_BULK_JSON = "INSERT INTO bulk (k, v) SELECT value ->> 0, value ->> 1 FROM json_each(?1)";
-/** Scans by key in an order that is not the table's; the steps decide how long it takes. */
+/** An analytical query that looks up keys in scattered order. Its parameter, the step count, sets its duration. */
 export const ANALYSIS = `WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ?1)
   SELECT sum(length(v)) FROM s JOIN point ON point.id = 1 + (s.i * 7919) % (SELECT max(id) FROM point)`;
 
-/** Connections of readers in the two workloads around the analytical query. */
+/** Number of reader connections in the workloads with and without the analytical query. */
 export const READER_CONNECTIONS = 64;
 const ANALYSIS_MS = 100;
 
@@ -121,7 +121,7 @@ const sequence: Slot = { slot: "sequence" };
 const key: Slot = { slot: "random", below: KEY_BELOW };
 const text: readonly Chunk[] = [`"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}"`];
 
-/** `{"sql": …, "params": […]}` with more fields behind them. */
+/** Builds `{"sql": …, "params": […]}`, with `more` appended as extra fields. */
 function statement(sql: string, parameters: readonly Chunk[], more = ""): readonly Chunk[] {
   return [`{"sql":${JSON.stringify(sql)},"params":[`, ...parameters, `]${more}}`];
 }
@@ -136,7 +136,7 @@ function pointRead(sizes: WorkloadSizes, level: Level, weight = 1): RequestShape
   return { path: QUERY, body: statement(SELECT_POINT, [id], more), weight };
 }
 
-/** Repeats with commas between. */
+/** Repeats the chunks, separated by commas. */
 function repeat(count: number, each: readonly Chunk[]): Chunk[] {
   return Array.from({ length: count }, (_, at) => at === 0 ? each : [",", ...each]).flat();
 }
@@ -175,7 +175,7 @@ export function workloads(sizes: WorkloadSizes): Workload[] {
 function manyRows(sizes: WorkloadSizes): Workload[] {
   const { rowsPerBatch, rowsPerBulk } = sizes;
   const insert = statement(INSERT_BULK, [key, ",", ...text]);
-  // A JSON text inside a JSON text: its quotes are escaped.
+  // The rows are a JSON string inside the JSON body, so their quotes are escaped.
   const row: Chunk[] = ["[", key, `,\\"${ROW_TEXT[0]}`, sequence, `${ROW_TEXT[1]}\\"]`];
   return [
     {
@@ -218,7 +218,7 @@ function analysis(sizes: WorkloadSizes): Workload[] {
   ];
 }
 
-/** Steps with which the analytical query should take its time, from how long some number of steps took. */
+/** Scales a timed sample to the step count at which the analytical query takes ANALYSIS_MS. */
 export function analysisSteps(steps: number, elapsedMs: number): number {
   return Math.max(1, Math.round(steps * ANALYSIS_MS / Math.max(elapsedMs, 0.1)));
 }

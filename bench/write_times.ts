@@ -1,31 +1,31 @@
 import type { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { metricIn } from "./usage.ts";
 
-/** In the order of a write's way; core/node/README.md says where each begins and ends. */
+/** The stages of a write, in order. */
 export const WRITE_STAGES = ["parse", "queue", "sqlite", "log", "fsync", "network", "answer"] as const;
 
 export type WriteStage = typeof WRITE_STAGES[number];
 
-/** One write by the counters of the nodes: the mean of all between two moments. */
+/** The mean cost of a write between two samples of the nodes' metrics. */
 export interface WriteTimes {
   readonly writes: number;
   readonly stagesMs: Readonly<Record<WriteStage, number>>;
-  /** Part of `sqlite`: without the way to the executor and back. */
+  /** The part of the `sqlite` stage spent inside the executor, excluding messaging. */
   readonly executorMs: number;
   /** Bytes the leader wrote to its log. */
   readonly logBytes: number;
-  /** Bytes all members sent each other. */
+  /** Bytes sent between nodes. */
   readonly networkBytes: number;
 }
 
-/** The metrics of all nodes, the leader's first. */
+/** Returns the metrics of all nodes, with the leader's first. */
 export async function metricsOf(cluster: ProcessCluster, leaderPort: number): Promise<string[]> {
   const isOther = (port: number): number => port === leaderPort ? 0 : 1;
   const nodes = cluster.nodes.toSorted((a, b) => isOther(a.httpPort) - isOther(b.httpPort));
   return await Promise.all(nodes.map(async (node) => (await node.request("GET", "/metrics")).body as string));
 }
 
-/** Undefined when nothing was written. @param before, after what `metricsOf` gave */
+/** Takes two results of `metricsOf`, and returns undefined if nothing was written between them. */
 export function writeTimes(before: readonly string[], after: readonly string[]): WriteTimes | undefined {
   const grown = (name: string, node = 0): number =>
     (metricIn(after[node] ?? "", name) ?? 0) - (metricIn(before[node] ?? "", name) ?? 0);
@@ -43,7 +43,7 @@ export function writeTimes(before: readonly string[], after: readonly string[]):
   };
 }
 
-/** A sentence: the stages, their sum beside what the client saw, the bytes. */
+/** Summarizes the stage times, their sum compared with the client's latency, and the byte counts. */
 export function writeTimesText(
   { stagesMs, executorMs, logBytes, networkBytes }: WriteTimes,
   meanMs: number,

@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { writeTimes, writeTimesText } from "./write_times.ts";
 
-/** Metrics of a leader after some writes of 28 ms. */
+/** Returns a leader's metrics after `writes` writes of 28 ms each. */
 function leader(writes: number, sentBytes: number): string {
   const stages = ["parse", "queue", "sqlite", "log", "fsync", "network", "answer"];
   const seconds = stages.map((stage, i) =>

@@ -17,7 +17,7 @@ const PROFILE: CpuProfile = {
   timeDeltas: [0, 10, 20, 30, 40, 50],
 };
 
-Deno.test("timeByStage: the time after a sample is its own, and what Deno does counts for its caller", () => {
+Deno.test("timeByStage: attributes each interval to the preceding sample, and Deno's time to its caller", () => {
   deepStrictEqual([...timeByStage(PROFILE)], [
     ["answer", 30],
     ["Deno and system calls", 30],
@@ -26,7 +26,7 @@ Deno.test("timeByStage: the time after a sample is its own, and what Deno does c
   ]);
 });
 
-Deno.test("hottestFunctions: by their own time, without idling", () => {
+Deno.test("hottestFunctions: ranks by self time and excludes idle time", () => {
   deepStrictEqual(hottestFunctions(PROFILE, 2), [
     { name: "op_write ext:core/01_core.js:10", us: 50 },
     { name: "step core/raft/raft.ts:10", us: 40 },

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { LatencyHistogram, prepareRequest, runLoad } from "./http_load.ts";
 
-Deno.test("LatencyHistogram: quantiles are right within a twentieth, and never above the largest", () => {
+Deno.test("LatencyHistogram: quantiles are accurate to 5% and never exceed the maximum", () => {
   const histogram = new LatencyHistogram();
   for (let value = 1; value <= 10_000; value++) histogram.record(value / 100);
   const { count, meanMs, p50Ms, p99Ms, p999Ms } = histogram.summary();
@@ -14,7 +14,7 @@ Deno.test("LatencyHistogram: quantiles are right within a twentieth, and never a
   deepStrictEqual(none, { count: 0, meanMs: 0, p50Ms: 0, p99Ms: 0, p999Ms: 0 });
 });
 
-Deno.test("runLoad: successes are timed, failures counted with the first one's text, broken sockets survived", async () => {
+Deno.test("runLoad: times successes, counts failures, keeps the first error and reconnects", async () => {
   let asked = 0;
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
     const body = await request.text();

@@ -10,7 +10,7 @@ function parse(request: Uint8Array): { head: string; body: unknown } {
   return { head, body: JSON.parse(body) };
 }
 
-Deno.test("every request of every workload is valid JSON with its length, again and again", () => {
+Deno.test("every workload's requests stay valid JSON with the correct content-length", () => {
   for (const { id, requests, beside } of workloads(SIZES)) {
     for (const shape of beside === undefined ? requests : [...requests, beside]) {
       const template = new RequestTemplate(shape, 1);
@@ -22,7 +22,7 @@ Deno.test("every request of every workload is valid JSON with its length, again 
   }
 });
 
-Deno.test("slots get the number of the call and a value in range, right-aligned and without leftovers", () => {
+Deno.test("slots hold the call number or an in-range random value, with no leftover digits", () => {
   const shape: RequestShape = {
     path: "/",
     body: ["[", { slot: "sequence" }, ",", { slot: "random", below: 21 }, "]"],
@@ -38,7 +38,7 @@ Deno.test("slots get the number of the call and a value in range, right-aligned 
   deepStrictEqual([...seen].sort((a, b) => a - b), Array.from({ length: 20 }, (_, at) => at + 1));
 });
 
-Deno.test("the same seed gives the same keys, another one others", () => {
+Deno.test("equal seeds produce equal keys, and different seeds do not", () => {
   const shape: RequestShape = {
     path: "/",
     body: ["[", { slot: "random", below: KEY_BELOW }, "]"],
@@ -49,7 +49,7 @@ Deno.test("the same seed gives the same keys, another one others", () => {
   notDeepStrictEqual(first(3), first(4));
 });
 
-Deno.test("the rows of a bulk load are a JSON text inside the JSON", () => {
+Deno.test("bulk load rows are a JSON string nested in the JSON body", () => {
   const bulk = workloads(SIZES).find(({ id }) => id === "bulk")!;
   const { body } = parse(new RequestTemplate(bulk.requests[0]!, 1).next());
   const rows = JSON.parse((body as { params: string[] }).params[0]!);

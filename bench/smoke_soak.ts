@@ -13,7 +13,7 @@ import { profileStages, profileText } from "./stage_profile.ts";
 import { benchTenants } from "./tenants_bench.ts";
 import { comparison } from "./versions.ts";
 
-Deno.test("cluster_bench: every workload, no failed call, and the log grows with writes only", async () => {
+Deno.test("cluster_bench: all workloads succeed, and only writes grow the log", async () => {
   const only = /^(walraft\/|node:sqlite)/;
   const run = await runBench({ ...SMOKE, only });
   const ours = run.lines.filter(({ system }) => system === "walraft");
@@ -39,7 +39,7 @@ Deno.test("cluster_bench: every workload, no failed call, and the log grows with
   }
 });
 
-Deno.test("cluster_bench: two versions are measured in turns, and compared", async () => {
+Deno.test("cluster_bench: two versions are measured alternately and compared", async () => {
   const before = new URL("..", import.meta.url).pathname;
   const { lines } = await runBench({ ...SMOKE, before, only: /^walraft\/insert_append/ });
   const systems = ["walraft before", "walraft"];
@@ -51,13 +51,13 @@ Deno.test("cluster_bench: two versions are measured in turns, and compared", asy
   );
 });
 
-Deno.test("files_of_a_write: from the HTTP server to the log", async () => {
+Deno.test("files_of_a_write: covers the path from the HTTP server to the log", async () => {
   const files = await filesOfWrite();
   const expected = ["net/server/http/app.ts", "core/raft/raft.ts", "core/log/log.ts"];
   deepStrictEqual(expected.filter((file) => !files.includes(file)), []);
 });
 
-Deno.test("cluster_bench: start, idling and the death of a leader are timed", async () => {
+Deno.test("cluster_bench: startup, idle use and failover are measured", async () => {
   const { lifecycle, lines } = await runBench({ ...SMOKE, only: /^lifecycle/ });
   strictEqual(lines.length, 0);
   ok(lifecycle !== null && lifecycle.failoverMs > 0 && lifecycle.startMs > 0, JSON.stringify(lifecycle));
@@ -83,7 +83,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
   deepStrictEqual(profiles.map(({ errors, calls }) => [errors, calls > 1]), [[0, true]]);
 });
 
-Deno.test("cluster_bench: dqlite's protocol, and leases over it and over HTTP, no failed call", async () => {
+Deno.test("cluster_bench: dqlite's protocol and lease reads run without errors", async () => {
   const { lines } = await runBench({ ...SMOKE, only: /^walraft, (dqlite|leases)/ });
   const reads = lines.filter(({ system }) => system.endsWith("leases"));
   // The three lease results are one over dqlite's protocol and two over HTTP (leader and follower).
@@ -92,7 +92,7 @@ Deno.test("cluster_bench: dqlite's protocol, and leases over it and over HTTP, n
 });
 
 Deno.test({
-  name: "cluster_bench: dqlite, where it is installed",
+  name: "cluster_bench: the dqlite baseline runs if it is installed",
   ignore: !await isOnPath("dqlite-demo"),
   async fn() {
     const { lines } = await runBench({ ...SMOKE, only: /^dqlite\// });
@@ -116,7 +116,7 @@ Deno.test("many_databases_bench: some databases, no failed call", async () => {
   ok(steps.length === 5 && figures.every(Number.isFinite), JSON.stringify(steps));
 });
 
-Deno.test("tenants_bench: long statements in some databases, no failed call anywhere", async () => {
+Deno.test("tenants_bench: no call fails while some databases run long statements", async () => {
   const { alone, beside } = await benchTenants(10, 0.5);
   deepStrictEqual([alone.failures, beside.failures], [0, 0]);
   ok(alone.writes.count > 0 && beside.reads.count > 0);
@@ -171,7 +171,7 @@ for (
 }
 
 Deno.test({
-  name: "restore_bench: three ways from a folder and from MinIO",
+  name: "restore_bench: all three methods restore from a directory and from MinIO",
   ignore: isLitestreamMissing || isMinioMissing,
   async fn() {
     const args = ["run", "-A", new URL("restore_bench.ts", import.meta.url).pathname, "1", "1"];

@@ -31,7 +31,7 @@ const WIRE_LINES = [
   line("dqlite", "read_wire_leader", 32, 18_000),
 ];
 
-Deno.test("judgeTargets: ratios of one run, against the best of each baseline", () => {
+Deno.test("judgeTargets: compares with each baseline's best result from the same run", () => {
   const results = judgeTargets({ lines: [...LINES, ...WIRE_LINES], syncMs: 0.5, lifecycle: null });
   const found = Object.fromEntries(results.map((each) => [each.what, `${each.measured} ${each.isMet}`]));
   deepStrictEqual(found, {
@@ -62,14 +62,14 @@ Deno.test("judgeTargets: ratios of one run, against the best of each baseline", 
   });
 });
 
-Deno.test("judgeTargets: a failed call of ours fails a target, one of a baseline does not", () => {
+Deno.test("judgeTargets: a failed walraft call misses the target, but a failed baseline call does not", () => {
   const failed = (lines: BenchLine[]) => judgeTargets({ lines, syncMs: null, lifecycle: null }).at(-1)?.isMet;
   strictEqual(failed([...LINES, { ...LINES[0]!, errors: 1 }]), false);
   strictEqual(failed([...LINES, { ...WIRE_LINES[1]!, errors: 1 }]), false);
   strictEqual(failed([...LINES, { ...LINES[3]!, errors: 1 }]), true);
 });
 
-Deno.test("tables: as many cells in every row as in the head, all of one width", () => {
+Deno.test("tables: all rows have the same width and number of cells", () => {
   for (
     const text of [lineTable(LINES), targetTable(judgeTargets({ lines: LINES, syncMs: 1, lifecycle: null }))]
   ) {
@@ -79,7 +79,7 @@ Deno.test("tables: as many cells in every row as in the head, all of one width",
   }
 });
 
-Deno.test("rateChart: one panel for each kind of work, bars in proportion, text escaped, both colour schemes", () => {
+Deno.test("rateChart: draws proportional bars in panels, escapes text and supports both color schemes", () => {
   const svg = rateChart([...LINES, line("node:sqlite NORMAL", "insert_indexed", 1, 50_000)], "a < b & c");
   strictEqual(svg.match(/class="panel"/g)?.length, 1);
   const bars = [...svg.matchAll(/class="(own|native|other)" x="\d+" y="\d+" width="(\d+)"/g)];

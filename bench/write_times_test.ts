@@ -19,7 +19,7 @@ function leader(writes: number, sentBytes: number): string {
 const follower = (sentBytes: number): string =>
   `walraft_writes_total 0\nwalraft_peer_sent_bytes_total ${sentBytes}`;
 
-Deno.test("writeTimes: the mean of the writes between two moments, and the bytes of all members", () => {
+Deno.test("writeTimes: averages the writes between two samples and sums the bytes of all nodes", () => {
   const times = writeTimes([leader(10, 500), follower(5)], [leader(14, 900), follower(25)]);
   const round = (ms: number): number => Math.round(ms * 1e6) / 1e6;
   deepStrictEqual(times && { ...times, executorMs: round(times.executorMs), stagesMs: 0 }, {
@@ -46,6 +46,6 @@ Deno.test("writeTimes: the mean of the writes between two moments, and the bytes
   );
 });
 
-Deno.test("writeTimes: reads have no such times", () => {
+Deno.test("writeTimes: returns undefined if there were no writes", () => {
   strictEqual(writeTimes([leader(10, 500)], [leader(10, 600)]), undefined);
 });

@@ -154,9 +154,9 @@ if (import.meta.main) {
   }
   const head = [
     "busy databases",
-    "CPU ms a write",
-    "with --archive, as a ratio",
-    "behind, median s",
+    "CPU ms per write",
+    "CPU ratio with --archive",
+    "median lag s",
     "longest s",
     "requests/s",
     "bytes a write",

@@ -53,8 +53,8 @@ function optionsFrom(args: string[]) {
 function runText(run: BenchRun): string {
   const { machine, lines, lifecycle, syncMs, drift } = run;
   const unrest = drift === null ? [] : [
-    `Between its measurements before and after the cluster's, native SQLite changed by a factor of up to ` +
-    `${drift.toFixed(1)}: so much is what else the machine did, and no ratio below is better than that.`,
+    `Native SQLite's rate changed by a factor of up to ${drift.toFixed(1)} during this run because of ` +
+    `background load. The ratios below are no more precise than that.`,
   ];
   const life = lifecycle === null ? [] : [
     `kill -9 of the leader to the next write: median ${whole(lifecycle.failoverMs)} ms, ` +
@@ -62,7 +62,7 @@ function runText(run: BenchRun): string {
   ];
   return [
     machineText(machine),
-    `Append of 4 KiB and sync of the disk: ${syncMs.toFixed(2)} ms`,
+    `4 KiB append and fsync: ${syncMs.toFixed(2)} ms`,
     ...unrest,
     ...life,
     lineTable(lines),

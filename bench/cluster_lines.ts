@@ -128,7 +128,7 @@ async function checkRows({ follower: node, acknowledged }: Running): Promise<voi
   const sql = "SELECT (SELECT count(*) FROM appended), (SELECT n FROM hot), (SELECT count(*) FROM bulk)";
   const { body } = await node.query(sql);
   if (JSON.stringify(body.rows?.[0]) !== JSON.stringify(expected)) {
-    throw new Error(`Acknowledged were ${expected} rows, the database has ${JSON.stringify(body)}`);
+    throw new Error(`${expected} rows were acknowledged, but the database has ${JSON.stringify(body)}`);
   }
 }
 
@@ -178,7 +178,7 @@ async function measure(
   const before = await usage(running, client);
   const [outcome, beside] = await client.run({ loads });
   const after = await usage(running, client);
-  if (outcome === undefined) throw new Error("The load generator answered without an outcome");
+  if (outcome === undefined) throw new Error("The load generator returned no result");
   const { title, rowsPerRequest } = workload;
   acknowledged.set(id, (acknowledged.get(id) ?? 0) + outcome.callsInAll * rowsPerRequest);
   const own = toBenchLine({
@@ -187,7 +187,7 @@ async function measure(
     rowsPerRequest,
   }, costs(before, after, outcome.callsInAll));
   if (beside === undefined) return [own];
-  const head = { system, workload: "analysis", title: "the queries beside them", connections: 1 };
+  const head = { system, workload: "analysis", title: "the background queries", connections: 1 };
   return [own, toBenchLine({ ...measuredOf(beside), head })];
 }
 

@@ -12,7 +12,7 @@ export class DqliteFailure extends Error {
   readonly code: number;
 
   constructor(code: number, message: string) {
-    super(`dqlite answered ${code}: ${message}`);
+    super(`dqlite returned ${code}: ${message}`);
     this.code = code;
   }
 
@@ -80,7 +80,7 @@ export class DqliteClient {
     while (response.kind === "rows" && !response.isLast) response = await this.#connection.receive();
     if (response.kind === "failure") throw new DqliteFailure(response.code, response.message);
     if (response.kind !== kind) {
-      throw new Error(`Expected ${kind} as an answer to ${request.kind}, got ${response.kind}`);
+      throw new Error(`Expected ${kind} in response to ${request.kind}, got ${response.kind}`);
     }
     return response as ResponseOf<K>;
   }

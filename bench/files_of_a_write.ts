@@ -30,7 +30,9 @@ export async function filesOfWrite(program?: string): Promise<string[]> {
   await insert();
   const files = await inspector.filesRun(INSERTS, insert);
   const { body } = await node.request("GET", "/v1/cluster");
-  if (body.role !== "leader") throw new Error("Leadership has moved meanwhile: run the bench again");
+  if (body.role !== "leader") {
+    throw new Error("The leader changed during the measurement; run the benchmark again");
+  }
   const directory = new URL(".", `file://${node.program}`).href;
   return files.filter((url) => url.startsWith(directory)).map((url) => url.slice(directory.length)).sort();
 }

@@ -59,7 +59,7 @@ export class InspectedNode {
 }
 
 async function lead(cluster: ProcessCluster, node: NodeProcess): Promise<void> {
-  await eventually("the inspected node leads", async () => {
+  await eventually("the inspected node is the leader", async () => {
     const { body } = await node.request("GET", "/v1/cluster");
     if (body.role === "leader") return true;
     const leader = await cluster.leader();

@@ -35,7 +35,7 @@ export class Inspector {
     this.#socket = socket;
     socket.onmessage = (event) => this.#receive(JSON.parse(String(event.data)) as Response);
     socket.onclose = () => {
-      for (const { reject } of this.#waiting.values()) reject(new Error("The inspected process has ended"));
+      for (const { reject } of this.#waiting.values()) reject(new Error("The inspected process exited"));
     };
   }
 
@@ -43,7 +43,7 @@ export class Inspector {
   static async attach(port: number): Promise<Inspector> {
     const response = await fetch(`http://127.0.0.1:${port}/json/list`);
     const [target] = await response.json() as { webSocketDebuggerUrl: string }[];
-    if (target === undefined) throw new Error("Cannot profile: the process shows nothing to inspect");
+    if (target === undefined) throw new Error("Cannot profile: the process has no inspection target");
     const socket = new WebSocket(target.webSocketDebuggerUrl);
     await new Promise((resolve, reject) => {
       socket.onopen = resolve;
@@ -67,7 +67,7 @@ export class Inspector {
     await work();
     const responses = await all("Profiler.stop");
     return responses.map(({ result }, at) => {
-      if (result?.profile === undefined) throw new Error("A thread answered without a profile");
+      if (result?.profile === undefined) throw new Error("A thread returned no profile");
       return { thread: at === 0 ? "main" : `worker ${threads[at]}`, profile: result.profile };
     });
   }

@@ -29,7 +29,7 @@ export class JobProcess<Job, Outcome> {
   async ask(job: Job, runMs: number): Promise<Outcome> {
     await this.#input.write(new TextEncoder().encode(JSON.stringify(job) + "\n"));
     const { value, done } = await this.#nextLine(runMs);
-    if (done) throw new Error("Cannot measure: the load generator has ended; what it printed says why");
+    if (done) throw new Error("Cannot measure: the load generator exited; see its output");
     return JSON.parse(value) as Outcome;
   }
 

@@ -26,7 +26,7 @@ async function measure(what: string, count: number, work: () => Promise<unknown>
   const rate = count / (performance.now() - before.ms) * 1_000;
   const cpu = ((cpuMs(processes) ?? NaN) - before.cpu) / count;
   console.log(
-    `${what.padEnd(34)} ${rate.toFixed(0).padStart(6)}/s  ${cpu.toFixed(2)} ms of the nodes' processors`,
+    `${what.padEnd(34)} ${rate.toFixed(0).padStart(6)}/s  ${cpu.toFixed(2)} ms of node CPU time`,
   );
 }
 
@@ -65,7 +65,7 @@ async function workInLoop(): Promise<void> {
 
 for (let round = 1; round <= 2; round++) {
   await measure("inserts", jobs, insert);
-  await measure(`jobs added, ${PER_CALL} at once`, jobs, add);
+  await measure(`jobs added, ${PER_CALL} per call`, jobs, add);
   await measure("jobs done in loops", jobs, workInLoop);
   await add();
   await measure("jobs done by each()", jobs, workEach);
@@ -77,7 +77,7 @@ const waiting = Array.from(
 );
 // Warm up while the workers connect and poll for the first time.
 await insert();
-await measure(`inserts, ${WAITING} workers wait`, jobs, insert);
+await measure(`inserts, ${WAITING} idle workers`, jobs, insert);
 end.abort();
 await Promise.all(waiting);
 await measure("inserts", jobs, insert);

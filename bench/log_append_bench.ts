@@ -119,7 +119,7 @@ async function appendCost(root: string, bytes: number, count: number): Promise<L
   };
   const own = await spentUs(new NoDisk());
   const whole = await spentUs(new DenoDisk(`${root}/append_${bytes}`));
-  const name = `append of ${bytes} bytes: the log's own work, of ${whole.toFixed(1)} us with the write`;
+  const name = `${bytes}-byte append, without I/O (${whole.toFixed(1)} us with the write)`;
   return { name, value: own, unit: "us" };
 }
 
@@ -139,7 +139,7 @@ async function syncedAppends(
   const seconds = (performance.now() - begin) / 1000;
   await log.close();
   return {
-    name: `appends of ${bytes} bytes, a sync for each ${batch}`,
+    name: `${bytes}-byte appends, ${batch} per sync`,
     value: syncs * batch / seconds,
     unit: "1/s",
   };
@@ -172,7 +172,7 @@ async function fillAhead(root: string, bytes: number, syncs: number): Promise<Lo
   return logs.flatMap(({ name, us }) => {
     const sorted = us.toSorted((a, b) => a - b);
     const mean = us.reduce((sum, one) => sum + one, 0) / us.length;
-    const what = `append and sync of ${bytes} bytes, zeros ahead: ${name}`;
+    const what = `${bytes}-byte append and sync, zero-fill: ${name}`;
     return [
       { name: `${what}, median`, value: sorted[us.length >> 1] ?? 0, unit: "us" },
       { name: `${what}, mean`, value: mean, unit: "us" },

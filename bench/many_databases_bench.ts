@@ -176,7 +176,9 @@ async function queryCold(node: NodeProcess, databases: number): Promise<Figures>
   for (let i = 0; i < count; i++) {
     const path = `${pathOf(Math.floor(i * databases / count))}/query`;
     const [text, ms] = await timed(() => call(node, "POST", path, { sql: "SELECT count(*) FROM t" }));
-    if (!text.includes("[[100]]")) throw new Error(`${path} has not 100 rows on ${node.name}: ${text}`);
+    if (!text.includes("[[100]]")) {
+      throw new Error(`${path} did not return 100 rows on ${node.name}: ${text}`);
+    }
     latency.record(ms);
   }
   return { coldQueryP50Ms: latency.quantileMs(0.5), coldQueryP99Ms: latency.quantileMs(0.99) };
@@ -219,8 +221,8 @@ async function call(node: NodeProcess, method: string, path: string, body?: obje
 async function ready(node: NodeProcess): Promise<void> {
   const untilMs = performance.now() + READY_MS_MAX;
   while ((await node.request("GET", "/readyz").catch(() => undefined))?.status !== 200) {
-    if (node.endedByItself) throw new Error(`${node.name} has ended: ${await node.printed}`);
-    if (performance.now() > untilMs) throw new Error(`${node.name} does not get ready`);
+    if (node.endedByItself) throw new Error(`${node.name} exited: ${await node.printed}`);
+    if (performance.now() > untilMs) throw new Error(`${node.name} did not become ready`);
     await sleep(100);
   }
 }
@@ -254,7 +256,7 @@ if (import.meta.main) {
     },
   });
   const unknown = steps.split(",").find((step) => !Object.hasOwn(STEPS, step));
-  if (unknown !== undefined) throw new Error(`There is no step ${unknown}; there are ${Object.keys(STEPS)}`);
+  if (unknown !== undefined) throw new Error(`Unknown step ${unknown}; use one of ${Object.keys(STEPS)}`);
   const measured = benchManyDatabases({
     databases: Number(databases),
     seconds: Number(seconds),

@@ -44,8 +44,8 @@ async function measureMounted(count: number): Promise<void> {
     using reader = await MountedSqlite.open(where, "ro", options);
     const read = (id: number): string => `SELECT text FROM t WHERE id = ${id}`;
     const cold = Array.from({ length: count }, () => read(random.integer(1, ROWS)));
-    await measure(`read of new pages, ${where}`, reader, cold);
-    await measure(`read of known pages, ${where}`, reader, Array(count).fill(read(7)));
+    await measure(`cold read, ${where}`, reader, cold);
+    await measure(`cached read, ${where}`, reader, Array(count).fill(read(7)));
   }
 }
 

@@ -23,13 +23,13 @@ const GROUPS: readonly Group[] = [
       "read_stale_follower",
     ],
   },
-  { title: "Many rows at once: rows per second", workloads: ["batch", "bulk"] },
+  { title: "Bulk writes: rows per second", workloads: ["batch", "bulk"] },
 ];
 
 /** Draws one panel per kind of workload, comparing walraft with the baselines from the same run. */
 export function rateChart(lines: readonly BenchLine[], foot: string): string {
   const panels = GROUPS.map((group): BarPanel => ({ title: group.title, bars: barsOf(group, lines) }));
-  const title = "Durable writes and reads of one run; walraft on three nodes";
+  const title = "Durable writes and reads from one run, with walraft on three nodes";
   return barChart(title, panels.filter(({ bars }) => bars.length > 0), foot);
 }
 

@@ -91,4 +91,4 @@ for (const [place = "", url = "", options = ""] of places) {
     ...[megabytes, megabytes / median(seconds), megabytes / median(cpu)].map(whole),
   ]));
 }
-console.log(markdownTable(["archive", "restored by", "MB", "MB/s", "MB a second of processor"], rows, 2));
+console.log(markdownTable(["archive", "restored by", "MB", "MB/s", "MB per CPU second"], rows, 2));

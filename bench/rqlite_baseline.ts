@@ -63,7 +63,7 @@ async function execute(port: number, statements: readonly unknown[]): Promise<vo
     body: JSON.stringify(statements),
   });
   const text = await response.text();
-  if (response.status !== 200 || text.includes('"error"')) throw new Error(`rqlite answered ${text}`);
+  if (response.status !== 200 || text.includes('"error"')) throw new Error(`rqlite returned ${text}`);
 }
 
 async function measure(
@@ -89,7 +89,7 @@ async function measure(
     requests: [{ path: "/db/execute", body, weight: 1 }],
   };
   const [outcome] = await client.run({ loads: [load] });
-  if (outcome === undefined) throw new Error("The load generator answered without an outcome");
+  if (outcome === undefined) throw new Error("The load generator returned no result");
   const after = cpuMs(servers.processIds);
   const used = before === null || after === null ? null : (after - before) / outcome.callsInAll;
   return toBenchLine({

@@ -17,4 +17,4 @@ for (let seed = 1; seed <= seeds; seed++) {
     if (slowest === undefined || milliseconds > slowest.milliseconds) slowest = { ...run, milliseconds };
   }
 }
-console.log(`${slowest?.milliseconds.toFixed(1)} ms of processor time at most: ${slowest?.sql}`);
+console.log(`slowest statement, ${slowest?.milliseconds.toFixed(1)} ms of CPU time: ${slowest?.sql}`);

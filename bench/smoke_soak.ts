@@ -166,7 +166,7 @@ for (
     }).output();
     const text = new TextDecoder();
     strictEqual(code, 0, text.decode(stderr));
-    ok(/\d/.test(text.decode(stdout)), "it prints figures");
+    ok(/\d/.test(text.decode(stdout)), "the benchmark printed no numbers");
   });
 }
 

@@ -52,7 +52,7 @@ class EngineBench {
   async run(): Promise<void> {
     const start = performance.now();
     this.#writer = await WriterSession.open({ ...this.#ports, pageSize: 4096, source: this.#pages.source() });
-    this.#report("first writer of a thread", 1, performance.now() - start);
+    this.#report("opening the first writer", 1, performance.now() - start);
     this.#writes();
     this.#reader = await ReaderSession.open({ ...this.#ports, source: this.#pages.source() });
     this.#reads();
@@ -70,7 +70,7 @@ class EngineBench {
     const payload = "payload of some forty bytes, more or less";
     const insert = (position: number) => job("INSERT INTO t(k, v) VALUES (?, ?)", [position, payload]);
     this.#inBatches(`inserts, batches of ${BATCH}`, rows, BATCH, insert);
-    this.#inBatches("inserts, alone", rows / 10, 1, insert);
+    this.#inBatches("inserts, unbatched", rows / 10, 1, insert);
     this.#inBatches(
       `inserts with a key, batches of ${BATCH}`,
       rows / 10,
@@ -115,7 +115,7 @@ class EngineBench {
     this.#pointReads(undefined, rows, () => this.#index);
     this.#pointReads("point reads, fixed view", rows, () => this.#index);
     this.#pointReads(
-      "point reads, the view moves each time",
+      "point reads, new view each time",
       rows / 4,
       (position) => this.#index - position % HISTORY,
     );
@@ -134,7 +134,7 @@ class EngineBench {
       [],
       this.#index,
     );
-    this.#report("rows of a scan that computes", rows, performance.now() - scanStart);
+    this.#report("rows of an aggregate scan", rows, performance.now() - scanStart);
   }
 
   #pointReads(name: string | undefined, count: number, viewOf: (position: number) => number): void {
@@ -271,7 +271,7 @@ async function main(): Promise<void> {
   if (values.compare) return await compare(values.smoke);
   const engine = ENGINE_NAMES.find((name) => name === values.engine);
   if (engine === undefined) {
-    throw new Error(`Cannot measure engine ${values.engine}: give one of ${ENGINE_NAMES.join(", ")}`);
+    throw new Error(`Unknown engine ${values.engine}; use one of ${ENGINE_NAMES.join(", ")}`);
   }
   const bench = new EngineBench(engine, values.smoke);
   await bench.run();

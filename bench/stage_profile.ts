@@ -97,7 +97,7 @@ async function profileOnce(profiling: Profiling): Promise<StageProfile> {
   });
   const after = await metrics();
   if (outcome === undefined || plain === undefined) {
-    throw new Error("The load generator answered without an outcome");
+    throw new Error("The load generator returned no result");
   }
   const calls = Math.max(1, outcome.callsInAll);
   const threads = profiles.map(({ thread, profile }) => ({
@@ -142,12 +142,12 @@ function stageTable({ threads }: StageProfile): string {
     stage,
     ...threads.map(({ stages }) => (stages.get(stage) ?? 0).toFixed(1)),
   ]);
-  return markdownTable(["µs for one call", ...threads.map(({ thread }) => thread)], rows, 1);
+  return markdownTable(["µs per call", ...threads.map(({ thread }) => thread)], rows, 1);
 }
 
 function hottestTable({ thread, hottest }: ThreadTimes): string {
   return markdownTable(
-    [`own code, ${thread}`, "µs"],
+    [`self time, ${thread}`, "µs"],
     hottest.map(({ name, us }) => [name, us.toFixed(1)]),
     1,
   );

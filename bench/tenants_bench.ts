@@ -107,7 +107,7 @@ if (import.meta.main) {
       ...Object.entries(results).flatMap(([when, { writes, reads, failures }]) =>
         Object.entries({ writes, reads }).map(([what, times]) => [
           name,
-          `${what}, ${when === "alone" ? "alone" : "beside long statements"}`,
+          `${what}, ${when === "alone" ? "alone" : "during long statements"}`,
           ...[String(times.count), ...[0.5, 0.99, 1].map((part) => times.quantileMs(part).toFixed(1))],
           String(failures),
         ])

@@ -26,9 +26,9 @@ const SHAPES = {
   integers: [column(ValueType.integer, (row) => row * 1_000_003 - 50_000_000)],
   bigints: [column(ValueType.integer, (row) => 2n ** 62n + BigInt(row))],
   floats: [column(ValueType.float, (row) => row / 7)],
-  "short texts": [column(ValueType.text, (row) => `customer-${row}`)],
-  "100-byte texts": [column(ValueType.text, (row) => `${row}`.padStart(100, "text "))],
-  "accented texts": [column(ValueType.text, (row) => `${row} naïveté à la carte, 日本語`)],
+  "short strings": [column(ValueType.text, (row) => `customer-${row}`)],
+  "100-byte strings": [column(ValueType.text, (row) => `${row}`.padStart(100, "text "))],
+  "non-ASCII text": [column(ValueType.text, (row) => `${row} naïveté à la carte, 日本語`)],
   "100-byte blobs": [column(ValueType.blob, (row) => new Uint8Array(100).fill(row))],
   mixed: [
     column(ValueType.integer, (row) => row),
@@ -121,7 +121,7 @@ export function runTupleBench(runMs: number): TupleBenchResult[] {
     });
     results.push({ name: `decode ${name}`, ...facts, ...measure(runMs, () => void decode(bytes, decoded)) });
     const again = encode(decoded.map((values, row) => ({ types: rows[row]?.types ?? [], values })), 0);
-    if (crc32(again) !== facts.hash) throw new Error(`The ${name} are not what they were`);
+    if (crc32(again) !== facts.hash) throw new Error(`The ${name} changed in a round trip`);
   }
   return results;
 }

@@ -190,7 +190,7 @@ function manyRows(sizes: WorkloadSizes): Workload[] {
     },
     {
       id: "bulk",
-      title: `bulk load, ${rowsPerBulk.toLocaleString("en")} rows a statement`,
+      title: `bulk load, ${rowsPerBulk.toLocaleString("en")} rows per statement`,
       node: "leader",
       requests: [execute(INSERT_BULK_JSON, ['"[', ...repeat(rowsPerBulk, row), ']"'])],
       rowsPerRequest: rowsPerBulk,
@@ -208,11 +208,11 @@ function analysis(sizes: WorkloadSizes): Workload[] {
   } as const;
   const beside = { path: QUERY, body: statement(ANALYSIS, [String(sizes.analysisSteps)]), weight: 1 };
   return [
-    { ...readers, id: "readers_alone", title: "point reads, nothing beside them" },
+    { ...readers, id: "readers_alone", title: "point reads, no background queries" },
     {
       ...readers,
       id: "readers_beside_analysis",
-      title: `point reads beside queries of ${ANALYSIS_MS} ms`,
+      title: `point reads during ${ANALYSIS_MS} ms queries`,
       beside,
     },
   ];

@@ -1,7 +1,7 @@
 /** The module that `procedures_bench.ts` calls. */
 import { procedures, sql } from "walraft/procedures";
 
-// deno-lint-ignore walraft/no-default-export -- So modules are written.
+// deno-lint-ignore walraft/no-default-export -- Procedure modules need a default export.
 export default procedures({
   buy(db, { item }: { item: number }) {
     const found = db.first<{ stock: number }>(sql`SELECT stock FROM item WHERE id = ${item}`);

@@ -1,6 +1,6 @@
 import java.sql.DriverManager;
 
-/** Calls a procedure with the input that it is given, as a prepared statement and as a text. */
+/** Calls a procedure with the given input, both as a prepared statement and as plain SQL. */
 public class MysqlCall {
   public static void main(String[] arguments) throws Exception {
     try (

@@ -13,7 +13,7 @@ class MysqlClient {
     }
   }
 
-  /** Some columns of all rows. */
+  /** Returns the selected columns of every row. */
   static String rows(ResultSet rows, String... columns) throws SQLException {
     List<String> found = new ArrayList<>();
     while (rows.next()) {

@@ -9,7 +9,7 @@ class MysqlFailover {
       statement.execute("INSERT INTO visit VALUES ('before')");
       System.out.println("connected");
       System.in.read();
-      // What was under way when a connection is lost fails, as on any server: the driver does not know whether it happened.
+      // A statement fails when its connection is lost, because the driver cannot know whether it ran.
       for (int attempt = 1;; attempt++) {
         try (Statement next = connection.createStatement()) {
           next.execute("INSERT INTO visit VALUES ('after')");

@@ -1,4 +1,4 @@
-"""Uses PyMySQL and SQLAlchemy as their users do. Arguments: host, port and user; the password is in the environment."""
+"""Exercises PyMySQL and SQLAlchemy. Arguments: host, port and user. The password comes from the environment."""
 
 import datetime
 import os
@@ -60,7 +60,7 @@ def use_orm() -> None:
     url = sa.URL.create("mysql+pymysql", USER, PASSWORD, HOST, PORT, "main")
     engine = sa.create_engine(url)
     Base.metadata.create_all(engine)
-    # The second time there is nothing to do.
+    # The second call must be a no-op.
     Base.metadata.create_all(engine)
     with orm.Session(engine) as session:
         session.add(Author(name="Ursula", born=datetime.date(1929, 10, 21), books=[Book(title="The Dispossessed")]))
@@ -74,7 +74,7 @@ def use_orm() -> None:
     assert inspector.get_pk_constraint("book")["constrained_columns"] == ["id"]
     [key] = inspector.get_foreign_keys("book")
     assert (key["referred_table"], key["referred_columns"], key["options"]) == ("author", ["id"], {"ondelete": "CASCADE"}), key
-    # A foreign key has an index, too, as in MySQL.
+    # As in MySQL, a foreign key also creates an index.
     assert [index["column_names"] for index in inspector.get_indexes("book")] == [["author_id"], ["title"]]
     engine.dispose()
 

@@ -1,4 +1,4 @@
-"""Uses libsql-client and libsql as their users do. Arguments: the URL of a database that does not exist yet, with http or ws."""
+"""Exercises libsql-client and libsql. Argument: the http or ws URL of a database that does not exist yet."""
 
 import asyncio
 import sys
@@ -15,7 +15,7 @@ async def use(url: str) -> None:
         ])
         inserted = await client.execute("INSERT INTO author (name) VALUES (:name)", {"name": "Stanisław"})
         assert (inserted.last_insert_rowid, inserted.rows_affected) == (2, 1)
-        # The client has transactions over a WebSocket only.
+        # The client supports transactions only over a WebSocket.
         if url.startswith("ws"):
             with client.transaction() as transaction:
                 await transaction.execute("DELETE FROM author")
@@ -46,6 +46,6 @@ def use_library(url: str) -> None:
 
 
 asyncio.run(use(sys.argv[1]))
-# It speaks HTTP only.
+# The libsql package supports only HTTP.
 if sys.argv[1].startswith("http"):
     use_library(sys.argv[1])

@@ -130,7 +130,7 @@ export class WordPress implements AsyncDisposable {
   }
 
   /** Calls the REST API that the post editor uses. */
-  // deno-lint-ignore no-explicit-any -- answers of a foreign program, looked at field by field in tests
+  // deno-lint-ignore no-explicit-any -- tests inspect these untyped JSON responses field by field
   async api(method: string, route: string, body?: unknown, headers: HeadersInit = {}): Promise<any> {
     const isFile = body instanceof Uint8Array;
     const response = await this.#fetch(`/?rest_route=/wp/v2/${route}`, {

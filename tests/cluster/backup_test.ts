@@ -4,7 +4,7 @@ import { type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_clu
 
 const PAGE = new URL("../../docs/backup.md", import.meta.url);
 
-/** The backup, and what follows it: the commands after the loss. */
+/** Returns the documented backup command and the restore commands that follow it. */
 async function documentedCommands(): Promise<[string, string]> {
   const page = await Deno.readTextFile(PAGE);
   const [, backup = "", restore = ""] =
@@ -81,7 +81,7 @@ async function fill(node: NodeProcess): Promise<void> {
   strictEqual((await node.request("POST", "/v1/databases", { name: "empty" })).status, 201);
 }
 
-/** Takes two clusters of three processes, one after the other, hence some ten seconds. */
+/** This test takes about ten seconds, because it starts two three-node clusters in sequence. */
 Deno.test("the documented backup commands restore a lost cluster into a new one", async () => {
   const [beforeLoss, afterLoss] = await documentedCommands();
   using shell = new Shell();

@@ -10,7 +10,7 @@ const commits: string[] = [...Deno.readDirSync(SURFACES)].map(({ name }) =>
   JSON.parse(Deno.readTextFileSync(new URL(name, SURFACES))).commit
 );
 
-// deno-lint-ignore no-explicit-any walraft/no-any -- its types are those of another version
+// deno-lint-ignore no-explicit-any walraft/no-any -- the module's types belong to another version
 type OldModule = any;
 
 /** Exercises the client's documented API, using the release's own copy of the client. */

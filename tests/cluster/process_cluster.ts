@@ -9,7 +9,7 @@ const CONDITION_MS_MAX = 60_000;
 
 export interface JsonResponse {
   readonly status: number;
-  // deno-lint-ignore no-explicit-any walraft/no-any -- answers of a foreign process, looked at field by field in tests
+  // deno-lint-ignore no-explicit-any walraft/no-any -- tests inspect these untyped JSON responses field by field
   readonly body: any;
 }
 

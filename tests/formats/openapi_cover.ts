@@ -1,6 +1,6 @@
 /** Checks that clients written against one OpenAPI document still work with another. */
 
-// deno-lint-ignore no-explicit-any walraft/no-any -- a document is looked at field by field
+// deno-lint-ignore no-explicit-any walraft/no-any -- documents are untyped JSON
 export type Schema = any;
 
 /**

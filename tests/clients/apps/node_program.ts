@@ -84,7 +84,7 @@ export class NodeProgram implements AsyncDisposable {
     return await (await fetch(`${this.url}${path}`)).text();
   }
 
-  // deno-lint-ignore no-explicit-any -- answers of a foreign program, looked at field by field in tests
+  // deno-lint-ignore no-explicit-any -- tests inspect these untyped JSON responses field by field
   async call(method: string, path: string, body?: unknown): Promise<any> {
     const response = await fetch(`${this.url}${path}`, {
       method,

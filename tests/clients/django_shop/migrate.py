@@ -1,4 +1,4 @@
-"""Migrates Django's own applications and a shop as its users do. Arguments: host, port and user."""
+"""Migrates Django's built-in applications and a sample shop. Arguments: host, port and user."""
 
 import io
 import sys
@@ -10,10 +10,10 @@ from django.core.management import call_command
 from django.db import connection
 
 HOST, PORT, USER = sys.argv[1:4]
-# The folder is a part of a repository.
+# Keep generated files out of the repository.
 sys.dont_write_bytecode = True
 
-# Django asks for the name and version of another driver.
+# Django expects the name and version of mysqlclient.
 pymysql.version_info = (2, 2, 7, "final", 0)
 pymysql.install_as_MySQLdb()
 
@@ -50,7 +50,7 @@ for _ in range(2):
     found = rows("SELECT b.id, title, name, price FROM shop_book b JOIN shop_author a ON a.id = author_id")
     assert [(*map(str, row),) for row in found] == [("1", "t", "Ann", "1.50")], found
 migrate()
-# It compares the models with the migrations, and fails where one is missing.
+# This command fails if a model change has no migration.
 call_command("makemigrations", "--check", stdout=io.StringIO())
 for name in ("shop", "admin", "redirects", "sessions"):
     migrate(name, "zero")

@@ -1,4 +1,4 @@
-// Uses Go's driver as its users do. Arguments: a data source name, and the address of another node.
+// Exercises Go's MySQL driver. Arguments: a data source name and the address of another node.
 package main
 
 import (

@@ -157,9 +157,9 @@ if (import.meta.main) {
     "CPU ms per write",
     "CPU ratio with --archive",
     "median lag s",
-    "longest s",
+    "max lag s",
     "requests/s",
-    "bytes a write",
+    "bytes per write",
   ];
   console.log(markdownTable(head, rows, 0));
 }

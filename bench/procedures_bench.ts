@@ -106,6 +106,6 @@ if (import.meta.main) {
       ]);
     }
   }
-  const head = ["as a", "clients", "purchases/s", "CPU ms of all nodes", "of a transaction's CPU"];
+  const head = ["method", "clients", "purchases/s", "CPU ms of all nodes", "CPU vs. transaction"];
   console.log(markdownTable(head, rows, 1));
 }

@@ -128,7 +128,7 @@ export function profileText(profiles: readonly StageProfile[]): string {
     const head = `${profile.title}, ${profile.connections} connections, ${profile.calls} calls, ` +
       `p50 ${profile.plainP50Ms.toFixed(2)} ms, ${profile.p50Ms.toFixed(2)} ms with the profiler, ${
         profile.syncsPerCall.toFixed(3)
-      } syncs a call, ` +
+      } syncs per call, ` +
       `one sync alone ${profile.syncMs.toFixed(2)} ms`;
     const way = times === undefined ? [] : [writeTimesText(times, profile.meanMs)];
     const parts = [head, ...way, stageTable(profile)];

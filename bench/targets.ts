@@ -103,12 +103,12 @@ function writeTargets({ lines, syncMs }: RunFigures): TargetResult[] {
     ),
     atMost("one writer, p50, compared with dqlite's", 0.6, "×", ratio(one, dqliteOne)),
     atMost(
-      "one writer, p50 beyond two syncs of the disk",
+      "one writer, p50 minus two disk syncs",
       0.4,
       "ms",
       one === undefined || syncMs === null ? undefined : one - 2 * syncMs,
     ),
-    atMost("log bytes of an insert, 64 writers", 700, "bytes", bytes),
+    atMost("log bytes per insert, 64 writers", 700, "bytes", bytes),
   ];
 }
 
@@ -124,7 +124,7 @@ function readTargets(lines: readonly BenchLine[]): TargetResult[] {
       rate("read_linearizable_leader"),
     ),
     atLeast("point reads, stale, follower, 64 connections", 40_000, "/s", rate("read_stale_follower")),
-    atMost("p99 of 64 readers beside queries of 100 ms, compared with alone", 1.2, "×", ratio(beside, alone)),
+    atMost("p99 of 64 readers, with vs. without 100 ms queries", 1.2, "×", ratio(beside, alone)),
   ];
 }
 
@@ -145,7 +145,7 @@ function lifecycleTargets(lifecycle: Lifecycle | null): TargetResult[] {
   const residentMib = lifecycle === null ? undefined : lifecycle.idleResidentMib ?? undefined;
   return [
     atMost("kill -9 of the leader to the next write, median", 300, "ms", lifecycle?.failoverMs),
-    atMost("start of a node to ready, median", 400, "ms", lifecycle?.startMs),
+    atMost("startup time, median", 400, "ms", lifecycle?.startMs),
     atMost("idle node, share of a core", 1, "%", percent(lifecycle?.idleShare)),
     atMost("idle node, resident", 150, "MiB", residentMib),
   ];

@@ -19,7 +19,7 @@ const rejection = (status: string, code: string): Uint8Array => {
 };
 
 /** A TCP proxy to the object store that injects faults into LTX file uploads. */
-class FaultyWay implements Disposable {
+class FaultyProxy implements Disposable {
   fault: Fault = "none";
   struckCount = 0;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -94,7 +94,7 @@ Deno.test({
   async fn() {
     using minio = await Minio.start();
     const endpoint = minio.environment.AWS_ENDPOINT_URL_S3!;
-    using way = new FaultyWay(Number(new URL(endpoint).port));
+    using way = new FaultyProxy(Number(new URL(endpoint).port));
     const flags = ["--archive", `${minio.url}/all`, "--archive-every", "1s"];
     await using cluster = await ProcessCluster.start(1, flags, undefined, {
       ...minio.environment,

@@ -44,7 +44,7 @@ async function load(cluster: ProcessCluster, signal: AbortSignal): Promise<void>
 }
 
 /** Waits until all earlier writes are archived, and returns that point in time. */
-async function nextRunTime(cluster: ProcessCluster, store: ObjectStore): Promise<PointInTime> {
+async function archivedPointInTime(cluster: ProcessCluster, store: ObjectStore): Promise<PointInTime> {
   const leader = await cluster.leader();
   const { body } = await leader.execute("INSERT INTO item (value) VALUES ('a moment')");
   const isArchived = async () => ((await findNewest(store, "main")).header?.index ?? 0) >= body.index;
@@ -70,7 +70,7 @@ async function checkRestores(place: Place): Promise<void> {
   const writing = load(cluster, stop.signal);
   const pointsInTime: PointInTime[] = [];
   for (let i = 0; i < POINTS_IN_TIME; i++) {
-    pointsInTime.push(await nextRunTime(cluster, place.store));
+    pointsInTime.push(await archivedPointInTime(cluster, place.store));
     if (i > 0) continue;
     await first.kill();
     await cluster.leader();
@@ -78,7 +78,7 @@ async function checkRestores(place: Place): Promise<void> {
     await cluster.ready();
   }
   // Litestream cannot restore to a time after the last file, so archive one more.
-  await nextRunTime(cluster, place.store);
+  await archivedPointInTime(cluster, place.store);
   stop.abort();
   await writing;
   for (const [i, { time, index }] of pointsInTime.entries()) {

@@ -59,14 +59,14 @@ async function useClient(client: Client): Promise<void> {
     (await client.execute("SELECT title FROM book WHERE title LIKE '%before'")).rows[0]?.title,
     "2 before",
   );
-  await mustNotBlock(client);
+  await assertNonBlocking(client);
 }
 
 /**
  * Checks that a read-then-write transaction blocks no other client, and fails only if the data that it read
  * has changed.
  */
-async function mustNotBlock(client: Client): Promise<void> {
+async function assertNonBlocking(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";
   for (
     const [changed, isRejected] of [["author SET born = 1930", false], [

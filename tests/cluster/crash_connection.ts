@@ -133,7 +133,7 @@ export class CrashConnection {
       await database.batch(statements, { idempotencyKey: false, signal });
     } catch (error) {
       // The batch can never commit, so even a transient error means that it changed nothing.
-      if (isWalraftError(error, "constraint_failed") || isPassing(error)) {
+      if (isWalraftError(error, "constraint_failed") || isTransient(error)) {
         group.insert = "refused";
         model.tally.refused++;
         return;
@@ -216,7 +216,7 @@ export class CrashConnection {
       await run();
       this.readCount++;
     } catch (error) {
-      if (!isPassing(error)) throw violation("a read", error);
+      if (!isTransient(error)) throw violation("a read", error);
       await this.#pause();
     }
   }
@@ -235,7 +235,7 @@ export class CrashConnection {
     try {
       return { outcome: "done", answer: await send({ idempotencyKey: false, signal }) };
     } catch (error) {
-      if (!isPassing(error)) throw violation("a write", error);
+      if (!isTransient(error)) throw violation("a write", error);
       return { outcome: error.mayHaveCommitted ? "unknown" : "refused", answer: undefined };
     }
   }
@@ -256,7 +256,7 @@ export class CrashConnection {
         return await send({ idempotencyKey, signal });
       } catch (error) {
         const isOver = signal.aborted || performance.now() > untilMs;
-        if (isOver || !isPassing(error)) throw violation(`key ${idempotencyKey}`, error);
+        if (isOver || !isTransient(error)) throw violation(`key ${idempotencyKey}`, error);
         await this.#pause();
       }
     }
@@ -287,7 +287,7 @@ export class CrashConnection {
 }
 
 /** Whether a crash or a leader change can explain the error. */
-function isPassing(error: unknown): error is WalraftError {
+function isTransient(error: unknown): error is WalraftError {
   return isWalraftError(error) && error.retry !== "never";
 }
 

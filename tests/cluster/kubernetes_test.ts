@@ -81,7 +81,11 @@ function argumentsOf(spec: PodSpec, i: number, directory: string): string[] {
   });
 }
 
-async function foundCluster(directory: string, words: readonly string[], authority?: string): Promise<void> {
+async function bootstrapCluster(
+  directory: string,
+  words: readonly string[],
+  authority?: string,
+): Promise<void> {
   const [http, raft] = [freePorts(1), freePorts(1)];
   const ports = ["--http", `0.0.0.0:${http}`, "--raft", `0.0.0.0:${raft}`];
   const manifest = await print(["service", "--kubernetes", ...ports, ...words]);
@@ -137,7 +141,7 @@ Deno.test(
     try {
       await test.step("with a secret", () => {
         const words = ["--token-file", token, "--cluster-secret-file", secret, "--insecure", "http"];
-        return foundCluster(`${directory}/1`, words);
+        return bootstrapCluster(`${directory}/1`, words);
       });
       await test.step("with certificates", async () => {
         for (const i of [0, 1, 2]) {
@@ -150,7 +154,11 @@ Deno.test(
           ]);
         }
         const authority = await Deno.readTextFile(`${certificates}/ca.pem`);
-        await foundCluster(`${directory}/2`, ["--token-file", token, "--raft-tls", certificates], authority);
+        await bootstrapCluster(
+          `${directory}/2`,
+          ["--token-file", token, "--raft-tls", certificates],
+          authority,
+        );
       });
     } finally {
       await Deno.remove(directory, { recursive: true });

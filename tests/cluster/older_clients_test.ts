@@ -121,7 +121,7 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
       for (const program of [PRESENT_PROGRAM, older]) {
         for (const each of cluster.nodes) {
           await each.stop();
-          if (each.program === PRESENT_PROGRAM) await mustWarn(each);
+          if (each.program === PRESENT_PROGRAM) await assertWarnings(each);
           each.program = program;
           each.start();
           await cluster.ready();
@@ -137,7 +137,7 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
       const forwarded = { "x-forwarded-for": "203.0.113.7" };
       equal((await node.request("GET", "/v1/cluster", undefined, forwarded)).status, 200);
       await node.stop();
-      await mustWarn(node);
+      await assertWarnings(node);
       Deno.removeSync(`${node.dataDirectory}/options-as-in-0.1`);
       node.start();
       equal((await node.ended()).code, 2, "without the marker file, the node must reject the old options");
@@ -145,7 +145,7 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
   });
 });
 
-async function mustWarn(node: NodeProcess): Promise<void> {
+async function assertWarnings(node: NodeProcess): Promise<void> {
   const said = (await node.printed).split("\n").filter((line) => line.includes(" old_folder_accepted "));
   equal(said.length, 3, said.join("\n"));
   for (const option of ["openssl rand -hex 32", "--allow-old-members=false", "--insecure http"]) {

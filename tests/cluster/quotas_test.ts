@@ -27,12 +27,12 @@ function query(node: NodeProcess, database: string, sql: string, timeoutMs = 10_
   return node.request("POST", `/v1/databases/${database}/query`, { sql, timeout_ms: timeoutMs });
 }
 
-function mustBeDone({ status, body }: JsonResponse): void {
+function assertSuccess({ status, body }: JsonResponse): void {
   strictEqual(status, 200, JSON.stringify(body));
 }
 
 /** Checks that every node and protocol reports the size quota with the same message. */
-async function mustBeFull(cluster: WireCluster, database: string, bytes: number): Promise<void> {
+async function assertFull(cluster: WireCluster, database: string, bytes: number): Promise<void> {
   const words = new RegExp(`the database is full \\(its quota is ${bytes} bytes`);
   for (const node of cluster.running) {
     const { status, body } = await execute(node, database, KIB_200);
@@ -58,37 +58,37 @@ async function mustBeFull(cluster: WireCluster, database: string, bytes: number)
 Deno.test("quota errors give the quota's name and value under any leader, and other databases are unaffected", async (test) => {
   await using cluster = await WireCluster.three();
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
-  for (const name of ["greedy", "modest"]) mustBeDone(await execute(first, name, "CREATE TABLE t (v)"));
-  const neighbourIsWell = async (): Promise<void> => {
+  for (const name of ["greedy", "modest"]) assertSuccess(await execute(first, name, "CREATE TABLE t (v)"));
+  const assertNeighborWorks = async (): Promise<void> => {
     for (const node of cluster.running) {
-      mustBeDone(await execute(node, "modest", KIB_200));
-      mustBeDone(await query(node, "modest", "SELECT count(*) FROM t"));
+      assertSuccess(await execute(node, "modest", KIB_200));
+      assertSuccess(await query(node, "modest", "SELECT count(*) FROM t"));
     }
   };
 
   await test.step("a size quota blocks growth but allows reads, deletes and drops", async () => {
     match(await quota(second, "greedy", "--size", "100KiB"), /greedy +100KiB +- +-/);
-    mustBeDone(await execute(third, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
-    await mustBeFull(cluster, "greedy", 102_400);
-    await neighbourIsWell();
-    mustBeDone(await query(first, "greedy", "SELECT count(*) FROM t"));
-    mustBeDone(await execute(first, "greedy", "DELETE FROM t", { "idempotency-key": "make room" }));
-    mustBeDone(await execute(first, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
+    assertSuccess(await execute(third, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
+    await assertFull(cluster, "greedy", 102_400);
+    await assertNeighborWorks();
+    assertSuccess(await query(first, "greedy", "SELECT count(*) FROM t"));
+    assertSuccess(await execute(first, "greedy", "DELETE FROM t", { "idempotency-key": "make room" }));
+    assertSuccess(await execute(first, "greedy", "INSERT INTO t VALUES (zeroblob(80000))"));
     await quota(first, "greedy", "--size", "400KiB");
-    mustBeDone(await execute(second, "greedy", KIB_200));
+    assertSuccess(await execute(second, "greedy", KIB_200));
     await quota(first, "doomed", "--size", "4KiB");
     strictEqual((await execute(first, "doomed", "CREATE TABLE t (v)")).body.error.code, "database_full");
     await quota(first, "doomed", "--size", "8KiB");
-    mustBeDone(await execute(first, "doomed", "CREATE TABLE t (v)"));
-    mustBeDone(await first.request("DELETE", "/v1/databases/doomed"));
+    assertSuccess(await execute(first, "doomed", "CREATE TABLE t (v)"));
+    assertSuccess(await first.request("DELETE", "/v1/databases/doomed"));
   });
 
   await test.step("a new leader enforces existing quotas", async () => {
     const old = await cluster.leader();
     await old.kill();
     await cluster.leader();
-    await mustBeFull(cluster, "greedy", 409_600);
-    await neighbourIsWell();
+    await assertFull(cluster, "greedy", 409_600);
+    await assertNeighborWorks();
     old.start();
     await cluster.ready();
   });
@@ -114,9 +114,9 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
       }]);
       strictEqual(responses[at]!.headers.get("retry-after"), "1");
       const reads = Array.from({ length: 30 }, () => query(node, "greedy", "SELECT count(*) FROM t"));
-      (await Promise.all(reads)).forEach(mustBeDone);
+      (await Promise.all(reads)).forEach(assertSuccess);
     }
-    await neighbourIsWell();
+    await assertNeighborWorks();
   });
 
   await test.step("an executor share quota limits concurrent queries", async () => {
@@ -124,7 +124,7 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
     await eventually("the second query fails with the quota's name", async () => {
       const long = query(first, "greedy", ENDLESS, 2_000);
       const { status, body } = await query(first, "greedy", ENDLESS, 200);
-      await neighbourIsWell();
+      await assertNeighborWorks();
       await long;
       const { code, limit } = body.error;
       // Either this query ran first, or the node had not received the quota yet.
@@ -136,6 +136,6 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
 
   await test.step("removing the quotas lifts all limits", async () => {
     strictEqual((await quota(first, "greedy", "--remove")).includes("greedy"), false);
-    for (let i = 0; i < 5; i++) mustBeDone(await execute(first, "greedy", KIB_200));
+    for (let i = 0; i < 5; i++) assertSuccess(await execute(first, "greedy", KIB_200));
   });
 });

@@ -42,12 +42,12 @@ for (const commit of RELEASES_TO_0_2) {
         ? "no option is silently ignored"
         : `skipped without the history: ${missing}`,
       ignore: missing !== undefined,
-      fn: () => mustRespectOptions(cluster, older, present),
+      fn: () => assertOptionsRespected(cluster, older, present),
     });
   });
 }
 
-async function mustRespectOptions(
+async function assertOptionsRespected(
   cluster: ProcessCluster,
   older: NodeProcess,
   present: NodeProcess,

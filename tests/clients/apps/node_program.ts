@@ -63,14 +63,14 @@ export class NodeProgram implements AsyncDisposable {
     const program = new NodeProgram(url, child);
     let hasEnded = false;
     child.status.then(() => hasEnded = true);
-    while (!hasEnded && !await program.#responses(path)) {
+    while (!hasEnded && !await program.#responds(path)) {
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
     if (hasEnded) fail(`${args.join(" ")} ended: ${(await program.#output).slice(-4000)}`);
     return program;
   }
 
-  async #responses(path: string): Promise<boolean> {
+  async #responds(path: string): Promise<boolean> {
     try {
       const response = await fetch(`${this.url}${path}`);
       await response.body?.cancel();

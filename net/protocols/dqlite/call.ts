@@ -1,45 +1,45 @@
 /**
- * Requests that only walraft has, beside those of dqlite: a whole call in one message, with everything a call over HTTP
- * can say. Data only; `call_codec.ts` turns it into bytes and back.
+ * Types for calls, walraft's extension to the dqlite protocol. A call is a self-contained request in one
+ * message, with the same options as an HTTP request. See `call_codec.ts` for the encoding.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ErrorRecord } from "../../../core/base/errors.ts";
 import type { Tuple } from "./tuple/tuple.ts";
 import type { Unsigned } from "./request.ts";
 
-/** The version of the calls that this code speaks; a client and a server agree on the lower of theirs. */
+/** The supported version of the call extension. A client and a server use the lower of their two versions. */
 export const CALL_VERSION = 1;
 
-/** Body of one call: as much as a body over HTTP, so that a follower can pass it on. */
+/** Maximum size of a call body. It matches the HTTP limit so that a follower can forward the call. */
 export const CALL_BYTES_MAX = LIMITS.requestBodyBytesMax;
 
-/** Said once on a connection before the first call. A server of dqlite answers that it does not know the request. */
+/** Sent once per connection, before the first call. A stock dqlite server rejects it as an unknown request. */
 export interface HelloRequest {
   readonly kind: "hello";
-  /** The highest the client speaks, at least 1. */
+  /** The highest version that the client supports, at least 1. */
   readonly version: Unsigned;
 }
 
-/** Numbers are part of the format. They say which state is shown and what `at` means. */
+/** Read consistency levels, which also determine the meaning of `at`. The values are part of the wire format. */
 export const CallLevel = {
   /** `at` is 0. */
   linearizable: 0,
-  /** `at`: serve at this log index or later. */
+  /** `at` is the minimum log index to read at. */
   index: 1,
   /** `at` is 0. */
   stale: 2,
-  /** `at`: refuse data older than so many milliseconds. */
+  /** `at` is the maximum age of the data, in milliseconds. */
   stale_within: 3,
-  /** `at`: the log index whose state is shown. */
+  /** `at` is the exact log index to read at. */
   as_of_index: 4,
-  /** `at`: a time in milliseconds since 1970. */
+  /** `at` is a Unix timestamp in milliseconds. */
   as_of_time: 5,
 } as const;
 export type CallLevel = keyof typeof CallLevel;
 
 /**
- * With `names`, `names[i]` is that of the parameter `i`; else they go by position. SQL that is that of the statement before is
- * not sent again.
+ * Parameters are positional unless `names` is set, in which case `names[i]` names parameter `i`. The encoding
+ * omits SQL text that is identical to the previous statement's.
  */
 export interface CallStatement {
   readonly sql: string;
@@ -47,50 +47,50 @@ export interface CallStatement {
   readonly names?: readonly string[];
 }
 
-/** One statement that reads. */
+/** Runs one read-only statement. */
 export interface ReadRequest {
   readonly kind: "read";
   readonly database: string;
   readonly level: CallLevel;
   readonly at: number;
-  /** For waiting and running together. */
+  /** Covers both queueing and execution. */
   readonly timeoutMs: number;
   readonly statement: CallStatement;
 }
 
-/** One transaction. */
+/** Runs its statements as one transaction. */
 export interface WriteRequest {
   readonly kind: "write";
   readonly database: string;
   readonly isBatch: boolean;
   readonly timeoutMs: number;
-  /** "" for none. */
+  /** Empty if the request has no key. */
   readonly idempotencyKey: string;
   readonly statements: readonly CallStatement[];
 }
 
 export type CallRequest = HelloRequest | ReadRequest | WriteRequest;
 
-/** To `hello`. */
+/** The response to `hello`. */
 export interface GreetingResponse {
   readonly kind: "greeting";
-  /** The one both speak. */
+  /** The negotiated version. */
   readonly version: Unsigned;
 }
 
-/** The beginning of the answer to `read` and `write`. So many outcomes follow. */
+/** The first message of a response to `read` or `write`. It announces how many outcomes follow. */
 export interface HeadResponse {
   readonly kind: "head";
-  /** Log index of the write, or of the state read. */
+  /** The log index of the write, or the index at which the query ran. */
   readonly index: number;
-  /** How long ago the node heard a leader; undefined for a write. */
+  /** Time since the node last had contact with a leader. Undefined for a write. */
   readonly ageMs: number | undefined;
-  /** The idempotency key was known: this is the first answer. */
+  /** Whether this is the stored response to an earlier request with the same idempotency key. */
   readonly isReplayed: boolean;
   readonly outcomes: number;
 }
 
-/** What one statement did. */
+/** The result of one statement, excluding its rows. */
 export interface Outcome {
   readonly changes: number | bigint;
   readonly lastInsertRowid: number | bigint;
@@ -98,13 +98,16 @@ export interface Outcome {
   readonly types: readonly string[];
 }
 
-/** Of one or more statements. When the last has columns, parts of a result follow (`rows`); the others have none. */
+/** The outcomes of one or more statements. Only the last may have columns; if it does, `rows` messages follow. */
 export interface OutcomeResponse {
   readonly kind: "outcome";
   readonly outcomes: readonly Outcome[];
 }
 
-/** Instead of an answer to `read` or `write`: the whole error, where a Failure has a code of SQLite only. */
+/**
+ * The response to a failed `read` or `write`. It carries the full error, whereas a Failure has only an SQLite
+ * code and a message.
+ */
 export interface ErrorResponse {
   readonly kind: "error";
   readonly error: ErrorRecord;

@@ -1,4 +1,4 @@
-/** Bodies of the calls that only walraft has. `README.md` has the byte tables. */
+/** Encodes and decodes the message bodies of walraft's call extension. */
 import type { ErrorDetails, ErrorRecord } from "../../../core/base/errors.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { NO_PARAMETERS, readRow, type Tuple, ValueType, type WireValue, writeRow } from "./tuple/tuple.ts";
@@ -17,9 +17,12 @@ import {
   type WriteRequest,
 } from "./call.ts";
 
-/** A word for number and flags: what a statement takes at least. */
+/** Every statement takes at least one word, for its parameter count and flags. */
 const STATEMENT_BYTES_MIN = 8;
-/** Of a statement: its parameters have names; its SQL is that of the one before and not sent again. */
+/**
+ * Statement flags. NAMED: the parameters have names. SAME_SQL: the SQL is omitted because it matches the
+ * previous statement's.
+ */
 const NAMED = 1;
 const SAME_SQL = 2;
 const NO_AGE = 0xffff_ffff;
@@ -28,7 +31,7 @@ const REPLAYED = 1;
 const RETRIES = ["never", "with_key", "safe"] as const;
 const LEVELS = Object.keys(CallLevel) as CallLevel[];
 
-/** Times and unknown codes have no place among parameters. */
+/** The types allowed in parameters. Time types and unknown codes are rejected. */
 const PARAMETER_TYPES: ReadonlySet<number> = new Set([
   ValueType.integer,
   ValueType.float,
@@ -86,7 +89,7 @@ export function readWrite(reader: TupleReader): WriteRequest {
   const idempotencyKey = reader.text("the idempotency key");
   const statements: CallStatement[] = [];
   const count = reader.count(STATEMENT_BYTES_MIN, "the number of statements");
-  // A follower passes the SQL of each statement on.
+  // Count omitted SQL toward the limit, because a follower forwards the full text of every statement.
   let bytes = reader.remaining;
   for (let index = 0; index < count; index++) {
     const previousSql = statements.at(-1)?.sql;
@@ -118,7 +121,7 @@ function readStatement(reader: TupleReader, previousSql?: string): CallStatement
   if (flags > (NAMED | SAME_SQL)) malformed(reader, "the flags of a statement", `${flags} has no meaning`);
   const sql = (flags & SAME_SQL) === 0 ? reader.text("the text of a statement") : previousSql;
   if (sql === undefined) malformed(reader, "the text of a statement", "there is none before it");
-  // Each takes at least a word: an announced count costs no more than was sent.
+  // Each parameter takes at least one word. This check stops a false count from causing a large allocation.
   if (count * 8 > reader.remaining) malformed(reader, "parameters", `${count} are more than the bytes left`);
   const names = (flags & NAMED) !== 0
     ? Array.from({ length: count }, () => reader.text("the name of a parameter"))
@@ -161,7 +164,7 @@ export function writeOutcome(writer: TupleWriter, { outcomes }: OutcomeResponse)
   for (const outcome of outcomes) writeOutcomeOf(writer, outcome);
 }
 
-/** Of one statement. */
+/** Writes the outcome of a single statement. */
 export function writeOutcomeOf(writer: TupleWriter, { changes, lastInsertRowid, types }: Outcome): void {
   writer.i64(lastInsertRowid);
   writer.u64(changes);
@@ -177,7 +180,7 @@ export function readOutcome(reader: TupleReader): OutcomeResponse {
     const count = reader.count(8, "the number of columns");
     const types = count === 0 ? [] : Array.from({ length: count }, () => reader.text("the type of a column"));
     outcomes.push({ changes, lastInsertRowid, types });
-    // Its rows come first.
+    // An outcome with columns must end the message, because its rows precede the next outcome.
     if (count > 0) mustEnd(reader);
   } while (reader.remaining > 0);
   return { kind: "outcome", outcomes };
@@ -188,7 +191,7 @@ export function writeError(writer: TupleWriter, { error, retry, mayHaveCommitted
   writer.u32(mayHaveCommitted ? 1 : 0);
   writer.text(error.code);
   writer.text(error.message.replaceAll("\0", "\ufffd"));
-  // A NUL in it is escaped.
+  // JSON escapes NUL characters, so the details need no replacement.
   writer.text(JSON.stringify(error.details));
 }
 
@@ -196,7 +199,7 @@ export function readError(reader: TupleReader): ErrorResponse {
   const retry = RETRIES[reader.u32("what may be repeated")];
   if (retry === undefined) malformed(reader, "what may be repeated", "there is no such word");
   const mayHaveCommitted = flag(reader, "whether it may have happened");
-  // A newer server may have codes that are not in the list of this one.
+  // The code is not validated, because a newer server may send codes that this version does not know.
   const code = reader.text("the code") as ErrorRecord["code"];
   const message = reader.text("the message");
   const details = readDetails(reader);
@@ -210,7 +213,7 @@ function readDetails(reader: TupleReader): ErrorDetails {
     const details: unknown = JSON.parse(text);
     if (typeof details === "object" && details !== null && !Array.isArray(details)) return details;
   } catch {
-    // Said below.
+    // Reported as malformed below.
   }
   malformed(reader, "the details", "they are not an object in JSON");
 }
@@ -227,7 +230,10 @@ function safe(reader: TupleReader, field: string): number {
   return value;
 }
 
-/** The requests are walraft's own: nothing behind the last field can be meant for an older server. */
+/**
+ * Rejects trailing bytes. Unlike dqlite's messages, calls have a negotiated version and never carry unknown
+ * fields.
+ */
 function mustEnd(reader: TupleReader): void {
   if (reader.remaining !== 0) malformed(reader, "the end", `${reader.remaining} bytes are left`);
 }

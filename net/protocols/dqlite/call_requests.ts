@@ -23,8 +23,9 @@ import { TupleWriter } from "./tuple/tuple_writer.ts";
 const RESPONSE = { format: "dqlite_call", rowShape: "arrays" } as const;
 
 /**
- * Whole calls, as over HTTP: any node takes them, and nothing of them stays on the connection. A transaction that was
- * begun on it by other requests knows nothing of them; its writer makes a write wait.
+ * Handles calls. Like HTTP requests, they work on any node and leave no state on the connection. They run
+ * outside any transaction that dqlite requests opened on the same connection, so a write waits if that
+ * transaction holds the write lock.
  */
 export class CallRequests {
   readonly #node: Sql;
@@ -36,14 +37,14 @@ export class CallRequests {
     this.#memory = memory;
   }
 
-  /** What dqlite says to a request it does not know is said to a version it could not speak, too. */
+  /** Negotiates the version. An unsupported version gets dqlite's failure for an unknown request type. */
   hello({ version }: HelloRequest): Result {
     if (version < 1) throw new FailureError(FAILURE.requestTypeUnknown);
     this.#isGreeted = true;
     return respond({ kind: "greeting", version: version < CALL_VERSION ? version : CALL_VERSION });
   }
 
-  /** @param signal stops it */
+  /** @param signal cancels the query */
   read(request: ReadRequest, signal: CancelSignal): Promise<Result> {
     return this.#respond([request.statement], async () => {
       checkCall(request);
@@ -58,7 +59,7 @@ export class CallRequests {
     });
   }
 
-  /** Cannot be stopped: it may be in the log already. */
+  /** A write cannot be canceled, because it may already be in the Raft log. */
   write(request: WriteRequest): Promise<Result> {
     return this.#respond(request.statements, async () => {
       const { database, isBatch, idempotencyKey, timeoutMs, statements } = request;
@@ -80,16 +81,16 @@ export class CallRequests {
     });
   }
 
-  /** Tells the whole error, where a Failure would have a code of SQLite only. */
+  /** Runs `call` and converts a NodeError to an error response, which carries more detail than a Failure. */
   async #respond(statements: readonly CallStatement[], call: () => Promise<Result>): Promise<Result> {
-    // A client that did not ask for calls is one of dqlite's, and hears what dqlite would say.
+    // A client that has not sent Hello is a stock dqlite client, so respond as dqlite would.
     if (!this.#isGreeted) throw new FailureError(FAILURE.requestTypeUnknown);
     try {
       return await call();
     } catch (thrown) {
       const error = withPlace(thrown, statements);
       if (!(error instanceof NodeError)) throw error;
-      // The leader's address over HTTP is of no use here, and Leader tells the other.
+      // Omit the leader's HTTP address. The client can get the dqlite address with a Leader request.
       const { leader: _, ...details } = error.details;
       const { retry, mayHaveCommitted } = ERROR_CODES[error.code];
       return respond({ kind: "error", error: { ...toErrorRecord(error), details }, retry, mayHaveCommitted });

@@ -7,17 +7,17 @@ import { ResponseType } from "./response.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
 /**
- * Answers to calls: an outcome for each statement, and behind it the rows of those that have columns. Outcomes without rows
- * share a message, so that a batch of a thousand is a few.
+ * Encodes the response to a call: one outcome per statement, followed by its rows if it has columns. Outcomes
+ * without rows share a message, so a large batch needs only a few messages.
  */
 export class CallResultWriter implements ResultWriter {
   readonly #writer = new TupleWriter();
   readonly #rows = new DqliteResultWriter();
-  /** The same columns without their types: values go by storage class, whatever a column is declared as. */
+  /** Caches the columns without their declared types, so that values are always encoded by storage class. */
   readonly #plainColumns = new WeakMap<readonly ResultColumn[], readonly ResultColumn[]>();
-  /** Of the statement whose outcome is still to come; a query has none. */
+  /** The columns of the current statement. Queries do not call `outcome()`, so `take()` writes their outcome. */
   #columns: readonly ResultColumn[] | undefined;
-  /** Where the message of the last outcomes begins; -1: it is complete. */
+  /** Offset of the unfinished outcome message, or -1 if there is none. */
   #frame = -1;
 
   get length(): number {

@@ -19,7 +19,7 @@ import {
   type WeightRequest,
 } from "./request.ts";
 
-/** Members tell each other under this name where dqlite's protocol is spoken: version 0.1 looks for it there. */
+/** The key under which nodes advertise their dqlite address. Version 0.1 depends on this name. */
 export const ADDRESS_NAME = "wireAddress";
 
 const TIMEOUT_MS = LIMITS.requestMsDefault;
@@ -30,7 +30,7 @@ const WANTED_ROLES: Readonly<Record<Role, WantedRole>> = {
   [Role.spare]: "spare",
 };
 
-/** Requests about the cluster. They need no database, and any node answers those that change nothing. */
+/** Handles cluster management requests. They need no open database, and any node can serve the read-only ones. */
 export class ClusterRequests {
   readonly #node: Cluster & Databases;
 
@@ -46,7 +46,7 @@ export class ClusterRequests {
     return respond({ kind: "node", nodeId: address === "" ? 0 : leader?.id ?? 0, address });
   }
 
-  /** Members that do not speak the protocol have no address that a client could use, and are left out. */
+  /** Lists the members, omitting those that have no dqlite address. */
   async cluster({ format }: ClusterRequest): Promise<Result> {
     const { members } = await this.#node.cluster();
     const nodes = members.flatMap((member) => {
@@ -57,14 +57,16 @@ export class ClusterRequests {
   }
 
   /**
-   * A node of walraft adds itself, under an id it is given and in the role it was started with: to add it from outside
-   * would need the address of its log, which is another. So a member that is there is added already, and nothing changes.
+   * Succeeds without changes if the node is already a member, and fails otherwise. A walraft node joins on
+   * its own, with an assigned ID and the role that it was started with. Add cannot do this because it does
+   * not carry the node's Raft address.
    */
   async add({ nodeId, address }: AddRequest): Promise<Result> {
     const { members } = await this.#mustLead();
     const member = members.find((each) => each[ADDRESS_NAME] === address);
     if (member !== undefined && (nodeId === member.id || nodeId === 0)) return EMPTY;
-    // A client that went on with the id it has in mind would speak of nobody, or of another member.
+    // Reject a mismatched ID. The client would use it in later requests, where it would refer to no node or
+    // to the wrong one.
     if (member !== undefined) {
       throw rejection(
         `server address already in use: ${address} is member ${member.id}, an id that walraft gave it`,
@@ -77,7 +79,7 @@ export class ClusterRequests {
     );
   }
 
-  /** To a voter it is answered when the member has its vote. */
+  /** Changes a member's role. A promotion to voter returns only once the member can vote. */
   async assign({ nodeId, role }: AssignRequest): Promise<Result> {
     const { id, role: current } = findMember(await this.#mustLead(), nodeId, "Resource not found");
     const wanted = WANTED_ROLES[role];
@@ -104,19 +106,19 @@ export class ClusterRequests {
     return EMPTY;
   }
 
-  /** Asks nobody: clients look in this way whether a node is alive. */
+  /** Responds from local state, because clients use Describe as a liveness check. */
   describe(): Result {
     return respond({ kind: "metadata", ...this.#node.traits() });
   }
 
-  /** Of the node that is asked, as in dqlite; but the cluster knows it, and it outlives the process. */
+  /** Sets this node's weight. Unlike in dqlite, the weight is replicated and survives a restart. */
   async weight({ weight }: WeightRequest): Promise<Result> {
     const { nodeId } = await this.#node.cluster();
     await this.#node.changeMember(nodeId, { weight }, TIMEOUT_MS);
     return EMPTY;
   }
 
-  /** The database as one file at one moment, and a WAL of no bytes, as dqlite since 1.18.3. */
+  /** Returns a consistent snapshot of the database and an empty WAL, as dqlite has done since 1.18.3. */
   async dump({ name }: DumpRequest): Promise<Result> {
     const { bytes, chunks } = await this.#node.backup(name, TIMEOUT_MS);
     return { kind: "stream", chunks: dumpChunks(name, bytes, chunks) };
@@ -140,7 +142,7 @@ async function* dumpChunks(
   if (second !== undefined) yield second;
 }
 
-/** Who has no vote yet is to dqlite's clients what it was before: a spare. */
+/** Maps a member's role to dqlite's. A member that is still being promoted is reported as a spare. */
 function roleOf({ role }: MemberStatus): Role {
   if (role === "stand_by") return Role.stand_by;
   return role === "leader" || role === "voter" ? Role.voter : Role.spare;

@@ -1,4 +1,4 @@
-/** Members and roles as dqlite's clients ask for them, of whole nodes over simulated disks and network. */
+/** Sends dqlite cluster requests to real nodes that run on a simulated disk and network. */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { Result } from "./result.ts";
@@ -11,7 +11,7 @@ import type { Response } from "./response.ts";
 class Wire {
   readonly cluster = new NodeCluster(1);
 
-  /** Three voters and a spare; member 3 speaks another protocol only. */
+  /** Starts three voters and a spare. Node 3 has no dqlite address. */
   static async start(): Promise<Wire> {
     const wire = new Wire();
     const { cluster } = wire;
@@ -43,7 +43,7 @@ class Wire {
     return response.nodes.map(({ nodeId, role }) => `${nodeId} ${role}`);
   }
 
-  /** Code and text of the Failure. */
+  /** Returns the code and message of the expected Failure. */
   async failure(result: Promise<Result>): Promise<string> {
     const failures: string[] = [];
     await rejects(this.cluster.finish(result), (error) => {
@@ -71,7 +71,7 @@ Deno.test("Assign and Promote give every role, and say so when it is done", asyn
     await wire.failure(wire.at(2).assign({ kind: "assign", nodeId: 4, role: Role.spare })),
     "10250 not leader",
   );
-  // The leader itself: it hands over, and the client hears that it is done.
+  // Demoting the leader transfers leadership, and the request still succeeds.
   await wire.done(assign(1, Role.stand_by));
   deepStrictEqual(await wire.roles(), ["1 1", "2 2", "4 0"]);
   await wire.cluster.close();
@@ -118,7 +118,7 @@ Deno.test("Weight and Describe are about the node that is asked, outlive it, and
   deepStrictEqual(await describe(2), { kind: "metadata", failureDomain: 0, weight: 2n ** 64n - 1n });
   await wire.done(wire.at(1).transfer({ kind: "transfer", nodeId: 0 }));
   strictEqual((await cluster.finish(cluster.node(2).cluster())).leaderId, 3);
-  // Members without the protocol cannot be named to its clients, and those without a vote cannot lead.
+  // A leader without a dqlite address is reported as unknown, and a non-voter cannot become leader.
   deepStrictEqual(await wire.body(wire.at(2).leader("one")), { kind: "node", nodeId: 0, address: "" });
   const rejected = wire.at(3).transfer({ kind: "transfer", nodeId: 4 });
   await rejects(cluster.finish(rejected), FailureError);

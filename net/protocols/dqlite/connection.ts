@@ -20,15 +20,14 @@ import { writeResponse } from "./response_codec.ts";
 export interface DqliteConnectionDeps extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases"> {
   readonly memory: ClientMemory;
   /**
-   * The node as a client may use it.
-   *
-   * @param clientName on its certificate
+   * Returns the node service, restricted to the client's permissions.
+   * @param clientName the name in the client's certificate
    * @throws NodeError unauthorized
    */
   nodeFor(clientName: string | undefined): Promise<NodeService>;
 }
 
-/** Serves one client of dqlite's protocol: a word with the version, then requests. */
+/** Serves one dqlite client, which sends a protocol version word followed by requests. */
 export class DqliteConnection extends ServedMessages<Frame> {
   readonly #frames: FrameReader;
   readonly #deps: DqliteConnectionDeps;
@@ -36,7 +35,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
   #version: ProtocolVersion | undefined;
   #dispatcher: Dispatcher | undefined;
 
-  /** @param frames the reader of the stream */
+  /** @param frames the reader that `stream` uses */
   constructor(
     stream: MessageStream<Frame>,
     frames: FrameReader,
@@ -90,7 +89,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
     return new Dispatcher({ node, createDatabases, memory }, version);
   }
 
-  /** @throws SendError when the client is gone; anything else is what made the rest of the answer impossible */
+  /**
+   * @throws SendError if the client disconnected, or the error that prevented the rest of the response from
+   * being sent
+   */
   #respond(result: Result, signal: CancelSignal): boolean | Promise<boolean> {
     switch (result.kind) {
       case "response":
@@ -109,7 +111,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
       for await (const chunk of chunks) await this.stream.write(chunk);
     } catch (error) {
       this.report(error);
-      // The head of the message has promised bytes that do not exist.
+      // The header already announced the full length, so the connection cannot be reused.
       throw new SendError("The rest of the answer is missing", { cause: error });
     }
     return true;
@@ -123,7 +125,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 }
 
-/** One message at a time. After an Interrupt the client drops the rest anyway; it waits for the answer to that. */
+/**
+ * Yields one message at a time and stops after an Interrupt. The client discards rows until the Interrupt is
+ * acknowledged.
+ */
 function* messagesOf(bytes: Uint8Array, signal: CancelSignal): Generator<Uint8Array> {
   for (let start = 0; start < bytes.length;) {
     const end = start + frameBytes(bytes, start);

@@ -10,7 +10,7 @@ import type { ProtocolVersion } from "./handshake.ts";
 import type { Request } from "./request.ts";
 import { SqlRequests } from "./sql_requests.ts";
 
-/** dqlite's; no client looks at it. */
+/** The value that dqlite sends. Clients ignore it. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;
 
 export interface DispatcherDeps {
@@ -20,7 +20,7 @@ export interface DispatcherDeps {
   readonly memory: ClientMemory;
 }
 
-/** The requests of one connection and what answers each. */
+/** Routes the requests of one connection to their handlers. */
 export class Dispatcher {
   readonly #version: ProtocolVersion;
   readonly #sql: SqlRequests;
@@ -35,8 +35,8 @@ export class Dispatcher {
   }
 
   /**
-   * @param signal aborts when the client interrupts or leaves
-   * @throws whatever `failureOf` knows to turn into a Failure
+   * @param signal aborts when the client sends Interrupt or disconnects
+   * @throws any error that `failureOf` can convert to a Failure
    */
   answer(request: Request, signal: CancelSignal): Result | Promise<Result> {
     switch (request.kind) {
@@ -89,7 +89,7 @@ export class Dispatcher {
     }
   }
 
-  /** The client is gone: its transaction is rolled back. */
+  /** Rolls back any open transaction after the client disconnects. */
   async close(): Promise<void> {
     await this.#sql.close();
   }

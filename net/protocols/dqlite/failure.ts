@@ -1,11 +1,11 @@
-/** What a server answers instead of a result: the body of a Failure. */
+/** The body of a Failure, dqlite's error response. */
 export interface Failure {
-  /** SQLite's extended result code, or one of dqlite's own. */
+  /** An SQLite extended result code or a dqlite-specific code. */
   readonly code: number;
   readonly message: string;
 }
 
-/** A request, as far as it can be understood, that is answered with a Failure; the connection goes on. */
+/** Thrown to respond to a request with a Failure. The connection stays open. */
 export class FailureError extends Error {
   override name = "FailureError";
 

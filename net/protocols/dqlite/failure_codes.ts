@@ -1,14 +1,14 @@
 /**
- * Which code a client of the dqlite protocol hears for an error, and why. The codes decide what go-dqlite does: after
- * some it throws its connection away, finds the leader and lets `database/sql` send the statement again, unseen by the
- * program. Such a code may go out only when nothing was written.
+ * Maps errors to dqlite failure codes. On some codes, go-dqlite discards its connection, finds the leader and
+ * lets `database/sql` retry the statement without the application's knowledge. Those codes may be sent only
+ * if nothing was written.
  */
 import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
 import { MessageError } from "../../common/tcp/message_stream.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { type Failure, FailureError } from "./failure.ts";
 
-/** Codes of SQLite (https://www.sqlite.org/rescode.html), of dqlite, and one of walraft. */
+/** SQLite's codes (https://www.sqlite.org/rescode.html), dqlite's codes, and one walraft-specific code. */
 export const FailureCode = {
   error: 1,
   internal: 2,
@@ -16,10 +16,10 @@ export const FailureCode = {
   readOnly: 8,
   interrupt: 9,
   corrupt: 11,
-  /** A statement or database of the connection is not there: go-dqlite connects and sends again. */
+  /** The connection has no such statement or database. go-dqlite reconnects and retries. */
   notFound: 12,
   full: 13,
-  /** dqlite's for Describe with an unknown format; SQLite calls it SQLITE_PROTOCOL. */
+  /** dqlite returns this code (SQLITE_PROTOCOL) for a Describe request with an unknown format. */
   protocol: 15,
   tooBig: 18,
   constraint: 19,
@@ -30,27 +30,28 @@ export const FailureCode = {
   /** dqlite's own range begins at 1000. */
   objectNotFound: 1_002,
   malformed: 1_005,
-  /** SQLITE_IOERR with dqlite's extension 40: go-dqlite connects to the leader and sends again. */
+  /** SQLITE_IOERR with dqlite's extension 40. go-dqlite connects to the leader and retries. */
   notLeader: 10 + (40 << 8),
   /**
-   * SQLITE_IOERR with an extension of walraft's own, 200, that neither SQLite nor dqlite uses: the write was logged and
-   * may or may not be committed. Programs see an I/O error; none repeats it by itself.
+   * SQLITE_IOERR with extension 200, which neither SQLite nor dqlite uses. The write was logged and may or
+   * may not have committed. Applications see an I/O error, which no client retries automatically.
    */
   commitUnknown: 10 + (200 << 8),
 } as const;
 
-/** After these go-dqlite gives up the connection and the statement is sent again, unseen by the program. */
+/** The codes on which go-dqlite discards the connection and the statement is silently retried. */
 const RETRIED_CODES: ReadonlySet<number> = new Set([
   0,
   FailureCode.notFound,
-  // Not leader and leadership lost, today and before 2020. SQLite itself now uses 8202 and 8458 for other errors.
+  // The current and pre-2020 codes for "not leader" and "leadership lost". SQLite now uses 8202 and 8458 for
+  // other errors.
   FailureCode.notLeader,
   10 + (41 << 8),
   10 + (32 << 8),
   10 + (33 << 8),
 ]);
 
-/** Answers that need no error of the node. Texts are dqlite's where it has one: programs compare them. */
+/** Protocol-level failures. The messages match dqlite's wherever it has one, because applications compare them. */
 export const FAILURE = {
   requestTypeUnknown: { code: FailureCode.malformed, message: "unrecognized request type" },
   schemaUnknown: { code: FailureCode.error, message: "unrecognized schema version" },
@@ -60,14 +61,17 @@ export const FAILURE = {
   roleUnknown: { code: FailureCode.malformed, message: "unrecognized role" },
   parametersTooMany: { code: FailureCode.range, message: "column index out of range" },
   parametersRejected: { code: FailureCode.error, message: "bind parameters" },
-  /** dqlite's 0 would make go-dqlite send the text again twice and say "bad connection". */
+  /** dqlite returns code 0 here, which makes go-dqlite retry twice and then report "bad connection". */
   statementEmpty: { code: FailureCode.error, message: "empty statement" },
   statementTail: { code: FailureCode.error, message: "nonempty statement tail" },
   rowsFromExec: {
     code: FailureCode.error,
     message: "rows yielded when none expected for EXEC request",
   },
-  /** Also after a change of leader: the client connects again and opens again, and nothing was written. */
+  /**
+   * Also returned after a leader change. Nothing was written, so the client can reconnect and reopen the
+   * database.
+   */
   databaseNotOpen: { code: FailureCode.notFound, message: "no database opened" },
   statementNotFound: { code: FailureCode.notFound, message: "no statement with the given id" },
   databaseAlreadyOpen: {
@@ -78,8 +82,8 @@ export const FAILURE = {
 } as const satisfies Record<string, Failure>;
 
 /**
- * The code of an error that does not carry one of SQLite. Errors after which another node can do the same at once are
- * `notLeader`; where waiting helps, `busy`.
+ * Failure codes for errors that have no SQLite code. An error maps to `notLeader` if another node could serve
+ * the request immediately, and to `busy` if waiting would help.
  */
 const CODES: Record<ErrorCode, number> = {
   bad_request: FailureCode.error,
@@ -115,7 +119,7 @@ const CODES: Record<ErrorCode, number> = {
   wrong_cluster: FailureCode.error,
   not_leader: FailureCode.notLeader,
   no_leader: FailureCode.notLeader,
-  // The node that says so still calls itself the leader: sent again at once, the statement would come back to it.
+  // This node still reports itself as leader, so an immediate retry would come back to it.
   no_quorum: FailureCode.busy,
   commit_unknown: FailureCode.commitUnknown,
   timeout: FailureCode.busy,
@@ -130,10 +134,13 @@ const CODES: Record<ErrorCode, number> = {
   internal: FailureCode.internal,
 };
 
-/** What walraft puts in front of SQLite's own words. Programs look for those at the beginning. */
+/**
+ * The prefix that walraft adds to SQLite's messages. It is removed because applications match on the start of
+ * the message.
+ */
 const SQL_MESSAGE_PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
-/** The Failure for anything thrown while a request was read or served. */
+/** Converts any error thrown while reading or serving a request to a Failure. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof FailureError) return error.failure;
   if (error instanceof MessageError) return { code: FailureCode.malformed, message: error.message };
@@ -144,9 +151,10 @@ export function failureOf(error: unknown): Failure {
   return failureOfRecord(toErrorRecord(error));
 }
 
-/** The same for an error that came from another thread or node. */
+/** Like `failureOf`, for an error received from another thread or node. */
 export function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
-  // By what the list says, not by the code's name: a new code of unknown fate is safe without a change here.
+  // Check the flag rather than the code name, so that any future error with an unknown outcome is also
+  // handled safely.
   if (ERROR_CODES[code].mayHaveCommitted) return { code: FailureCode.commitUnknown, message };
   if (CODES[code] === FailureCode.notLeader) return FAILURE.notLeader;
   if (details.sqlite_code === undefined) return { code: CODES[code], message };
@@ -156,7 +164,10 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
   };
 }
 
-/** SQLite's code as it is, unless go-dqlite would read something else from it; then its primary code, or `fallback`. */
+/**
+ * Returns SQLite's code unless go-dqlite would retry on it. In that case, returns the primary code or
+ * `fallback`.
+ */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;
   if (!RETRIED_CODES.has(sqliteCode)) return sqliteCode;
@@ -164,7 +175,7 @@ function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   return RETRIED_CODES.has(primaryCode) ? fallback : primaryCode;
 }
 
-/** Whether go-dqlite sends the statement again without telling the program when it hears `code`. */
+/** Whether go-dqlite silently retries a statement that fails with `code`. */
 export function isRetriedByClients(code: number): boolean {
   return RETRIED_CODES.has(code);
 }

@@ -5,7 +5,7 @@ import { FailureError } from "./failure.ts";
 import { FAILURE, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
 
 const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
-/** All that go-dqlite turns into a broken connection, after which a statement is sent again (promise 5). */
+/** The codes that go-dqlite treats as a broken connection, causing the statement to be retried (promise 5). */
 const REPEATED = [0, 12, 8202, 8458, 10250, 10506];
 
 Deno.test("failureOf() gives a write of unknown fate no code that clients repeat, whatever SQLite said: promise 5", () => {
@@ -56,7 +56,8 @@ Deno.test("failureOf() gives SQLite's code and SQLite's words", () => {
 Deno.test("failureOf() gives the primary code where SQLite's extended one means something else to clients", () => {
   const codeOf = (sqlite_code: number) =>
     failureOf(new NodeError("sql_error", "Cannot", { sqlite_code })).code;
-  // SQLITE_IOERR_DATA and SQLITE_IOERR_CORRUPTFS were "not leader" and "leadership lost" once.
+  // Older dqlite versions used the values of SQLITE_IOERR_DATA and SQLITE_IOERR_CORRUPTFS for "not leader"
+  // and "leadership lost".
   equal(codeOf(8202), 10);
   equal(codeOf(8458), 10);
   equal(codeOf(12), 1);

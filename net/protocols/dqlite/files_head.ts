@@ -5,15 +5,14 @@ import { ResponseType } from "./response.ts";
 
 export interface FileSize {
   readonly name: string;
-  /** A multiple of 8: the protocol has no padding there. */
+  /** Must be a multiple of 8, because the protocol does not pad file contents. */
   readonly bytes: number;
 }
 
 /**
- * The answer to Dump for files that are streamed, not held: `heads[i]` is sent, then the content of file i, in order.
- * The first also has the head of the frame.
- *
- * @throws TupleError `type` when a name holds a NUL
+ * Encodes the headers of a streamed Dump response. The caller sends `heads[i]` followed by the contents of
+ * file `i`, in order. The first header includes the frame header.
+ * @throws TupleError `type` if a name contains a NUL
  */
 export function encodeFilesHeads(files: readonly FileSize[]): Uint8Array<ArrayBuffer>[] {
   assert(files.length > 0, "An answer to Dump has files");

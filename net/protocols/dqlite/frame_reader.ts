@@ -3,10 +3,10 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { MessageReader } from "../../common/tcp/message_stream.ts";
 import { type Frame, FRAME_HEAD_BYTES, FrameError } from "./frame.ts";
 
-/** Room that a frame may take before its bytes are there: an announced length alone costs no more than this. */
+/** Maximum allocation for a body whose bytes have not arrived yet, regardless of its announced length. */
 const UNSENT_BYTES_MAX = 64 * 1024;
 
-/** Up to this size a loop over the bytes is faster than a view and a copy. */
+/** Up to this size, a byte loop is faster than creating a view and copying it. */
 const SHORT_BYTES = 64;
 
 const NOTHING = new Uint8Array(0);
@@ -18,19 +18,19 @@ interface Head {
 }
 
 /**
- * A stream of bytes, in any chunking, to frames. The caller gives it a chunk with `push()` and then takes what is
- * complete with `takeWord()` and `next()` until that gives nothing; the chunk must not change in between.
+ * Splits a byte stream into frames. After each `push()`, the caller calls `takeWord()` or `next()` until it
+ * returns undefined, and must not modify the chunk until then.
  *
- * Memory: at most twice what has arrived of the frame under way, and 64 KiB. After a FrameError the reader is of no
- * use: the border of the next frame is lost.
+ * Memory use is at most 64 KiB or twice the received part of the current frame. The reader cannot be used
+ * after a FrameError, because the next frame boundary is unknown.
  */
 export class FrameReader implements MessageReader<Frame> {
   readonly #bodyBytesMax: number;
   #chunk: Uint8Array = NOTHING;
   #chunkEnd = 0;
-  /** Bytes of the chunk that are taken. */
+  /** Number of bytes consumed from the chunk. */
   #taken = 0;
-  /** Beginning of a word that the end of a chunk has cut: a head, or the first word of the stream. */
+  /** Accumulates a frame header or the handshake word, either of which may span chunks. */
   readonly #word = new Uint8Array(FRAME_HEAD_BYTES);
   readonly #wordView = new DataView(this.#word.buffer);
   #wordFilled = 0;
@@ -38,17 +38,17 @@ export class FrameReader implements MessageReader<Frame> {
   #body: Uint8Array = NOTHING;
   #bodyFilled = 0;
 
-  /** @param bodyBytesMax largest body that is accepted; checked before anything is allocated */
+  /** @param bodyBytesMax maximum body size, checked before any allocation */
   constructor(bodyBytesMax: number = LIMITS.dqliteFrameBytesMax) {
     this.#bodyBytesMax = bodyBytesMax;
   }
 
-  /** Bytes are held that are no complete frame yet. */
+  /** Whether the reader holds part of a frame. */
   get isMidMessage(): boolean {
     return this.#wordFilled > 0 || this.#head !== undefined || this.#taken < this.#chunkEnd;
   }
 
-  /** The next bytes of the stream, up to `end`. Everything complete of the chunk before must have been taken. */
+  /** Supplies the next chunk, up to `end`. The previous chunk must be fully consumed. */
   push(chunk: Uint8Array, end = chunk.byteLength): void {
     assert(
       this.#taken === this.#chunkEnd,
@@ -59,7 +59,10 @@ export class FrameReader implements MessageReader<Frame> {
     this.#taken = 0;
   }
 
-  /** The word with which a stream opens, before its first frame; undefined until it is there. */
+  /**
+   * Returns the next word, such as the handshake that precedes the first frame, or undefined if it is
+   * incomplete.
+   */
   takeWord(): DataView | undefined {
     assert(this.#head === undefined, "A word can be taken only between frames");
     this.#wordFilled += this.#moveInto(this.#word, this.#wordFilled, FRAME_HEAD_BYTES);
@@ -69,7 +72,7 @@ export class FrameReader implements MessageReader<Frame> {
   }
 
   /**
-   * @returns the next frame when it is complete; its body is a buffer of its own
+   * @returns the next complete frame, if any; its body does not share memory with the chunk
    * @throws FrameError
    */
   next(): Frame | undefined {
@@ -108,7 +111,7 @@ export class FrameReader implements MessageReader<Frame> {
     this.#body = grown;
   }
 
-  /** Moves bytes of the chunk to `target` from `offset` up to `end` and returns how many. */
+  /** Copies from the chunk into `target` between `offset` and `end`, and returns the number of bytes copied. */
   #moveInto(target: Uint8Array, offset: number, end: number): number {
     const count = Math.min(end - offset, this.#chunkEnd - this.#taken);
     const from = this.#taken;

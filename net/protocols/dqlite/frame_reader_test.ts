@@ -26,7 +26,7 @@ function streamOf(samples: readonly Sample[]): Uint8Array {
 function readAll(bytes: Uint8Array, chunkBytes: number, reader = new FrameReader(4_096)): Frame[] {
   const frames: Frame[] = [];
   for (let offset = 0; offset < bytes.byteLength; offset += chunkBytes) {
-    // A buffer that changes once it is used up, as that of a socket does.
+    // The chunk is overwritten after use, like a socket's read buffer.
     const chunk = bytes.slice(offset, offset + chunkBytes);
     reader.push(chunk);
     for (let frame = reader.next(); frame !== undefined; frame = reader.next()) frames.push(frame);

@@ -1,17 +1,17 @@
 /**
- * How a connection opens: the client sends one word, the version of the protocol; the server answers nothing. A server
- * closes the connection when it does not know the version.
+ * The connection handshake. The client sends the protocol version as one word. The server sends no response,
+ * and closes the connection if it does not support the version.
  */
 
 /**
- * - `one`: what every current client speaks.
- * - `legacy`: from before 1.0. The one difference is the answer to Leader, which has no id.
+ * Current clients use `one`. `legacy` predates dqlite 1.0 and differs only in that the Leader response has no
+ * node ID.
  */
 export type ProtocolVersion = "one" | "legacy";
 
 const WORDS: Record<ProtocolVersion, bigint> = { one: 1n, legacy: 0x8610_4dd7_6043_3fe5n };
 
-/** @returns 8 bytes */
+/** Returns the 8-byte handshake word. */
 export function encodeHandshake(version: ProtocolVersion): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigUint64(0, WORDS[version], true);
@@ -19,8 +19,8 @@ export function encodeHandshake(version: ProtocolVersion): Uint8Array<ArrayBuffe
 }
 
 /**
- * @param word the first 8 bytes of the connection, as `FrameReader.takeWord` gives them
- * @returns undefined for a version that is not known, or for another protocol
+ * @param word the first 8 bytes of the connection, from `FrameReader.takeWord`
+ * @returns undefined for an unknown version or a different protocol
  */
 export function decodeHandshake(word: DataView): ProtocolVersion | undefined {
   switch (word.getBigUint64(0, true)) {

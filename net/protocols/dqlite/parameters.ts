@@ -1,12 +1,12 @@
 import { type Tuple, ValueType, type WireValue } from "./tuple/tuple.ts";
 
 /**
- * A parameter as the rest of walraft takes it (`SqlParameter` of `core/sql/values.ts`): a number that is a safe integer
- * and not -0 is an INTEGER, another a REAL; `{ real }` forces REAL.
+ * A parameter in walraft's representation (`SqlParameter` in `core/sql/values.ts`). A safe integer other than
+ * -0 is bound as INTEGER and any other number as REAL. `{ real }` forces REAL.
  */
 export type Parameter = WireValue | { readonly real: number };
 
-/** Parameters of a request, to be bound. Blobs are copied, so that no message holds on to its frame. */
+/** Converts a received tuple to parameters. Blobs are copied so that they do not keep the frame in memory. */
 export function parametersOf({ types, values }: Tuple): Parameter[] {
   return values.map((value, index) => {
     if (value instanceof Uint8Array) return value.slice();
@@ -17,7 +17,7 @@ export function parametersOf({ types, values }: Tuple): Parameter[] {
   });
 }
 
-/** Parameters of a request, to be sent. */
+/** Converts parameters to a tuple for sending. */
 export function tupleOf(parameters: readonly Parameter[]): Tuple {
   const types = new Uint8Array(parameters.length);
   const values = parameters.map((parameter, index): WireValue => {

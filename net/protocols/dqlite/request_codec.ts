@@ -18,7 +18,7 @@ import {
 type Schema = 0 | 1;
 type Decode = (reader: TupleReader, schema: Schema) => Request;
 
-/** What kinds have a second layout of their body. */
+/** The request kinds that have two body layouts. */
 const TWO_SCHEMAS: ReadonlySet<RequestKind> = new Set(["prepare", "exec", "query", "exec_sql", "query_sql"]);
 
 const DECODERS: Record<RequestKind, Decode> = {
@@ -77,12 +77,11 @@ const KINDS: ReadonlyMap<number, RequestKind> = new Map(
 );
 
 /**
- * Blobs among the parameters are views of the frame. Bytes behind the last field are ignored, as dqlite does, but not
- * behind parameters: there they mean that the parameters were read in the wrong form.
- *
- * @throws FailureError for a type, schema or format that is not known
- * @throws TupleError when the body does not have the layout of its type
- * @throws NodeError `body_too_large` for a call of walraft's own
+ * Decodes a request. Blob parameters are views into the frame. As in dqlite, trailing bytes are ignored,
+ * except after parameters, where they indicate that the wrong parameter form was used.
+ * @throws FailureError for an unknown type, schema or format
+ * @throws TupleError if the body does not match the layout for its type
+ * @throws NodeError `body_too_large` for an oversized call
  */
 export function decodeRequest(frame: Frame): Request {
   const kind = KINDS.get(frame.type);
@@ -96,9 +95,8 @@ export function decodeRequest(frame: Frame): Request {
 }
 
 /**
- * Writes a whole frame. What was written before stays in front of it, also when this throws.
- *
- * @throws TupleError `type` when a text holds a NUL or a parameter does not fit its type
+ * Appends a complete frame. On failure, the writer is left unchanged.
+ * @throws TupleError `type` if a string contains a NUL or a parameter does not match its type
  */
 export function writeRequest(writer: TupleWriter, request: Request): void {
   const start = beginFrame(writer);
@@ -179,7 +177,7 @@ function decodeStatement(reader: TupleReader): { databaseId: number; statementId
   };
 }
 
-/** Field by field: these are the requests that come by the ten thousand. */
+/** Avoids object spread, because these requests are on the hot path. */
 function decodeBound<K extends "exec" | "query">(
   kind: K,
   reader: TupleReader,
@@ -198,7 +196,7 @@ function decodeNode(reader: TupleReader): { nodeId: Unsigned; address: string } 
   return { nodeId: decodeNodeId(reader), address: reader.text("the address of the node") };
 }
 
-/** The first clients sent no role and meant voter. */
+/** Early clients send no role, which means voter. */
 function decodeRole(reader: TupleReader): Role {
   if (reader.remaining === 0) return Role.voter;
   const role = reader.u64("the role");

@@ -93,7 +93,7 @@ function frameOf(bytes: Uint8Array) {
   return frame;
 }
 
-/** Views of different buffers compared by content; lists of types of either kind. */
+/** Serializes a value so that byte views and plain arrays compare by content. */
 const plain = (value: unknown) =>
   JSON.stringify(value, (_, each) => {
     if (each instanceof Uint8Array) return [...each];
@@ -171,7 +171,7 @@ Deno.test("decodeRequest() refuses calls with anything that has no meaning", () 
   equal(decodeRequest({ type: RequestType.read, schema: 0, body }).kind, "read");
   mustReject(spoiled(0, 6), /no such level/);
   mustReject(spoiled(15, 1), /beyond 2\^53/);
-  // 16 database, 24 count and flags, 32 text, 40 header, 48 value.
+  // Offsets: 16 database, 24 count and flags, 32 SQL, 40 header, 48 value.
   mustReject(spoiled(26, 1), /more than the bytes left/);
   mustReject(spoiled(28, 4), /4 has no meaning/);
   mustReject(spoiled(28, 2), /there is none before it/);

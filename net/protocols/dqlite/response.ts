@@ -1,10 +1,13 @@
-/** What a server of the dqlite protocol answers: data only. `response_codec.ts` turns it into bytes and back. */
+/** Response types of the dqlite protocol. See `response_codec.ts` for the encoding. */
 import type { Tuple } from "./tuple/tuple.ts";
 import type { CallResponse } from "./call.ts";
 import type { Failure } from "./failure.ts";
 import type { Role, Unsigned } from "./request.ts";
 
-/** Numbers are part of the format. `node_legacy` shares that of `node`: the version of the connection decides. */
+/**
+ * The values are part of the wire format. `node` and `node_legacy` share a value; the protocol version
+ * determines the layout.
+ */
 export const ResponseType = {
   failure: 0,
   node: 1,
@@ -18,7 +21,7 @@ export const ResponseType = {
   empty: 8,
   files: 9,
   metadata: 10,
-  // Of walraft alone.
+  // walraft extensions.
   greeting: 240,
   head: 241,
   outcome: 242,
@@ -28,18 +31,18 @@ export const ResponseType = {
 export interface FailureResponse extends Failure {
   readonly kind: "failure";
 }
-/** The leader: to `leader`. Id 0 and no address when none is known. */
+/** The response to `leader`. If no leader is known, the ID is 0 and the address is empty. */
 export interface NodeResponse {
   readonly kind: "node";
   readonly nodeId: Unsigned;
-  /** Byte for byte as clients know it: they compare it with the address they dialled. */
+  /** Clients compare this string byte for byte with the address that they dialed. */
   readonly address: string;
 }
 export interface NodeLegacyResponse {
   readonly kind: "node_legacy";
   readonly address: string;
 }
-/** To `client`. */
+/** The response to `client`. */
 export interface WelcomeResponse {
   readonly kind: "welcome";
   readonly heartbeatTimeoutMs: number;
@@ -50,52 +53,58 @@ export interface NodeDescription {
   /** Sent in format 1 only. */
   readonly role: Role;
 }
-/** To `cluster`. */
+/** The response to `cluster`. */
 export interface NodesResponse {
   readonly kind: "nodes";
-  /** That of the request. Read back in format 0, every role is voter. */
+  /** The requested format. Decoding format 0 reports every node as a voter. */
   readonly format: 0 | 1;
   readonly nodes: readonly NodeDescription[];
 }
-/** To `open`. */
+/** The response to `open`. */
 export interface DatabaseResponse {
   readonly kind: "database";
   readonly databaseId: number;
 }
-/** To `prepare`. */
+/** The response to `prepare`. */
 export interface StatementResponse {
   readonly kind: "statement";
   readonly databaseId: number;
   readonly statementId: number;
   readonly parameterCount: number;
-  /** Schema 1: bytes of the text that the statement takes; the rest may be prepared next. */
+  /**
+   * Schema 1 only: the byte offset at which the statement ends. The client can prepare the remaining text
+   * next.
+   */
   readonly tailOffset?: number;
 }
-/** To `exec` and `exec_sql`. */
+/** The response to `exec` and `exec_sql`. */
 export interface ResultResponse {
   readonly kind: "result";
-  /** Signed, 64 bits. */
+  /** A signed 64-bit integer. */
   readonly lastInsertRowid: number | bigint;
   readonly changes: number;
 }
-/** To `query` and `query_sql`: one part of the result. `result_writer.ts` makes parts. */
+/** One part of the response to `query` or `query_sql`. `result_writer.ts` splits a result into parts. */
 export interface RowsResponse {
   readonly kind: "rows";
   readonly columns: readonly string[];
   readonly rows: readonly Tuple[];
-  /** No part follows. */
+  /** Whether this is the final part. */
   readonly isLast: boolean;
 }
-/** To `finalize`, `interrupt`, `add`, `assign`, `remove`, `transfer`, `weight`. */
+/** The response to `finalize`, `interrupt`, `add`, `assign`, `remove`, `transfer` and `weight`. */
 export interface EmptyResponse {
   readonly kind: "empty";
 }
-/** To `dump`. Contents are whole words. `files_head.ts` is for contents that are not in memory. */
+/**
+ * The response to `dump`. File sizes must be multiples of 8. Use `files_head.ts` to stream the contents
+ * instead.
+ */
 export interface FilesResponse {
   readonly kind: "files";
   readonly files: readonly { readonly name: string; readonly content: Uint8Array }[];
 }
-/** To `describe`. */
+/** The response to `describe`. */
 export interface MetadataResponse {
   readonly kind: "metadata";
   readonly failureDomain: Unsigned;

@@ -16,20 +16,19 @@ import {
   type RowsResponse,
 } from "./response.ts";
 
-/** What the bytes of an answer alone do not say. */
+/** Context that is needed to decode a response but is not part of its bytes. */
 export interface ResponseOptions {
-  /** Of the connection. */
+  /** The connection's protocol version. */
   readonly version: ProtocolVersion;
-  /** Of the request, when it was `cluster`. */
+  /** The requested format, if the request was `cluster`. */
   readonly clusterFormat: 0 | 1;
 }
 
 const CURRENT: ResponseOptions = { version: "one", clusterFormat: 1 };
 
 /**
- * Writes a whole frame. What was written before stays in front of it, also when this throws.
- *
- * @throws TupleError `type` when a value cannot be sent under its type
+ * Appends a complete frame. On failure, the writer is left unchanged.
+ * @throws TupleError `type` if a value does not match its type
  */
 export function writeResponse(writer: TupleWriter, response: Response): void {
   const start = beginFrame(writer);
@@ -43,12 +42,12 @@ export function writeResponse(writer: TupleWriter, response: Response): void {
   endFrame(writer, start, ResponseType[response.kind], hasTail ? 1 : 0);
 }
 
-/** Text that comes from outside and must not make an answer impossible: a NUL would end it early. */
+/** Writes an untrusted string, replacing NUL characters, which the format cannot represent. */
 export function writeTextWithoutNul(writer: TupleWriter, text: string): void {
   writer.text(text.includes("\0") ? text.replaceAll("\0", "\ufffd") : text);
 }
 
-/** The beginning of every part of a result. */
+/** Writes the column names that start every part of a result. */
 export function writeColumns(writer: TupleWriter, columns: readonly string[]): void {
   writer.u64(columns.length);
   for (const column of columns) writeTextWithoutNul(writer, column);
@@ -131,9 +130,8 @@ function writeFiles(writer: TupleWriter, { files }: FilesResponse): void {
 }
 
 /**
- * Blobs and contents of files are views of the frame.
- *
- * @throws TupleError when the body does not have the layout of its type
+ * Decodes a response. Blobs and file contents are views into the frame.
+ * @throws TupleError if the body does not match the layout for its type
  */
 export function decodeResponse(frame: Frame, options: ResponseOptions = CURRENT): Response {
   const reader = new TupleReader(frame.body);
@@ -215,7 +213,7 @@ function readRows(reader: TupleReader): RowsResponse {
   for (let column = 0; column < columnCount; column++) columns.push(reader.text("the name of a column"));
   const rows: Tuple[] = [];
   for (;;) {
-    // The bytes left hold a word a column, or the row is refused at its header, before these are large.
+    // The column count was checked against the body size, which bounds these allocations.
     const types = new Uint8Array(columnCount);
     const values: WireValue[] = [];
     const read = readRow(reader, columnCount, types, values);

@@ -1,13 +1,13 @@
 import type { Response } from "./response.ts";
 
-/** What a request is answered with, before it is bytes. */
+/** The result of handling a request, which the connection then sends. */
 export type Result =
   | { readonly kind: "response"; readonly response: Response }
-  /** Whole messages, one behind the other. */
+  /** Complete encoded messages, concatenated. */
   | { readonly kind: "messages"; readonly bytes: Uint8Array }
-  /** One message in pieces; after a failure in the middle the connection has to be closed. */
+  /** One message, streamed in chunks. If the stream fails partway, the connection must be closed. */
   | { readonly kind: "stream"; readonly chunks: AsyncIterable<Uint8Array> }
-  /** Nothing to say: the connection is closed. */
+  /** Closes the connection without a response. */
   | { readonly kind: "close" };
 
 export const respond = (response: Response): Result => ({ kind: "response", response });

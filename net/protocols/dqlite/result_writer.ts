@@ -15,24 +15,25 @@ import {
 } from "./tuple/tuple_declared_type.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
-/** Clients take parts of any size; dqlite's 4 KiB only cost more messages. */
+/** Clients accept parts of any size, so this is larger than dqlite's 4 KiB to reduce the number of messages. */
 export const ROWS_PART_BYTES = 64 * 1024;
 
 const UTF8 = new TextDecoder();
 
-/** In a result without columns go-dqlite would look for the next row for ever. */
+/** A placeholder for results without columns, on which go-dqlite would loop forever. */
 export const UNNAMED_COLUMN: readonly ResultColumn[] = [{ name: "", declaredType: undefined }];
 
-/** What all parts of the results of one statement have in common; worth keeping as long as the statement. */
+/** The data shared by all result parts of a statement, cached for the statement's lifetime. */
 interface Opening {
-  /** Head of the frame and names of the columns: the beginning of every part. */
+  /** The frame header and column names that start every part. */
   readonly bytes: Uint8Array;
   readonly declaredTypes: readonly DeclaredType[];
 }
 
 /**
- * A result as the messages that carry it, one behind the other. A part ends before a row once it has `partBytes`, so it is larger
- * than that by one row at most. What a statement changed has no place among them: it is an answer of its own.
+ * Encodes a result as a sequence of Rows messages. A part ends once it reaches `partBytes`, so it exceeds
+ * that size by at most one row. Change counts are not included; the protocol sends them in a separate
+ * response type.
  */
 export class DqliteResultWriter implements ResultWriter {
   readonly #partBytes: number;
@@ -40,7 +41,7 @@ export class DqliteResultWriter implements ResultWriter {
   readonly #openings = new WeakMap<readonly ResultColumn[], Opening>();
   #opening: Opening | undefined;
   #partStart = 0;
-  /** Where the header of the row begins whose values are being written, and the next one's column. */
+  /** The offset of the current row's header, and the index of the next column. */
   #header = 0;
   #column = 0;
 
@@ -72,7 +73,7 @@ export class DqliteResultWriter implements ResultWriter {
       this.#column === columns,
       () => `A row of ${this.#column} values is not of a result of ${columns} columns`,
     );
-    // Names of columns alone may be larger than a part; each part still has a row.
+    // Every part must contain at least one row, even if the column names alone exceed the part size.
     const bytesMin = Math.max(this.#partBytes, opening.bytes.byteLength + 1);
     if (this.length - this.#partStart >= bytesMin) {
       this.#endPart(EndMarker.more);
@@ -106,7 +107,7 @@ export class DqliteResultWriter implements ResultWriter {
     this.#addType(ValueType.float);
   }
 
-  /** A text that holds a NUL is sent as a blob: as text its end would be lost. */
+  /** Text that contains a NUL is sent as a blob, because it would otherwise be truncated. */
   text(utf8: Uint8Array): void {
     const text = wellFormed(utf8);
     if (!this.#writer.textBytes(text)) return this.blob(text);
@@ -127,7 +128,7 @@ export class DqliteResultWriter implements ResultWriter {
   }
 
   clear(): void {
-    // A large buffer is not kept for the next answer.
+    // Release a large buffer instead of reusing it.
     if (this.#writer.capacity > KEPT_BYTES_MAX) this.#writer.take();
     this.#writer.cut(0);
   }

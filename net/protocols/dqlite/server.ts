@@ -18,12 +18,12 @@ type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number 
 export interface DqliteServerOptions {
   readonly listener: Deno.TcpListener;
   readonly access: Access;
-  /** Default true. */
+  /** Whether Open creates a missing database. Defaults to true. */
   readonly createDatabases?: boolean;
   readonly clock: Clock;
   readonly events: EventSink;
   readonly limits?: Partial<ServerLimits>;
-  /** Undefined: clients speak in clear. */
+  /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
   readonly memory?: ClientMemory;
 }
@@ -33,7 +33,7 @@ const DEFAULT_LIMITS: ServerLimits = {
   connectionCountMax: LIMITS.dqliteConnectionCountMax,
 };
 
-/** Serves the dqlite protocol, with a bound on everything a client can make it wait for or hold. */
+/** Serves the dqlite protocol, limiting the time and memory that each client can consume. */
 export class DqliteServer implements DqliteConnectionDeps {
   static readonly addressName = ADDRESS_NAME;
   readonly createDatabases: boolean;
@@ -77,7 +77,7 @@ export class DqliteServer implements DqliteConnectionDeps {
 
   async nodeFor(clientName: string | undefined): Promise<NodeService> {
     const access = this.#access;
-    // Who has shown no certificate was let in by --insecure, or is a program of this machine.
+    // A client without a certificate is either local or was allowed by --insecure.
     if (clientName === undefined || access.isOpen) return access.nodeFor(ADMIN);
     const known = await access.passwordOf(clientName);
     if (known !== undefined) return access.nodeFor(known.principal);

@@ -25,11 +25,11 @@ import type {
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { StatementTable } from "../../server/service/statement_table.ts";
 
-/** The protocol has one database a connection, and gives it this id. */
+/** A connection has at most one database, which always has this ID. */
 const DATABASE_ID = 0;
 const UTF8 = new TextEncoder();
 
-/** Requests about SQL on one connection: at most one database, prepared statements, a transaction. */
+/** Handles the SQL requests of one connection and owns its database, prepared statements and transaction. */
 export class SqlRequests {
   readonly #node: Databases & Sql;
   readonly #createDatabases: boolean;
@@ -40,7 +40,7 @@ export class SqlRequests {
   #isClosed = false;
   #lastInsertRowid: number | bigint = 0;
 
-  /** @param createDatabases whether Open may create one */
+  /** @param createDatabases whether Open creates a missing database */
   constructor(node: Databases & Sql, createDatabases: boolean, memory: ClientMemory) {
     this.#memory = memory;
     this.#kept = new Kept(memory);
@@ -52,7 +52,7 @@ export class SqlRequests {
   async open({ name }: OpenRequest): Promise<Result> {
     this.#mustLead();
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
-    // To open what is there needs no right to create.
+    // Opening an existing database must not require permission to create one.
     const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
@@ -113,14 +113,17 @@ export class SqlRequests {
     return this.#runForRows(session, statement, parameters, signal);
   }
 
-  /** The connection is gone. */
+  /** Releases the prepared statements and the session after the connection closes. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#kept.clear();
     await this.#session?.close();
   }
 
-  /** Statements run one after the other; those before one that fails stay. Each takes its share of the parameters. */
+  /**
+   * Runs the statements in order, each consuming its share of the parameters. A failure does not undo earlier
+   * statements.
+   */
   async #runForResult(
     session: Session,
     statements: Iterable<StatementText>,
@@ -161,7 +164,10 @@ export class SqlRequests {
     return response instanceof Promise ? response.then(rowsOf) : rowsOf(response);
   }
 
-  /** In the order of dqlite: who does not lead says so, whatever else is wrong. An open transaction knows by itself. */
+  /**
+   * Checks leadership before anything else, as dqlite does. An open transaction skips the check because it
+   * detects a lost leader itself.
+   */
   #sessionOf(databaseId: Unsigned): Session {
     if (this.#session?.isAutocommit !== false) this.#mustLead();
     if (this.#session === undefined || databaseId !== DATABASE_ID) {
@@ -178,13 +184,16 @@ export class SqlRequests {
 
 const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
 
-/** Statements without columns are answered with a result, too. */
+/** Returns the encoded rows, or an empty result for a statement without columns. */
 function rowsOf(fields: EncodedFields | undefined): Result {
   if (fields !== undefined && fields.bytes.length > 0) return { kind: "messages", bytes: fields.bytes };
   return respond({ kind: "rows", columns: UNNAMED_COLUMN.map(({ name }) => name), rows: [], isLast: true });
 }
 
-/** A client that sends the whole text again would run a second time what is committed. */
+/**
+ * Replaces a retryable code, because retrying the whole SQL text would rerun statements that already
+ * committed.
+ */
 function notRetryable(error: unknown): unknown {
   const { code, message } = failureOf(error);
   if (!isRetriedByClients(code)) return error;
@@ -206,7 +215,7 @@ function onlyStatement(sql: string): { statement: StatementText; hasTail: boolea
   return { statement: first.value, hasTail: !statements.next().done };
 }
 
-/** What is too much is an error before anything runs. */
+/** Rejects excess parameters before any statement runs. */
 function mustTake(statements: Iterable<StatementText>, { values }: Tuple): void {
   let left = values.length;
   if (left === 0) return;
@@ -214,7 +223,7 @@ function mustTake(statements: Iterable<StatementText>, { values }: Tuple): void 
   if (left > 0) throw new FailureError(FAILURE.parametersTooMany);
 }
 
-/** As many as the statement has: what is missing is NULL. */
+/** Returns exactly as many parameters as the statement expects, padding with NULL. */
 function parametersFor(
   { parameterCount }: StatementText,
   given: readonly SqlParameter[],

@@ -1,19 +1,19 @@
 /**
- * The 64-bit tuple codec: typed values as dqlite's clients and servers exchange them. Everything is little-endian and
- * begins at a multiple of 8 bytes (a word), counted from the beginning of the message. `README.md` has the byte tables.
+ * The tuple codec, which dqlite uses for typed values. All values are little-endian and aligned to 8 bytes
+ * (one word) from the start of the message.
  *
- * Row tuple: 4 bits of type code a column, the first column in the low bits of the first byte, zeros to a multiple of
- * 8 bytes; then the values. Each row has its own header, so a column may change its type from row to row.
+ * Row tuple: a 4-bit type code per column, starting in the low bits of the first byte and zero-padded to a
+ * whole word, followed by the values. Each row has its own header, so a column's type can vary between rows.
  *
- * Parameter tuple: a count (form 0: u8, form 1: u32), a byte of type code a value, zeros to a multiple of 8 bytes;
- * then the values. No parameters: no bytes at all.
+ * Parameter tuple: a count (u8 in form 0, u32 in form 1) and a one-byte type code per value, zero-padded to a
+ * whole word, followed by the values. An empty parameter list takes no bytes.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { TupleError } from "./tuple_error.ts";
 import { TupleReader } from "./tuple_reader.ts";
 import { paddingOf, TupleWriter } from "./tuple_writer.ts";
 
-/** Type codes are part of the format. Codes 14 and 15 must never be given out: they would look like end markers. */
+/** The type codes are part of the wire format. Never assign 14 or 15: they would be mistaken for end markers. */
 export const ValueType = {
   /** Signed, 64 bits. */
   integer: 1,
@@ -22,11 +22,11 @@ export const ValueType = {
   /** UTF-8 without NUL. */
   text: 3,
   blob: 4,
-  /** One word, its content without meaning. */
+  /** One word, whose content is ignored. */
   null: 5,
-  /** Seconds since 1970, signed, 64 bits. In rows only. */
+  /** Signed 64-bit Unix time in seconds. Allowed only in rows. */
   unixTime: 9,
-  /** A text such as `2024-01-02 03:04:05+00:00`. */
+  /** A string such as `2024-01-02 03:04:05+00:00`. */
   iso8601: 10,
   /** A word, 0 or 1. */
   boolean: 11,
@@ -34,25 +34,25 @@ export const ValueType = {
 export type ValueType = (typeof ValueType)[keyof typeof ValueType];
 
 /**
- * What JavaScript sees of a value: `integer` and `unixTime` are a number when that is safe, else a bigint; `float` is a
- * number; `text` and `iso8601` a string; `blob` a view of the bytes it was read from. The type code tells a float
- * without a fraction from an integer.
+ * A decoded value. `integer` and `unixTime` decode to a number if safe and to a bigint otherwise, `float` to
+ * a number, `text` and `iso8601` to a string, and `blob` to a view of the input. Only the type code
+ * distinguishes a whole-number float from an integer.
  */
 export type WireValue = null | number | bigint | string | boolean | Uint8Array;
 
-/** Values with the type of each: `values[i]` has the type `types[i]`. */
+/** A list of typed values: `values[i]` has the type `types[i]`. */
 export interface Tuple {
   readonly types: ArrayLike<number>;
   readonly values: readonly WireValue[];
 }
 
-/** 0: u8 count, up to 255 parameters. 1: u32 count. */
+/** Form 0 has a u8 count, which allows 255 parameters. Form 1 has a u32 count. */
 export type ParameterForm = 0 | 1;
 const PARAMETERS_MAX: Record<ParameterForm, number> = { 0: 0xff, 1: 0xffff_ffff };
 
 export const NO_PARAMETERS: Tuple = { types: new Uint8Array(0), values: [] };
 
-/** The word that stands where the next row would begin: every byte is this. */
+/** An end marker takes the place of the next row header and consists of 8 copies of one of these bytes. */
 export const EndMarker = {
   /** The result is complete. */
   done: 0xff,
@@ -61,12 +61,10 @@ export const EndMarker = {
 } as const;
 export type EndMarker = (typeof EndMarker)[keyof typeof EndMarker];
 
-/** @returns bytes, a multiple of 8 */
+/** Returns the size of a row header, which is a multiple of 8. */
 export const rowHeaderBytes = (columnCount: number): number => ((columnCount + 15) >> 4) * 8;
 
-/**
- * @throws TupleError `type` when a value does not fit its type; `writer` then is as it was before
- */
+/** @throws TupleError `type` if a value does not match its type; `writer` is left unchanged */
 export function writeRow(writer: TupleWriter, { types, values }: Tuple): void {
   const count = values.length;
   assert(types.length >= count, () => `${count} values have ${types.length} types`);
@@ -83,13 +81,12 @@ export function writeRow(writer: TupleWriter, { types, values }: Tuple): void {
   }
 }
 
-/** What `readRow` has put into the arrays of its caller, or the marker that stood there instead of a row. */
+/** Whether `readRow` read a row or one of the two end markers. */
 export type ReadRow = "row" | "done" | "more";
 
 /**
- * Reads a row into the beginning of `types` and `values`, or an end marker.
- *
- * @param columnCount columns of the result; with 0 there can be no row, only a marker
+ * Reads an end marker, or reads a row into the start of `types` and `values`.
+ * @param columnCount the number of columns; if 0, only a marker is valid
  * @throws TupleError `malformed`
  */
 export function readRow(
@@ -123,9 +120,7 @@ export function writeEndMarker(writer: TupleWriter, marker: EndMarker): void {
   writer.u32(word);
 }
 
-/**
- * @throws TupleError `type` when a value does not fit its type, or has one that parameters must not have
- */
+/** @throws TupleError `type` if a value does not match its type, or the type is not allowed in parameters */
 export function writeParameters(writer: TupleWriter, form: ParameterForm, { types, values }: Tuple): void {
   const count = values.length;
   if (count === 0) return;
@@ -147,15 +142,15 @@ export function writeParameters(writer: TupleWriter, form: ParameterForm, { type
 }
 
 /**
- * Reads to the end of the bytes, which is where parameters end. None are left: there are no parameters.
- *
- * @throws TupleError `malformed`; `type` for a code that is unknown or not allowed in parameters
+ * Reads parameters, which extend to the end of the input. If no bytes remain, the tuple is empty.
+ * @throws TupleError `malformed`, or `type` for a type code that is unknown or not allowed in parameters
  */
 export function readParameters(reader: TupleReader, form: ParameterForm): Tuple {
   if (reader.remaining === 0) return NO_PARAMETERS;
   const start = reader.offset;
   const count = form === 0 ? reader.u8("the number of parameters") : reader.u32("the number of parameters");
-  // Each takes its type code and at least one word: an announced count costs no more than was sent.
+  // Each parameter takes a type code and at least one word. This check stops a false count from causing a
+  // large allocation.
   if (count > reader.remaining / 9) {
     const text = `Cannot read ${count} parameters at offset ${start}: ${reader.remaining} bytes are left`;
     throw new TupleError(text, start);
@@ -175,7 +170,7 @@ export function readParameters(reader: TupleReader, form: ParameterForm): Tuple 
   return { types, values };
 }
 
-/** @throws TupleError `type` when the value does not fit */
+/** @throws TupleError `type` if the value does not match the type */
 export function writeValue(writer: TupleWriter, type: number, value: WireValue): void {
   switch (type) {
     case ValueType.integer:

@@ -1,10 +1,10 @@
 import { ValueType } from "./tuple.ts";
 
-/** SQLite's numbers of its storage classes. */
+/** SQLite's numeric codes for its storage classes. */
 export const StorageClass = { integer: 1, float: 2, text: 3, blob: 4, null: 5 } as const;
 export type StorageClass = (typeof StorageClass)[keyof typeof StorageClass];
 
-/** The declared types of columns that change how their values are sent. */
+/** The categories of declared column types that affect how values are encoded. */
 export type DeclaredType = "plain" | "time" | "boolean";
 
 const SPECIAL: ReadonlyMap<string, DeclaredType> = new Map([
@@ -15,16 +15,17 @@ const SPECIAL: ReadonlyMap<string, DeclaredType> = new Map([
 ]);
 
 /**
- * @param text as SQLite gives it: compared whole and without regard to case, so that `DATETIME(6)` is plain, as in
- * dqlite. Undefined or null for an expression.
+ * Classifies a declared type. As in dqlite, the whole name must match, ignoring case, so `DATETIME(6)` is
+ * plain.
+ * @param text the type reported by SQLite; undefined or null for an expression
  */
 export function declaredTypeOf(text: string | null | undefined): DeclaredType {
   return SPECIAL.get((text ?? "").toUpperCase()) ?? "plain";
 }
 
 /**
- * The type under which a value is sent. What does not fit the declared type goes by its storage class, and NULL is
- * always NULL: dqlite ends its process on the one and sends "" or false for the other.
+ * Returns the wire type for a value. A value that does not match its declared type uses its storage class
+ * (dqlite crashes in this case). NULL is always sent as NULL (dqlite sends "" or false).
  */
 export function wireTypeOf(storageClass: StorageClass, declaredType: DeclaredType): ValueType {
   if (declaredType === "plain") return storageClass;
@@ -38,8 +39,8 @@ export function wireTypeOf(storageClass: StorageClass, declaredType: DeclaredTyp
 const TIME = /^\d{4}-(\d\d)-(\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?(?:[+-](\d\d):(\d\d))?)?)?Z?$/;
 
 /**
- * Whether go-dqlite can read `text` as a time. One text in a result that it cannot read is an error for the whole row,
- * so such a text in a column of times is better sent as text.
+ * Whether go-dqlite can parse `text` as a time. An unparsable time fails the whole row, so such values are
+ * sent as plain text.
  */
 export function isIso8601(text: string): boolean {
   const match = TIME.exec(text);

@@ -1,16 +1,14 @@
 /**
- * - `malformed`: the bytes do not have the layout they should have.
- * - `type`: the layout is right, but a value has a type that is not allowed at its place, or does not fit its type.
+ * `malformed` means that the bytes do not have the expected layout. `type` means that a value does not match
+ * its type, or that the type is not allowed in that position.
  */
 export type TupleErrorReason = "malformed" | "type";
 
-/** Bytes that are no tuple, or values that no tuple can hold. */
+/** Thrown when a tuple cannot be decoded or encoded. */
 export class TupleError extends Error {
   override name = "TupleError";
 
-  /**
-   * @param offset where in the bytes, read or written, the fault lies; counted from where the reader or writer began
-   */
+  /** @param offset the position of the error, relative to the start of the reader or writer */
   constructor(
     message: string,
     readonly offset: number,

@@ -3,9 +3,12 @@ import { TupleError } from "./tuple_error.ts";
 import { paddingOf } from "./tuple_writer.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** Up to this length the fastest way to a string is a list of codes; beyond, `Buffer`, which takes ASCII only. */
+/**
+ * Up to this length, ASCII is fastest to decode from an array of character codes. Longer ASCII strings use
+ * `Buffer`.
+ */
 const SHORT_TEXT_BYTES_MAX = 16;
-/** A list to be filled for each short length; texts are built one at a time. */
+/** One scratch array per length. Sharing them is safe because strings are decoded one at a time. */
 const CODES = Array.from(
   { length: SHORT_TEXT_BYTES_MAX + 1 },
   (_, length) => new Array<number>(length).fill(0),
@@ -13,15 +16,15 @@ const CODES = Array.from(
 const TWO_POW_32 = 0x1_0000_0000;
 
 /**
- * Reads the primitives of the tuple protocol one after the other. Every length is checked against what is left before
- * anything is allocated. Padding is skipped, not checked: dqlite leaves whatever was in its memory there.
+ * Reads the primitives of the tuple format sequentially. Every length is checked against the remaining input
+ * before any allocation. Padding is not validated, because dqlite leaves it uninitialized.
  *
  * All methods throw TupleError with reason `malformed`.
  */
 export class TupleReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  /** The same bytes, made when the first long text is met. */
+  /** A Buffer view of the input, created for the first long string. */
   #buffer: Buffer | undefined;
   #offset = 0;
 
@@ -46,14 +49,14 @@ export class TupleReader {
     return this.#view.getUint32(this.#advance(4, field), true);
   }
 
-  /** An unsigned number of eight bytes; a bigint when it is above 2^53 - 1. */
+  /** Reads an unsigned 64-bit integer, as a bigint if it exceeds 2^53 - 1. */
   u64(field: string): number | bigint {
     const offset = this.#advance(8, field);
     const value = this.#view.getUint32(offset + 4, true) * TWO_POW_32 + this.#view.getUint32(offset, true);
     return Number.isSafeInteger(value) ? value : this.#view.getBigUint64(offset, true);
   }
 
-  /** A signed number of eight bytes; a bigint when it is not a safe integer. */
+  /** Reads a signed 64-bit integer, as a bigint if it is not a safe integer. */
   i64(field: string): number | bigint {
     const offset = this.#advance(8, field);
     const value = this.#view.getInt32(offset + 4, true) * TWO_POW_32 + this.#view.getUint32(offset, true);
@@ -65,9 +68,8 @@ export class TupleReader {
   }
 
   /**
-   * A u64 that says how many things follow, each of at least `bytesEach` bytes.
-   *
-   * @returns a number that is safe to allocate for: the bytes left can hold so many
+   * Reads a u64 count of items that each take at least `bytesEach` bytes. The count is checked against the
+   * remaining input, so it is safe to use as an allocation size.
    */
   count(bytesEach: number, field: string): number {
     const offset = this.#offset;
@@ -78,7 +80,7 @@ export class TupleReader {
     return Number(value);
   }
 
-  /** UTF-8 up to a NUL; then to the next multiple of 8. */
+  /** Reads a NUL-terminated UTF-8 string and skips its padding. */
   text(field: string): string {
     const start = this.#offset;
     const bytes = this.#bytes;
@@ -96,7 +98,7 @@ export class TupleReader {
     return text;
   }
 
-  /** u64 length, then a view of so many bytes, not a copy; then to the next multiple of 8. */
+  /** Reads a blob with a u64 length prefix and skips its padding. Returns a view, not a copy. */
   blob(field: string): Uint8Array {
     const length = this.count(1, field);
     const offset = this.#advance(length, field);
@@ -110,7 +112,7 @@ export class TupleReader {
     return this.#bytes.subarray(offset, offset + length);
   }
 
-  /** The 8 bytes at the current place when all are the same, as that byte; they are not consumed. */
+  /** If the next 8 bytes are identical, returns that byte without consuming them. */
   peekUniformWord(): number | undefined {
     if (this.remaining < 8) return undefined;
     const low = this.#view.getUint32(this.#offset, true);
@@ -140,7 +142,10 @@ export class TupleReader {
     }
   }
 
-  /** Goes to `offset` and over the padding behind it. Bodies are whole words, so the padding is there. */
+  /**
+   * Advances to `offset`, rounded up to a word boundary. Bodies are whole words, so the padding is always
+   * present.
+   */
   #skipTo(offset: number): void {
     this.#offset = Math.min(offset + paddingOf(offset), this.#bytes.byteLength);
   }

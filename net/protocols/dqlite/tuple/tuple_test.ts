@@ -23,7 +23,7 @@ const INT64_MAX = 2n ** 63n - 1n;
 const integer = fc.oneof(
   fc.maxSafeInteger(),
   fc.integer(),
-  // Numbers outside the safe ones only: what is safe is read back as a number.
+  // Generate only bigints outside the safe range, because safe values decode as numbers.
   fc.bigInt({ min: 2n ** 53n, max: INT64_MAX }),
   fc.bigInt({ min: INT64_MIN, max: -(2n ** 53n) }),
 ).map((value) => value === 0 ? 0 : value);
@@ -51,7 +51,7 @@ const tupleOf = (pairs: readonly (readonly [number, WireValue])[]): Tuple => ({
 const row = fc.array(fc.oneof(...ROW_PAIRS), { minLength: 1, maxLength: 40 }).map(tupleOf);
 const parameters = fc.array(fc.oneof(...PARAMETER_PAIRS), { maxLength: 40 }).map(tupleOf);
 
-/** Values as plain data: blobs that are read are views. */
+/** Converts a tuple to plain arrays for comparison, because decoded blobs are views. */
 const plain = ({ types, values }: Tuple) => ({
   types: Array.from(types),
   values: values.map((value) => value instanceof Uint8Array ? [...value] : value),

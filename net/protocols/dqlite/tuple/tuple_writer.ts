@@ -3,34 +3,34 @@ import { TupleError } from "./tuple_error.ts";
 
 const UTF8 = new TextEncoder();
 const CAPACITY_BYTES_MIN = 256;
-/** Up to this length a loop over the characters is faster than a call of the encoder. */
+/** Up to this length, a character loop is faster than calling TextEncoder. */
 const SHORT_TEXT_LENGTH_MAX = 48;
-/** Up to this length room for the worst case is cheaper than a second call. */
+/** Up to this length, reserving worst-case space is cheaper than a second encoder call. */
 const MEDIUM_TEXT_LENGTH_MAX = 1_024;
 const NOTHING = new Uint8Array(0);
 const NOTHING_VIEW = new DataView(NOTHING.buffer);
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** Bytes until the next multiple of 8. */
+/** Returns the padding needed to reach a multiple of 8. */
 export const paddingOf = (bytes: number): number => -bytes & 7;
 
 /**
- * Writes the primitives of the tuple protocol one after the other into one buffer that grows by doubling. Everything
- * but `u8` and `u32` begins and ends at a multiple of 8 bytes; callers write u32 in pairs. Padding is always zero.
+ * Writes the primitives of the tuple format sequentially to a buffer that grows by doubling. All fields
+ * except `u8` and `u32` are word-aligned, so callers write u32 values in pairs. Padding is always zero.
  */
 export class TupleWriter {
   #bytes = NOTHING;
   #view = NOTHING_VIEW;
   #length = 0;
-  /** Of the next buffer, which is made when something is written. */
+  /** Initial size of the next buffer, which is allocated on the first write. */
   #capacityBytes: number;
 
-  /** @param capacityBytes expected size, so that nothing is copied */
+  /** @param capacityBytes the expected size, to avoid reallocation */
   constructor(capacityBytes = CAPACITY_BYTES_MIN) {
     this.#capacityBytes = capacityBytes;
   }
 
-  /** Bytes written so far; where the next field begins. */
+  /** The number of bytes written, which is also the offset of the next field. */
   get length(): number {
     return this.#length;
   }
@@ -50,7 +50,6 @@ export class TupleWriter {
     this.#view.setUint32(offset, value, true);
   }
 
-  /** An unsigned number of eight bytes: counts, sizes, ids. */
   u64(value: number | bigint): void {
     const offset = this.#reserve(8);
     if (typeof value === "bigint") {
@@ -65,7 +64,7 @@ export class TupleWriter {
     this.#view.setUint32(offset + 4, value / TWO_POW_32, true);
   }
 
-  /** @param value a safe integer, or a bigint of 64 bits with sign */
+  /** @param value a safe integer or a signed 64-bit bigint */
   i64(value: number | bigint): void {
     const offset = this.#reserve(8);
     if (typeof value === "bigint") {
@@ -84,16 +83,15 @@ export class TupleWriter {
     this.#view.setFloat64(offset, value, true);
   }
 
-  /** A zero word. */
+  /** Writes a word of zeros. */
   zeros(): void {
     const offset = this.#reserve(8);
     this.#view.setFloat64(offset, 0, true);
   }
 
   /**
-   * UTF-8, a NUL, zeros to a multiple of 8. Lone surrogates become U+FFFD.
-   *
-   * @throws TupleError `type` when the text holds a NUL: the reader would take it for the end
+   * Writes a NUL-terminated UTF-8 string, padded to a whole word. Lone surrogates become U+FFFD.
+   * @throws TupleError `type` if the string contains a NUL, which the reader would treat as the terminator
    */
   text(value: string): void {
     const length = value.length;
@@ -117,9 +115,8 @@ export class TupleWriter {
   }
 
   /**
-   * A text that is UTF-8 already, as SQLite holds it: it is neither decoded nor checked.
-   *
-   * @returns false when it holds a NUL; nothing is written then, and it may go as a blob
+   * Writes a string that is already UTF-8, without validating it.
+   * @returns false, having written nothing, if it contains a NUL; the caller can send it as a blob instead
    */
   textBytes(utf8: Uint8Array): boolean {
     if (utf8.indexOf(0) !== -1) return false;
@@ -129,7 +126,7 @@ export class TupleWriter {
     return true;
   }
 
-  /** u64 length, the bytes, zeros to a multiple of 8. */
+  /** Writes a u64 length and the bytes, padded to a whole word. */
   blob(value: Uint8Array): void {
     this.u64(value.byteLength);
     const offset = this.#reserve(value.byteLength + paddingOf(value.byteLength));
@@ -137,51 +134,50 @@ export class TupleWriter {
     this.#clear(offset + value.byteLength);
   }
 
-  /** The bytes alone. The caller keeps the alignment. */
+  /** Writes raw bytes. The caller is responsible for alignment. */
   bytes(value: Uint8Array): void {
     const offset = this.#reserve(value.byteLength);
     this.#bytes.set(value, offset);
   }
 
-  /**
-   * Zero bytes to be filled in later.
-   *
-   * @returns where they begin
-   */
+  /** Reserves zeroed bytes to be patched later, and returns their offset. */
   gap(count: number): number {
     const offset = this.#reserve(count);
     this.#bytes.fill(0, offset, offset + count);
     return offset;
   }
 
-  /** Replaces a byte written before. */
+  /** Overwrites a previously written byte. */
   patchU8(offset: number, value: number): void {
     assert(offset < this.#length, () => `Cannot patch offset ${offset} of ${this.#length}`);
     this.#view.setUint8(offset, value);
   }
 
-  /** Puts `code` into the 4 bits of `column`, in a row header that begins at `header` and is zero there. */
+  /**
+   * Sets the type code of `column` in the row header at offset `header`. The column's 4 bits must still be
+   * zero.
+   */
   patchType(header: number, column: number, code: number): void {
     const offset = header + (column >> 1);
     this.#view.setUint8(offset, this.#view.getUint8(offset) | ((column & 1) === 0 ? code : code << 4));
   }
 
-  /** Replaces four bytes written before. */
+  /** Overwrites four previously written bytes. */
   patchU32(offset: number, value: number): void {
     assert(offset + 4 <= this.#length, () => `Cannot patch offset ${offset} of ${this.#length}`);
     this.#view.setUint32(offset, value, true);
   }
 
-  /** Forgets everything from `length` on: what was half written when something failed. */
+  /** Truncates the output to `length`, for example to discard a partial write after an error. */
   cut(length: number): void {
     assert(length <= this.#length, () => `Cannot cut ${this.#length} bytes at ${length}`);
     this.#length = length;
   }
 
   /**
-   * What was written. The writer gives the buffer away and begins anew with another.
-   *
-   * @param capacityBytes expected size of what follows
+   * Returns the output and transfers ownership of its buffer to the caller. The writer continues with a new
+   * buffer.
+   * @param capacityBytes the expected size of the next output
    */
   take(capacityBytes = CAPACITY_BYTES_MIN): Uint8Array<ArrayBuffer> {
     const taken = this.peek();
@@ -192,7 +188,7 @@ export class TupleWriter {
     return taken;
   }
 
-  /** A view of what was written, true until the next write. */
+  /** Returns a view of the output that is valid until the next write. */
   peek(): Uint8Array<ArrayBuffer> {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -200,7 +196,8 @@ export class TupleWriter {
   #longText(value: string): void {
     const start = this.#length;
     if (value.includes("\0")) this.#reject("a text that holds a NUL", start);
-    // Three bytes a unit are the most. A byte a unit is enough for ASCII, and worth a try where the text is large.
+    // A UTF-16 code unit takes at most three bytes. For a long string, first try one byte per unit, which is
+    // enough for ASCII.
     let unread = value;
     for (let bytesEach = value.length <= MEDIUM_TEXT_LENGTH_MAX ? 3 : 1; unread !== ""; bytesEach = 3) {
       const offset = this.#reserve(unread.length * bytesEach);
@@ -211,14 +208,14 @@ export class TupleWriter {
     this.#endText(start, this.#length);
   }
 
-  /** A NUL and zeros to the next word, behind a text from `start` to `end`. */
+  /** Terminates and pads the string between `start` and `end`. */
   #endText(start: number, end: number): void {
     this.#length = end;
     this.#reserve(1 + paddingOf(end - start + 1));
     this.#clear(end);
   }
 
-  /** Zeros from `offset` to the end: after `cut()` the buffer holds what was written there before. */
+  /** Zeroes the output from `offset` onward, because the buffer may contain old data after `cut()`. */
   #clear(offset: number): void {
     this.#bytes.fill(0, offset, this.#length);
   }

@@ -55,7 +55,7 @@ class Wire {
   }
 }
 
-Deno.test("Assign and Promote give every role, and say so when it is done", async () => {
+Deno.test("Assign and Promote set any role and respond once the change is complete", async () => {
   const wire = await Wire.start();
   const assign = (nodeId: number, role: Role) => wire.at(1).assign({ kind: "assign", nodeId, role });
   deepStrictEqual(await wire.roles(), ["1 0", "2 0", "4 2"]);
@@ -77,7 +77,7 @@ Deno.test("Assign and Promote give every role, and say so when it is done", asyn
   await wire.cluster.close();
 });
 
-Deno.test("the last voter keeps its vote, and go-dqlite is not made to ask again", async () => {
+Deno.test("the last voter cannot be demoted, and the error does not make go-dqlite retry", async () => {
   const wire = await Wire.start();
   for (const id of [2, 3]) await wire.done(wire.at(1).remove({ kind: "remove", nodeId: id }));
   await wire.cluster.until(() =>
@@ -89,7 +89,7 @@ Deno.test("the last voter keeps its vote, and go-dqlite is not made to ask again
   await wire.cluster.close();
 });
 
-Deno.test("Add: who is there is added already; others are told how a node joins", async () => {
+Deno.test("Add succeeds for an existing member and otherwise explains how to join", async () => {
   const wire = await Wire.start();
   const add = (nodeId: number | bigint, address: string) => wire.at(1).add({ kind: "add", nodeId, address });
   for (const nodeId of [4, 4, 0]) await wire.done(add(nodeId, "host:4"));
@@ -104,7 +104,7 @@ Deno.test("Add: who is there is added already; others are told how a node joins"
   await wire.cluster.close();
 });
 
-Deno.test("Weight and Describe are about the node that is asked, outlive it, and decide who leads", async () => {
+Deno.test("Weight and Describe apply to the receiving node; the weight survives a restart and affects leader choice", async () => {
   const wire = await Wire.start();
   const { cluster } = wire;
   const describe = (id: number) => wire.body(wire.at(id).describe());

@@ -8,7 +8,7 @@ const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
 /** The codes that go-dqlite treats as a broken connection, causing the statement to be retried (promise 5). */
 const REPEATED = [0, 12, 8202, 8458, 10250, 10506];
 
-Deno.test("failureOf() gives a write of unknown fate no code that clients repeat, whatever SQLite said: promise 5", () => {
+Deno.test("failureOf() never gives a write with an unknown outcome a retryable code: promise 5", () => {
   const unknown = CODES.filter((code) => ERROR_CODES[code].mayHaveCommitted);
   deepEqual(unknown, ["commit_unknown"]);
   for (const code of unknown) {
@@ -23,7 +23,7 @@ Deno.test("failureOf() gives a write of unknown fate no code that clients repeat
   equal(51210 & 0xff, 10, "an I/O error to programs that look at the primary code");
 });
 
-Deno.test("failureOf() lets clients repeat only what the list calls safe: promise 5", () => {
+Deno.test("failureOf() returns a retryable code only for errors that are safe to retry: promise 5", () => {
   for (const code of CODES) {
     for (const sqlite_code of [undefined, ...REPEATED]) {
       const failure = failureOf(
@@ -42,7 +42,7 @@ Deno.test("failureOf() lets clients repeat only what the list calls safe: promis
   ok(!isRetriedByClients(FailureCode.commitUnknown));
 });
 
-Deno.test("failureOf() gives SQLite's code and SQLite's words", () => {
+Deno.test("failureOf() preserves SQLite's code and message", () => {
   const error = new NodeError(
     "constraint_failed",
     "Statement 2 of 3: Cannot run the statement: UNIQUE constraint failed: t.i",
@@ -53,7 +53,7 @@ Deno.test("failureOf() gives SQLite's code and SQLite's words", () => {
   deepEqual(failureOf(syntax), { code: 1, message: "no such table: t" });
 });
 
-Deno.test("failureOf() gives the primary code where SQLite's extended one means something else to clients", () => {
+Deno.test("failureOf() returns the primary code if clients would misinterpret the extended code", () => {
   const codeOf = (sqlite_code: number) =>
     failureOf(new NodeError("sql_error", "Cannot", { sqlite_code })).code;
   // Older dqlite versions used the values of SQLITE_IOERR_DATA and SQLITE_IOERR_CORRUPTFS for "not leader"
@@ -66,7 +66,7 @@ Deno.test("failureOf() gives the primary code where SQLite's extended one means 
   equal(codeOf(779), 779);
 });
 
-Deno.test("failureOf() answers bytes that are no request, and defects", () => {
+Deno.test("failureOf() converts malformed requests and internal errors", () => {
   deepEqual(failureOf(new TupleError("Cannot read", 8, "type")), { code: 1, message: "bind parameters" });
   deepEqual(failureOf(new TupleError("Cannot read a text", 8)), {
     code: 1005,

@@ -37,7 +37,7 @@ function readAll(bytes: Uint8Array, chunkBytes: number, reader = new FrameReader
 
 const plain = ({ type, schema, body }: Frame) => ({ type, schema, body: body.toHex() });
 
-Deno.test("FrameReader gives back any frames in any chunking", () => {
+Deno.test("FrameReader decodes frames regardless of chunk boundaries", () => {
   const sample = fc.record({
     type: fc.integer({ min: 0, max: 255 }),
     schema: fc.integer({ min: 0, max: 255 }),
@@ -62,7 +62,7 @@ Deno.test("FrameReader gives back any frames in any chunking", () => {
   );
 });
 
-Deno.test("FrameReader knows that it is in the middle of a frame", () => {
+Deno.test("FrameReader reports a partially received frame", () => {
   const bytes = streamOf([{ type: 1, schema: 0, words: 3 }]);
   for (let end = 1; end < bytes.byteLength; end++) {
     const reader = new FrameReader();
@@ -71,7 +71,7 @@ Deno.test("FrameReader knows that it is in the middle of a frame", () => {
   }
 });
 
-Deno.test("FrameReader gives the opening word before the frames, in any chunking", () => {
+Deno.test("FrameReader returns the handshake word before the frames, regardless of chunk boundaries", () => {
   const opening = Uint8Array.fromHex("0100000000000000");
   const frames = streamOf([{ type: 3, schema: 1, words: 2 }]);
   const bytes = new Uint8Array([...opening, ...frames]);
@@ -90,7 +90,7 @@ Deno.test("FrameReader gives the opening word before the frames, in any chunking
   }
 });
 
-Deno.test("FrameReader refuses an empty body and one above the limit, the limit itself not", () => {
+Deno.test("FrameReader accepts a body at the size limit and rejects an empty or larger one", () => {
   const read = (words: number) => {
     const head = new Uint8Array(8);
     new DataView(head.buffer).setUint32(0, words, true);
@@ -102,7 +102,7 @@ Deno.test("FrameReader refuses an empty body and one above the limit, the limit 
   throws(() => read(0xffff_ffff), /Cannot receive a frame of 34359738360 bytes/);
 });
 
-Deno.test("FrameReader takes memory as bytes arrive, not as they are announced", () => {
+Deno.test("FrameReader allocates memory for received bytes, not for the announced length", () => {
   const MIB = 1024 * 1024;
   const before = Deno.memoryUsage().external;
   const readers = Array.from({ length: 200 }, () => {
@@ -117,7 +117,7 @@ Deno.test("FrameReader takes memory as bytes arrive, not as they are announced",
   ok(grown < 40 * MIB, `${grown} bytes for ${readers.length} heads`);
 });
 
-Deno.test("FrameReader and what follows turn any stream into requests and Failures, or end it", () => {
+Deno.test("a corrupt stream produces only requests, Failures or a FrameError", () => {
   const random = new SeededRandom(0xf4a3e);
   const outcomes = { request: 0, failure: 0, closed: 0 };
   const good = streamOf([
@@ -150,7 +150,7 @@ Deno.test("FrameReader and what follows turn any stream into requests and Failur
   for (const [name, count] of Object.entries(outcomes)) ok(count > 100, `${name}: ${count}`);
 });
 
-Deno.test("FrameReader gives a large frame whole", () => {
+Deno.test("FrameReader reassembles a large frame", () => {
   const sample = { type: 9, schema: 0, words: 100_000 };
   const bytes = streamOf([sample, sample]);
   for (const chunkBytes of [65_536, 30_001]) {

@@ -3,7 +3,7 @@ import { decodeHandshake, encodeHandshake } from "./handshake.ts";
 
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-Deno.test("decodeHandshake() knows both versions and nothing else", () => {
+Deno.test("decodeHandshake() accepts only the two known versions", () => {
   equal(encodeHandshake("one").toHex(), "0100000000000000");
   equal(encodeHandshake("legacy").toHex(), "e53f4360d74d1086");
   for (const version of ["one", "legacy"] as const) {

@@ -4,7 +4,7 @@ import { TupleReader } from "./tuple/tuple_reader.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 import { type Parameter, parametersOf, tupleOf } from "./parameters.ts";
 
-Deno.test("tupleOf(), parametersOf() keep integers and reals apart", () => {
+Deno.test("tupleOf() and parametersOf() distinguish integers from reals", () => {
   const parameters: Parameter[] = [
     1,
     2 ** 53,

@@ -103,7 +103,7 @@ const plain = (value: unknown) =>
       : each;
   });
 
-Deno.test("writeRequest(), decodeRequest() give back any request", () => {
+Deno.test("every request round-trips through writeRequest() and decodeRequest()", () => {
   fc.assert(
     fc.property(fc.oneof<fc.Arbitrary<Request>[]>(...Object.values(REQUESTS)), (request) => {
       equal(plain(decodeRequest(frameOf(bytesOf(request)))), plain(request));
@@ -112,7 +112,7 @@ Deno.test("writeRequest(), decodeRequest() give back any request", () => {
   );
 });
 
-Deno.test("decodeRequest() reads each of the twenty types of dqlite and the three of walraft", () => {
+Deno.test("decodeRequest() decodes all 20 dqlite request types and the 3 walraft extensions", () => {
   equal(Object.keys(RequestType).length, 23);
   for (const [name, arbitrary] of Object.entries(REQUESTS)) {
     const [request] = fc.sample(arbitrary as fc.Arbitrary<Request>, { numRuns: 1, seed: 5 });
@@ -134,7 +134,7 @@ const failsWith = (code: number, message: string) => (error: unknown) => {
   return true;
 };
 
-Deno.test("decodeRequest() answers what it does not know with the Failure of dqlite", () => {
+Deno.test("decodeRequest() rejects unknown types, schemas, formats and roles with dqlite's Failure", () => {
   throws(() => decodeRequest(frame(20, WORD)), failsWith(1005, "unrecognized request type"));
   throws(() => decodeRequest(frame(255, WORD)), failsWith(1005, "unrecognized request type"));
   throws(() => decodeRequest(frame(0, WORD, 1)), failsWith(1005, "unrecognized schema version"));
@@ -146,7 +146,7 @@ Deno.test("decodeRequest() answers what it does not know with the Failure of dql
   throws(() => decodeRequest(frame(13, `${WORD} 0300000000000000`)), failsWith(1005, "unrecognized role"));
 });
 
-Deno.test("decodeRequest() refuses calls with anything that has no meaning", () => {
+Deno.test("decodeRequest() rejects calls with invalid fields", () => {
   const request = REQUESTS.read;
   const [read] = fc.sample(request, { numRuns: 1, seed: 3 });
   ok(read !== undefined);
@@ -181,7 +181,7 @@ Deno.test("decodeRequest() refuses calls with anything that has no meaning", () 
   throws(() => decodeRequest({ type: RequestType.read, schema: 1, body }), FailureError);
 });
 
-Deno.test("a batch of one SQL sends it once, and counts it as often as it runs", () => {
+Deno.test("repeated SQL in a batch is sent once, but each use counts toward the size limit", () => {
   const batchOf = (sql: string, count: number): Request => ({
     kind: "write",
     isBatch: true,
@@ -198,18 +198,18 @@ Deno.test("a batch of one SQL sends it once, and counts it as often as it runs",
   throws(() => decodeRequest(frameOf(bytesOf(batchOf(long, 257)))), /send smaller batches/);
 });
 
-Deno.test("decodeRequest() refuses a call that no node could pass on", () => {
+Deno.test("decodeRequest() rejects a call that is too large to forward", () => {
   for (const type of [RequestType.read, RequestType.write]) {
     const body = new Uint8Array(CALL_BYTES_MAX + 8);
     throws(() => decodeRequest({ type, schema: 0, body }), /send smaller batches/);
   }
 });
 
-Deno.test("decodeRequest() takes an assign without a role as a promotion to voter", () => {
+Deno.test("decodeRequest() treats Assign without a role as a promotion to voter", () => {
   deepEqual(decodeRequest(frame(13, "0700000000000000")), { kind: "assign", nodeId: 7, role: 0 });
 });
 
-Deno.test("decodeRequest() ignores what follows the last field, but not behind parameters", () => {
+Deno.test("decodeRequest() ignores trailing bytes, except after parameters", () => {
   deepEqual(decodeRequest(frame(7, `0000000002000000 ${WORD}`)), {
     kind: "finalize",
     databaseId: 0,
@@ -218,7 +218,7 @@ Deno.test("decodeRequest() ignores what follows the last field, but not behind p
   throws(() => decodeRequest(frame(5, `${WORD} 0105000000000000 ${WORD} ${WORD}`)), TupleError);
 });
 
-Deno.test("writeRequest() leaves nothing of a request that it cannot write", () => {
+Deno.test("writeRequest() leaves the writer unchanged on failure", () => {
   const writer = new TupleWriter();
   writeRequest(writer, { kind: "leader" });
   const before = writer.peek().toHex();

@@ -83,17 +83,17 @@ const plain = (value: unknown) =>
     return typeof each === "bigint" ? `${each}n` : each;
   });
 
-Deno.test("writeResponse(), decodeResponse() give back every kind of answer", () => {
+Deno.test("every response round-trips through writeResponse() and decodeResponse()", () => {
   for (const response of SAMPLES) equal(plain(decodeResponse(frameOf(response))), plain(response));
 });
 
-Deno.test("writeResponse() answers schema 1 only where a tail is told", () => {
+Deno.test("writeResponse() uses schema 1 only when there is a tail offset", () => {
   for (const response of SAMPLES) {
     equal(frameOf(response).schema, response.kind === "statement" && "tailOffset" in response ? 1 : 0);
   }
 });
 
-Deno.test("decodeResponse() reads the old layouts when it is told of them", () => {
+Deno.test("decodeResponse() decodes legacy layouts on request", () => {
   const old = { version: "legacy", clusterFormat: 0 } as const;
   const legacy = { kind: "node_legacy", address: "127.0.0.1:9001" } as const;
   deepEqual(decodeResponse(frameOf(legacy), old), legacy);
@@ -102,12 +102,12 @@ Deno.test("decodeResponse() reads the old layouts when it is told of them", () =
   equal(frameOf(nodes).body.byteLength, 8 + 8 + 8);
 });
 
-Deno.test("writeResponse() sends a Failure whatever its text holds", () => {
+Deno.test("writeResponse() replaces NUL characters in a Failure message", () => {
   const failure = { kind: "failure", code: 1, message: 'near "\0": syntax error' } as const;
   deepEqual(decodeResponse(frameOf(failure)), { ...failure, message: 'near "\ufffd": syntax error' });
 });
 
-Deno.test("writeResponse() leaves nothing of an answer that it cannot write", () => {
+Deno.test("writeResponse() leaves the writer unchanged on failure", () => {
   const writer = new TupleWriter();
   writeResponse(writer, { kind: "empty" });
   const before = writer.peek().toHex();
@@ -119,7 +119,7 @@ Deno.test("writeResponse() leaves nothing of an answer that it cannot write", ()
   equal(writer.take().toHex(), before);
 });
 
-Deno.test("decodeResponse() refuses rows that end early, late or never", () => {
+Deno.test("decodeResponse() rejects rows with a missing or misplaced end marker", () => {
   const { body } = frameOf({ kind: "rows", columns: ["a"], rows: [tupleOf([1])], isLast: true });
   const decode = (bytes: Uint8Array) => () => decodeResponse({ type: 7, schema: 0, body: bytes });
   throws(decode(body.subarray(0, body.byteLength - 8)), TupleError);
@@ -129,7 +129,7 @@ Deno.test("decodeResponse() refuses rows that end early, late or never", () => {
   throws(() => decodeResponse({ type: 11, schema: 0, body: new Uint8Array(8) }), /there is no type 11/);
 });
 
-Deno.test("decodeResponse() takes no outcome behind one whose rows are to follow", () => {
+Deno.test("decodeResponse() rejects an outcome that follows one with columns", () => {
   const withRows = { changes: 0, lastInsertRowid: 0, types: ["integer"] };
   throws(
     () => decodeResponse(frameOf({ kind: "outcome", outcomes: [withRows, withRows] })),
@@ -137,7 +137,7 @@ Deno.test("decodeResponse() takes no outcome behind one whose rows are to follow
   );
 });
 
-Deno.test("decodeResponse() turns any frame into an answer or a TupleError", () => {
+Deno.test("decodeResponse() returns a response or throws TupleError for any corrupt frame", () => {
   const random = new SeededRandom(0x0a9e);
   let rejected = 0;
   for (let round = 0; round < 20_000; round++) {
@@ -162,7 +162,7 @@ Deno.test("decodeResponse() turns any frame into an answer or a TupleError", () 
   ok(rejected > 1_000 && rejected < 19_000, `${rejected} were refused`);
 });
 
-Deno.test("decodeResponse() refuses any random body with a TupleError", () => {
+Deno.test("decodeResponse() throws only TupleError for random bodies", () => {
   fc.assert(
     fc.property(
       fc.oneof(fc.integer({ min: 0, max: 12 }), fc.integer({ min: 238, max: 245 })),

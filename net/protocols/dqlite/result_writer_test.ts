@@ -17,14 +17,14 @@ function decodePart(part: Uint8Array): RowsResponse {
   return response;
 }
 
-Deno.test("DqliteResultWriter cuts parts as dqlite does: 255 rows of one integer in 4 KiB", () => {
+Deno.test("DqliteResultWriter splits parts like dqlite: 255 single-integer rows per 4 KiB", () => {
   const rows = Array.from({ length: 600 }, (_, index) => tupleOf([index]));
   const parts = encodeRows(plainColumns(["i"]), rows, 4_096);
   deepEqual(parts.map((part) => decodePart(part).rows.length), [255, 255, 90]);
   deepEqual(parts.map((part) => part.byteLength), [513 * 8 + 8, 513 * 8 + 8, 8 + 16 + 90 * 16 + 8]);
 });
 
-Deno.test("DqliteResultWriter gives all rows in order, names in each part, the last marker last", () => {
+Deno.test("DqliteResultWriter keeps rows in order, includes column names in every part and marks the last part", () => {
   const columns = ["id", "name of a column"];
   const rows = Array.from({ length: 5_000 }, (_, index) => tupleOf([index, `row ${index}`]));
   const parts = encodeRows(plainColumns(columns), rows).map(decodePart);
@@ -46,14 +46,14 @@ Deno.test("DqliteResultWriter encodes results without rows and without columns",
   ]);
 });
 
-Deno.test("DqliteResultWriter has a row in each part when names alone are larger than a part", () => {
+Deno.test("DqliteResultWriter puts a row in every part even if the column names exceed the part size", () => {
   const parts = encodeRows(plainColumns(["x".repeat(1_000)]), [tupleOf([1]), tupleOf([2])], 100).map(
     decodePart,
   );
   deepEqual(parts.map(({ rows }) => rows.length), [1, 1]);
 });
 
-Deno.test("DqliteResultWriter sends a text that holds a NUL as a blob", () => {
+Deno.test("DqliteResultWriter sends text that contains a NUL as a blob", () => {
   const [part] = encodeRows(plainColumns(["a", "b"]), [tupleOf(["é\0b", "plain"])]).map(decodePart);
   const [row] = part?.rows ?? [];
   deepEqual(Array.from(row?.types ?? []), [ValueType.blob, ValueType.text]);
@@ -63,7 +63,7 @@ Deno.test("DqliteResultWriter sends a text that holds a NUL as a blob", () => {
   ]);
 });
 
-Deno.test("DqliteResultWriter lets declared types decide about times and booleans only where the value fits", () => {
+Deno.test("DqliteResultWriter applies declared time and boolean types only to compatible values", () => {
   const columns = [
     { name: "d", declaredType: "datetime" },
     { name: "b", declaredType: "Boolean" },
@@ -91,7 +91,7 @@ Deno.test("DqliteResultWriter lets declared types decide about times and boolean
   ]);
 });
 
-Deno.test("DqliteResultWriter takes whole rows only, and is empty again after an answer", () => {
+Deno.test("DqliteResultWriter rejects incomplete rows and is empty after take()", () => {
   const writer = new DqliteResultWriter();
   throws(() => writer.startRow(), /Columns come before rows/);
   const columns = plainColumns(["a", "b"]);

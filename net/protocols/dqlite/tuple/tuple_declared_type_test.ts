@@ -2,7 +2,7 @@ import { equal } from "node:assert/strict";
 import { ValueType } from "./tuple.ts";
 import { declaredTypeOf, isIso8601, StorageClass, wireTypeOf } from "./tuple_declared_type.ts";
 
-Deno.test("declaredTypeOf() compares whole names without regard to case", () => {
+Deno.test("declaredTypeOf() matches whole names case-insensitively", () => {
   for (const text of ["DATETIME", "date", "TimeStamp"]) equal(declaredTypeOf(text), "time");
   equal(declaredTypeOf("boolean"), "boolean");
   for (const text of ["DATETIME(6)", "BOOL", " DATE", "INTEGER", "", undefined, null]) {
@@ -10,7 +10,7 @@ Deno.test("declaredTypeOf() compares whole names without regard to case", () => 
   }
 });
 
-Deno.test("wireTypeOf() sends what does not fit its declared type by storage class, and NULL as NULL", () => {
+Deno.test("wireTypeOf() uses the storage class for NULL and for values that do not match the declared type", () => {
   const { integer, float, text, blob } = StorageClass;
   const expected = {
     plain: [1, 2, 3, 4, 5],
@@ -24,7 +24,7 @@ Deno.test("wireTypeOf() sends what does not fit its declared type by storage cla
   }
 });
 
-Deno.test("isIso8601() knows the nine layouts of go-dqlite, and what is no time", () => {
+Deno.test("isIso8601() accepts go-dqlite's nine time layouts and rejects other strings", () => {
   const times = [
     "2024-01-02 03:04:05.999999999+00:00",
     "2024-01-02T03:04:05.5-07:30",

@@ -68,7 +68,7 @@ function readRows(bytes: Uint8Array, columnCount: number): Tuple[] {
   }
 }
 
-Deno.test("writeRow(), readRow() give back any rows, each with types of its own", () => {
+Deno.test("rows with varying types round-trip through writeRow() and readRow()", () => {
   fc.assert(
     fc.property(fc.array(row, { minLength: 1, maxLength: 5 }), (rows) => {
       const columnCount = rows[0]?.values.length ?? 0;
@@ -84,7 +84,7 @@ Deno.test("writeRow(), readRow() give back any rows, each with types of its own"
   );
 });
 
-Deno.test("writeParameters(), readParameters() give back any parameters in both forms", () => {
+Deno.test("parameters round-trip through writeParameters() and readParameters() in both forms", () => {
   fc.assert(
     fc.property(parameters, fc.constantFrom<ParameterForm>(0, 1), (tuple, form) => {
       const writer = new TupleWriter();
@@ -95,7 +95,7 @@ Deno.test("writeParameters(), readParameters() give back any parameters in both 
   );
 });
 
-Deno.test("writeRow() has 4 bits a column, low first, in words of 16 columns", () => {
+Deno.test("writeRow() packs 16 type codes per word, low bits first", () => {
   for (
     const [columnCount, headerBytes] of [[1, 8], [15, 8], [16, 8], [17, 16], [32, 16], [33, 24]] as const
   ) {
@@ -108,7 +108,7 @@ Deno.test("writeRow() has 4 bits a column, low first, in words of 16 columns", (
   }
 });
 
-Deno.test("writeRow() leaves the writer as it was when a value does not fit its type", () => {
+Deno.test("writeRow() leaves the writer unchanged if a value does not match its type", () => {
   const writer = new TupleWriter();
   writeRow(writer, { types: [1, 3], values: [1, "one"] });
   const before = writer.peek().toHex();
@@ -142,7 +142,7 @@ Deno.test("writeRow() leaves the writer as it was when a value does not fit its 
   equal(writer.take().toHex(), `${before}${"05".padEnd(32, "0")}`, "padding is zero again");
 });
 
-Deno.test("readRow() tells markers from rows", () => {
+Deno.test("readRow() distinguishes end markers from rows", () => {
   for (const [marker, expected] of [[EndMarker.done, "done"], [EndMarker.more, "more"]] as const) {
     const writer = new TupleWriter();
     writeEndMarker(writer, marker);
@@ -154,11 +154,11 @@ Deno.test("readRow() tells markers from rows", () => {
   }
 });
 
-Deno.test("readRow() refuses a row of no columns instead of reading it for ever", () => {
+Deno.test("readRow() rejects a row without columns instead of looping forever", () => {
   throws(() => readRow(new TupleReader(new Uint8Array(64)), 0, new Uint8Array(0), []), /has no columns/);
 });
 
-Deno.test("readParameters() refuses unixtime and unknown types by type, all else as malformed", () => {
+Deno.test("readParameters() reports unixtime and unknown types as type errors, and other errors as malformed", () => {
   const read = (hex: string, form: ParameterForm) => () =>
     readParameters(new TupleReader(Uint8Array.fromHex(hex)), form);
   const reasonIs = (reason: string) => (error: unknown) =>
@@ -182,7 +182,7 @@ Deno.test("readParameters() refuses unixtime and unknown types by type, all else
   throws(read("0104000000000000" + "ffffffffffffffff" + "00".repeat(8), 0), reasonIs("malformed"));
 });
 
-Deno.test("readParameters() takes nothing and a count of nothing as no parameters", () => {
+Deno.test("readParameters() treats empty input and a zero count as no parameters", () => {
   for (const form of [0, 1] as const) {
     deepEqual(plain(readParameters(new TupleReader(new Uint8Array(0)), form)), { types: [], values: [] });
     deepEqual(plain(readParameters(new TupleReader(new Uint8Array(8)), form)), { types: [], values: [] });
@@ -192,7 +192,7 @@ Deno.test("readParameters() takes nothing and a count of nothing as no parameter
   }
 });
 
-Deno.test("writeParameters() holds 255 parameters in form 0 and more in form 1", () => {
+Deno.test("writeParameters() allows 255 parameters in form 0 and more in form 1", () => {
   const tuple = (count: number) => ({
     types: Array(count).fill(1),
     values: Array.from({ length: count }, (_, i) => i),
@@ -205,7 +205,7 @@ Deno.test("writeParameters() holds 255 parameters in form 0 and more in form 1",
   deepEqual(plain(readParameters(new TupleReader(writer.take()), 1)), plain(tuple(40_000)));
 });
 
-Deno.test("readRow(), readParameters() turn any bytes into values or a TupleError with its offset", () => {
+Deno.test("readRow() and readParameters() return values or throw a TupleError with an offset for any input", () => {
   const random = new SeededRandom(0x7a11);
   const good = new TupleWriter();
   for (let count = 0; count < 4; count++) {

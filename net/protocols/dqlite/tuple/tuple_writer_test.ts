@@ -29,7 +29,7 @@ Deno.test("TupleWriter writes integers as two's complement", () => {
   }
 });
 
-Deno.test("TupleReader reads integers as numbers exactly where they are safe", () => {
+Deno.test("TupleReader returns safe integers as numbers and others as bigints", () => {
   const near = [2n ** 53n, -(2n ** 53n), 0n, 2n ** 32n, -(2n ** 32n), 2n ** 31n, -(2n ** 31n)];
   for (const value of near.flatMap((each) => [each - 2n, each - 1n, each, each + 1n, each + 2n])) {
     const reader = new TupleReader(Uint8Array.fromHex(written((writer) => writer.i64(value))));
@@ -37,7 +37,7 @@ Deno.test("TupleReader reads integers as numbers exactly where they are safe", (
   }
 });
 
-Deno.test("TupleWriter writes unsigned numbers and refuses others", () => {
+Deno.test("TupleWriter.u64() accepts only unsigned 64-bit integers", () => {
   equal(written((writer) => writer.u64(2 ** 40 + 3)), "0300000000010000");
   equal(written((writer) => writer.u64(0x2dc171858c3155ben)), "be55318c8571c12d");
   for (const value of [-1, 2 ** 53, 1.5, -1n, 2n ** 64n]) throws(() => new TupleWriter().u64(value));
@@ -46,7 +46,7 @@ Deno.test("TupleWriter writes unsigned numbers and refuses others", () => {
   equal(reader.u64("id"), Number.MAX_SAFE_INTEGER);
 });
 
-Deno.test("TupleWriter ends a text with a NUL and fills its last word", () => {
+Deno.test("TupleWriter terminates a string with NUL and pads it to a whole word", () => {
   const cases = [["", 8], ["1234567", 8], ["12345678", 16], ["é".repeat(4), 16], [
     "é".repeat(20),
     48,
@@ -58,7 +58,7 @@ Deno.test("TupleWriter ends a text with a NUL and fills its last word", () => {
   }
 });
 
-Deno.test("TupleWriter writes any text, wherever the encoder first runs out of room", () => {
+Deno.test("TupleWriter encodes a string correctly wherever the buffer fills up", () => {
   fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom("a", "é", "語", "😀"), maxLength: 300 }),
@@ -78,7 +78,7 @@ Deno.test("TupleWriter writes any text, wherever the encoder first runs out of r
   );
 });
 
-Deno.test("TupleWriter sends no bytes of what was cut", () => {
+Deno.test("TupleWriter does not leak bytes discarded by cut()", () => {
   const writer = new TupleWriter();
   writer.bytes(new Uint8Array(200).fill(0xff));
   writer.cut(0);
@@ -90,7 +90,7 @@ Deno.test("TupleWriter sends no bytes of what was cut", () => {
   ok(!writer.take().toHex().includes("ff"));
 });
 
-Deno.test("TupleWriter refuses a NUL and keeps what was there", () => {
+Deno.test("TupleWriter rejects a string with a NUL and keeps earlier output", () => {
   const writer = new TupleWriter();
   writer.u64(1);
   for (const text of ["\0", "ab\0cd", `${"x".repeat(40)}\0`]) {
@@ -100,7 +100,7 @@ Deno.test("TupleWriter refuses a NUL and keeps what was there", () => {
   }
 });
 
-Deno.test("TupleWriter gives its buffer away", () => {
+Deno.test("TupleWriter does not reuse a buffer after take()", () => {
   const writer = new TupleWriter();
   writer.u64(1);
   const first = writer.take();
@@ -109,7 +109,7 @@ Deno.test("TupleWriter gives its buffer away", () => {
   equal(writer.take().toHex(), "0200000000000000");
 });
 
-Deno.test("TupleReader does not look at padding", () => {
+Deno.test("TupleReader ignores padding bytes", () => {
   const reader = new TupleReader(
     Uint8Array.fromHex("6100ffffffffffff" + "0100000000000000" + "07ffffffffffffff"),
   );

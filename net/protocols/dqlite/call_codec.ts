@@ -83,7 +83,7 @@ export function writeWrite(writer: TupleWriter, request: WriteRequest): void {
 /** @throws TupleError, NodeError `body_too_large` */
 export function readWrite(reader: TupleReader): WriteRequest {
   checkBytes(reader.remaining);
-  const isBatch = flag(reader, "whether it is a batch");
+  const isBatch = flag(reader, "the batch flag");
   const timeoutMs = reader.u32("the time limit");
   const database = reader.text("the name of the database");
   const idempotencyKey = reader.text("the idempotency key");
@@ -154,7 +154,7 @@ export function writeHead(writer: TupleWriter, { index, ageMs, isReplayed, outco
 export function readHead(reader: TupleReader): HeadResponse {
   const index = safe(reader, "the index");
   const age = reader.u32("the age");
-  const isReplayed = flag(reader, "whether the answer is an old one");
+  const isReplayed = flag(reader, "the replay flag");
   const outcomes = safe(reader, "the number of outcomes");
   mustEnd(reader);
   return { kind: "head", index, ageMs: age === NO_AGE ? undefined : age, isReplayed, outcomes };
@@ -196,9 +196,9 @@ export function writeError(writer: TupleWriter, { error, retry, mayHaveCommitted
 }
 
 export function readError(reader: TupleReader): ErrorResponse {
-  const retry = RETRIES[reader.u32("what may be repeated")];
-  if (retry === undefined) malformed(reader, "what may be repeated", "there is no such word");
-  const mayHaveCommitted = flag(reader, "whether it may have happened");
+  const retry = RETRIES[reader.u32("the retry policy")];
+  if (retry === undefined) malformed(reader, "the retry policy", "unknown value");
+  const mayHaveCommitted = flag(reader, "the may-have-committed flag");
   // The code is not validated, because a newer server may send codes that this version does not know.
   const code = reader.text("the code") as ErrorRecord["code"];
   const message = reader.text("the message");
@@ -215,7 +215,7 @@ function readDetails(reader: TupleReader): ErrorDetails {
   } catch {
     // Reported as malformed below.
   }
-  malformed(reader, "the details", "they are not an object in JSON");
+  malformed(reader, "the details", "not a JSON object");
 }
 
 function flag(reader: TupleReader, field: string): boolean {
@@ -240,7 +240,7 @@ function mustEnd(reader: TupleReader): void {
 
 function checkBytes(bytes: number): void {
   if (bytes <= CALL_BYTES_MAX) return;
-  throw new NodeError("body_too_large", `Cannot take a call of ${bytes} bytes: send smaller batches`, {
+  throw new NodeError("body_too_large", `Cannot accept a call of ${bytes} bytes: send smaller batches`, {
     limit: { name: "requestBodyBytesMax", value: CALL_BYTES_MAX },
   });
 }

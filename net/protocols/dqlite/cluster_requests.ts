@@ -69,13 +69,13 @@ export class ClusterRequests {
     // to the wrong one.
     if (member !== undefined) {
       throw rejection(
-        `server address already in use: ${address} is member ${member.id}, an id that walraft gave it`,
+        `server address already in use: ${address} is member ${member.id} (walraft assigns member IDs)`,
       );
     }
     if (members.some(({ id }) => id === nodeId)) throw rejection("server ID already in use");
     throw rejection(
-      `cannot add ${address}: a walraft node adds itself and is given its id; ` +
-        "start it with --join, and with --role spare to choose its role later",
+      `cannot add ${address}: walraft nodes join on their own and are assigned an ID; ` +
+        "start the node with --join, and add --role spare to choose its role later",
     );
   }
 
@@ -127,7 +127,7 @@ export class ClusterRequests {
   async #mustLead(): Promise<ClusterStatus> {
     const status = await this.#node.cluster();
     if (status.role === "leader") return status;
-    throw new NodeError("not_leader", "Cannot change members: this node does not lead");
+    throw new NodeError("not_leader", "Cannot change the membership: this node is not the leader");
   }
 }
 

@@ -29,7 +29,7 @@ class Wire {
 
   async body(asked: Promise<Result> | Result): Promise<Response> {
     const result = await this.cluster.finish(Promise.resolve(asked));
-    if (result.kind !== "response") throw new Error(`Answered with ${result.kind}`);
+    if (result.kind !== "response") throw new Error(`Unexpected result: ${result.kind}`);
     return result.response;
   }
 
@@ -39,7 +39,7 @@ class Wire {
 
   async roles(): Promise<string[]> {
     const response = await this.body(this.at(1).cluster({ kind: "cluster", format: 1 }));
-    if (response.kind !== "nodes") throw new Error(`Answered with ${response.kind}`);
+    if (response.kind !== "nodes") throw new Error(`Unexpected response: ${response.kind}`);
     return response.nodes.map(({ nodeId, role }) => `${nodeId} ${role}`);
   }
 

@@ -112,7 +112,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
     } catch (error) {
       this.report(error);
       // The header already announced the full length, so the connection cannot be reused.
-      throw new SendError("The rest of the answer is missing", { cause: error });
+      throw new SendError("Cannot send the rest of the response", { cause: error });
     }
     return true;
   }

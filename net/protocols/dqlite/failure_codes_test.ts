@@ -20,7 +20,7 @@ Deno.test("failureOf() never gives a write with an unknown outcome a retryable c
       });
     }
   }
-  equal(51210 & 0xff, 10, "an I/O error to programs that look at the primary code");
+  equal(51210 & 0xff, 10, "the primary code is SQLITE_IOERR");
 });
 
 Deno.test("failureOf() returns a retryable code only for errors that are safe to retry: promise 5", () => {

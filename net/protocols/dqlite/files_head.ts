@@ -15,7 +15,7 @@ export interface FileSize {
  * @throws TupleError `type` if a name contains a NUL
  */
 export function encodeFilesHeads(files: readonly FileSize[]): Uint8Array<ArrayBuffer>[] {
-  assert(files.length > 0, "An answer to Dump has files");
+  assert(files.length > 0, "A Dump response must have at least one file");
   const heads = files.map(({ name, bytes }, index) => {
     assert(bytes % 8 === 0, () => `${name} has ${bytes} bytes, not whole words`);
     const writer = new TupleWriter();
@@ -28,7 +28,7 @@ export function encodeFilesHeads(files: readonly FileSize[]): Uint8Array<ArrayBu
     return writer.take();
   });
   const [first] = heads;
-  assert(first !== undefined, "There is a first file");
+  assert(first !== undefined, "The first file header must exist");
   const sent = heads.reduce((total, head) => total + head.byteLength, -FRAME_HEAD_BYTES);
   const head = new TupleWriter();
   writeHead(head, files.reduce((total, { bytes }) => total + bytes, sent), ResponseType.files);

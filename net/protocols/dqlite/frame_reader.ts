@@ -52,7 +52,7 @@ export class FrameReader implements MessageReader<Frame> {
   push(chunk: Uint8Array, end = chunk.byteLength): void {
     assert(
       this.#taken === this.#chunkEnd,
-      () => `${this.#chunkEnd - this.#taken} bytes of the last chunk are not taken yet`,
+      () => `${this.#chunkEnd - this.#taken} bytes of the previous chunk were not consumed`,
     );
     this.#chunk = chunk;
     this.#chunkEnd = end;

@@ -114,7 +114,7 @@ Deno.test("FrameReader allocates memory for received bytes, not for the announce
     return reader;
   });
   const grown = Deno.memoryUsage().external - before;
-  ok(grown < 40 * MIB, `${grown} bytes for ${readers.length} heads`);
+  ok(grown < 40 * MIB, `${grown} bytes for ${readers.length} headers`);
 });
 
 Deno.test("a corrupt stream produces only requests, Failures or a FrameError", () => {

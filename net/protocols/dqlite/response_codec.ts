@@ -182,7 +182,7 @@ export function decodeResponse(frame: Frame, options: ResponseOptions = CURRENT)
     case ResponseType.error:
       return readError(reader);
     default:
-      throw new TupleError(`Cannot read an answer: there is no type ${frame.type}`, 0);
+      throw new TupleError(`Cannot read the response: there is no type ${frame.type}`, 0);
   }
 }
 

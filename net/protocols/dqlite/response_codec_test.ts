@@ -159,7 +159,7 @@ Deno.test("decodeResponse() returns a response or throws TupleError for any corr
       rejected += 1;
     }
   }
-  ok(rejected > 1_000 && rejected < 19_000, `${rejected} were refused`);
+  ok(rejected > 1_000 && rejected < 19_000, `${rejected} were rejected`);
 });
 
 Deno.test("decodeResponse() throws only TupleError for random bodies", () => {

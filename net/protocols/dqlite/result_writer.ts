@@ -54,7 +54,7 @@ export class DqliteResultWriter implements ResultWriter {
   }
 
   beginBatch(): void {
-    assert(false, "The protocol knows no batches");
+    assert(false, "The dqlite protocol does not support batches");
   }
 
   endBatch(): void {}
@@ -71,7 +71,7 @@ export class DqliteResultWriter implements ResultWriter {
     const { length: columns } = opening.declaredTypes;
     assert(
       this.#column === columns,
-      () => `A row of ${this.#column} values is not of a result of ${columns} columns`,
+      () => `A row has ${this.#column} values, but the result has ${columns} columns`,
     );
     // Every part must contain at least one row, even if the column names alone exceed the part size.
     const bytesMin = Math.max(this.#partBytes, opening.bytes.byteLength + 1);

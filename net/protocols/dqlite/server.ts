@@ -83,7 +83,7 @@ export class DqliteServer implements DqliteConnectionDeps {
     if (known !== undefined) return access.nodeFor(known.principal);
     throw new NodeError(
       "unauthorized",
-      `Cannot serve the client: its certificate is for ${clientName}, which is neither admin nor the id of a token`,
+      `Cannot authenticate the client: its certificate is for ${clientName}, which is neither admin nor the id of a token`,
     );
   }
 

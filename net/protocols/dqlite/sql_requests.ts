@@ -178,7 +178,7 @@ export class SqlRequests {
 
   #mustLead(): void {
     if (this.#node.runsHere("write")) return;
-    throw new NodeError("not_leader", "Cannot run SQL: this node does not lead");
+    throw new NodeError("not_leader", "Cannot run SQL: this node is not the leader");
   }
 }
 

@@ -156,7 +156,7 @@ export function readParameters(reader: TupleReader, form: ParameterForm): Tuple 
     throw new TupleError(text, start);
   }
   const types = reader.bytes(count, "the types of the parameters");
-  reader.bytes(paddingOf(reader.offset - start), "the padding behind the types");
+  reader.bytes(paddingOf(reader.offset - start), "the padding after the types");
   const values: WireValue[] = [];
   for (let index = 0; index < count; index++) {
     const type = types[index] ?? 0;
@@ -225,6 +225,6 @@ export function readValue(reader: TupleReader, type: number, field: string): Wir
 }
 
 function rejectUnixTime(offset: number, index: number): never {
-  const text = `Cannot take parameter ${index + 1}: unixtime is for rows only; send an integer`;
+  const text = `Invalid parameter ${index + 1}: unixtime is for rows only; send an integer`;
   throw new TupleError(text, offset, "type");
 }

@@ -238,5 +238,5 @@ Deno.test("readRow() and readParameters() return values or throw a TupleError wi
       }
     }
   }
-  ok(rejected > 10_000 && rejected < 40_000, `${rejected} of 40000 were refused`);
+  ok(rejected > 10_000 && rejected < 40_000, `${rejected} of 40000 were rejected`);
 });

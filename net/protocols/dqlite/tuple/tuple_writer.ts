@@ -195,7 +195,7 @@ export class TupleWriter {
 
   #longText(value: string): void {
     const start = this.#length;
-    if (value.includes("\0")) this.#reject("a text that holds a NUL", start);
+    if (value.includes("\0")) this.#reject("a string that contains a NUL", start);
     // A UTF-16 code unit takes at most three bytes. For a long string, first try one byte per unit, which is
     // enough for ASCII.
     let unread = value;

@@ -12,26 +12,35 @@ import type { CALLS_V1, FileV1, RequestV1, ResponseV1 } from "./messages_v1.ts";
 import { HEADER_BYTES, mustBeRange } from "./open_views.ts";
 import type { Calls } from "./service.ts";
 
-/** Page size of new databases. Clients hear it before they name a database, and treat so many bytes as page 1. */
+/**
+ * The page size of new databases. Clients receive it before they name a database, and use it as the size of
+ * page 1.
+ */
 const SECTOR_BYTES = 4_096;
 const DATABASES_MAX = 8;
 const NOTHING = {};
 
-/** An index of one database. */
+/** A database at a specific log index. */
 interface PointInTime {
   readonly database: string;
   readonly index: LogIndex;
 }
 
-/** A client process remembers one lease, one moment and one page 1, whatever it has open. */
+/**
+ * A client process. The v1 VFS tracks one lease, one read timestamp and one cached page 1, however many files
+ * are open.
+ */
 class Process extends Client {
-  /** Index of the last read, by database: requests for the size name none. Missing from opening to the first read. */
+  /**
+   * The index of the last read per database, used for size requests, which carry no index. Unset between open
+   * and the first read.
+   */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
-  /** The first transaction after opening asks for the size before it reads. */
+  /** The index used for a size request that preceded any read, as happens in the first transaction after open. */
   sized: PointInTime | undefined;
-  /** The page 1 that the process remembers, also from one lease to the next. */
+  /** The version of page 1 that the process has cached. The cache outlives a lease. */
   firstPage: PointInTime | undefined;
-  /** All temporary files in one: the client gives them no names. */
+  /** The client does not name temporary files, so they all share this one. */
   temporary: TemporaryFile | undefined;
 
   closeTemporary(): void {
@@ -41,7 +50,7 @@ class Process extends Client {
 
   override closeIdle(nowMs: Milliseconds): void {
     super.closeIdle(nowMs);
-    // The process has ended without closing it.
+    // Assume that the process exited without closing its temporary file.
     if (nowMs - this.usedMs >= LIMITS.transactionAloneMsMax) this.closeTemporary();
   }
 
@@ -52,8 +61,8 @@ class Process extends Client {
 }
 
 /**
- * The first version of the protocol. SQLite asks for three kinds of files: the database; journals, which do not exist, because a
- * transaction is one batch; and temporary files.
+ * Implements version 1 of the protocol. SQLite requests three kinds of files: the database, temporary files
+ * and journals. Journals are never stored, because each transaction is one atomic batch.
  */
 export class CallsV1 implements Calls<typeof CALLS_V1> {
   readonly clients: ClientTable<Process>;
@@ -63,7 +72,10 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     this.clients = new ClientTable(Process, deps, access);
   }
 
-  /** A refusal would end the client's process, so a wrong token is refused when it opens a database. */
+  /**
+   * An error here would terminate the client process, so the token is not checked until the client opens a
+   * database.
+   */
   GetCapabilities({ clientToken }: RequestV1<"GetCapabilities">): Promise<ResponseV1<"GetCapabilities">> {
     return Promise.resolve({
       context: this.clients.newSession(clientToken),
@@ -109,7 +121,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     const begun = sized?.database === database ? sized.index : undefined;
     const view = await process.view(database, leaseId, timeMillis || begun);
     const data = await view.read(offset, length);
-    // SQLite reads the header when it opens a file. Its first transaction begins later, and shall see what is there then.
+    // SQLite reads the header when it opens a file. Do not pin this version: the first transaction starts
+    // later and must see current data.
     if (offset === 0 && length === HEADER_BYTES) {
       process.lastRead.delete(database);
       return { data };
@@ -144,7 +157,10 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     return NOTHING;
   }
 
-  /** After a batch that failed, SQLite writes its pages one by one, and would take that for a commit. */
+  /**
+   * Accepts only temporary files. After a failed batch, SQLite writes the pages individually and would treat
+   * success as a commit.
+   */
   async Write({ offset, data, ...file }: RequestV1<"Write">, caller: Caller) {
     if (kindOf(file) !== "temporary") throw notInBatch();
     mustBeRange(offset, data.length, this.#space.bytesMax);
@@ -157,7 +173,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     );
   }
 
-  /** The size of a database follows from its page 1. */
+  /** A database's size is determined by page 1, so truncating it is allowed only as a no-op. */
   async Truncate({ size, ...file }: RequestV1<"Truncate">, caller: Caller) {
     const kind = kindOf(file);
     if (kind === "temporary") (await this.clients.find(file.context, caller)).temporary?.truncate(size);
@@ -176,7 +192,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     return NOTHING;
   }
 
-  /** After NOT_FOUND SQLite carries out the PRAGMA itself. It would take any other answer for that of the PRAGMA. */
+  /** NOT_FOUND makes SQLite run the PRAGMA itself. It would treat any other response as the PRAGMA's result. */
   Pragma({ pragmaName }: RequestV1<"Pragma">): Promise<never> {
     return Promise.reject(new GrpcError(GrpcStatus.notFound, `There is no PRAGMA ${pragmaName} here`));
   }

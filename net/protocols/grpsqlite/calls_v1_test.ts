@@ -37,14 +37,14 @@ Deno.test("CallsV1 answers about files that are not there, ends and PRAGMAs as t
   for (const missing of ["folder/main-journal", "folder/main-wal", ""]) {
     deepStrictEqual([await sizeOf(missing), await read(missing, 0)], [0, zeros], missing);
   }
-  // SQLite fails a commit when a journal that it deletes is not there.
+  // Deleting a missing journal must succeed, or SQLite fails the commit.
   await calls.Delete(fileOf("folder/main-journal"));
   await calls.Delete(fileOf("folder/main-journal"));
   await rejects(calls.Delete(fileOf("folder/main")), { status: GrpcStatus.invalidArgument });
-  // After VACUUM the size that the last batch has made is sent once more.
+  // After VACUUM, the client truncates to the size that the last batch already set.
   await cluster.finish(calls.Truncate({ ...fileOf("folder/main"), size }, CALLER));
   await rejects(cluster.finish(calls.Truncate({ ...fileOf("folder/main"), size: 4_096 }, CALLER)));
-  // SQLite does nothing itself when a PRAGMA is answered, be it with an empty text.
+  // SQLite skips a PRAGMA if the server returns any result, even an empty one.
   const pragma = { ...fileOf("folder/main"), pragmaName: "user_version", pragmaValue: "" };
   await rejects(calls.Pragma(pragma), { status: GrpcStatus.notFound });
   calls.clients.close();

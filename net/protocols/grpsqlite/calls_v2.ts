@@ -14,12 +14,13 @@ import type { FileWrite } from "./page_writers.ts";
 import type { Calls } from "./service.ts";
 
 const NOTHING = {};
-/** Where SQLite reads page after page, the VFS fetches up to so many bytes ahead. */
+/** Maximum number of bytes that the VFS prefetches during a sequential scan. */
 const READ_AHEAD_BYTES_MAX = 1024 * 1024;
 
 /**
- * The second version of the protocol: a session for each open database. A transaction is one Commit; journals and temporary files
- * stay with the client. FAILED_PRECONDITION says that the client's lease is lost, and nothing else.
+ * Implements version 2 of the protocol, which has one session per open database. Each transaction is one
+ * Commit, and journals and temporary files stay on the client. FAILED_PRECONDITION is reserved for a lost
+ * lease.
  */
 export class CallsV2 implements Calls<typeof CALLS_V2> {
   readonly clients: ClientTable<Client>;
@@ -45,7 +46,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
         leaseTtlMillis: LIMITS.pagesHoldMs,
       };
     } catch (error) {
-      // The client never hears of the session.
+      // The client never receives this session ID, so it cannot close the session.
       this.clients.forget(session);
       throw error;
     }
@@ -66,7 +67,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     mustBeRange(offset, length, READ_AHEAD_BYTES_MAX);
     const client = await this.clients.find(file.session, caller);
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
-    // SQLite reads the header when it opens a file. Its first transaction begins later, and shall see what is there then.
+    // SQLite reads the header when it opens a file. Do not pin this version: the first transaction starts
+    // later and must see current data.
     const isOpening = offset === 0 && length === HEADER_BYTES;
     const response = { version: isOpening ? version : versionOf(index) };
     return await isChecksumOf(checksum, data)
@@ -80,7 +82,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     return { size, version: versionOf(index) };
   }
 
-  /** The size of the file follows from page 1: what the request says of it is not read. */
+  /** Ignores the file size in the request, because page 1 determines the size. */
   async Commit({ file, writes }: RequestV2<"Commit">, caller: Caller) {
     const client = await this.clients.find(file.session, caller);
     const mount = client.mustHaveMount(file.lease);
@@ -91,8 +93,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   /**
-   * SQLite writes back what was there when it rolls back. Any other transaction was made on an older state: its client had given up
-   * on a commit, which then arrived.
+   * Checks that the writes change nothing, as when SQLite restores pages during a rollback. Otherwise the
+   * transaction is based on stale data: the client timed out on an earlier commit that later succeeded.
    */
   async #mustBeThere(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
@@ -116,14 +118,14 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     length: number,
   ): Promise<{ readonly data: Uint8Array; readonly index: LogIndex }> {
     const view = await client.view(databaseOf(database), lease, at);
-    // Fewer bytes than asked for say that the file ends there: zeros would be kept as pages that do not exist.
+    // A short read signals the end of the file. The client would cache zero padding as real pages.
     const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
     const { index } = view;
     if (lease !== "") showCounter(client.mustHaveMount(lease).counterAt(index), data, offset);
     return { data, index };
   }
 
-  /** The VFS does not send SQLite's own PRAGMAs. */
+  /** The VFS forwards only PRAGMAs that are not built into SQLite. */
   Pragma({ name }: RequestV2<"Pragma">): Promise<never> {
     return Promise.reject(new GrpcError(GrpcStatus.notFound, `There is no PRAGMA ${name}`));
   }

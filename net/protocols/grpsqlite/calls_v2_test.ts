@@ -8,7 +8,7 @@ import { PageWriters } from "./page_writers.ts";
 const CALLER = { address: "here", isAdmitted: false };
 const NOW = new Uint8Array(0);
 
-/** A program that has mounted a database to write, call by call. */
+/** Simulates a client that has mounted a database for writing, one call at a time. */
 class Program {
   readonly cluster: NodeCluster;
   readonly #calls: CallsV2;
@@ -32,7 +32,7 @@ class Program {
     return program;
   }
 
-  /** The whole file, as SQLite reads it when it remembers nothing. */
+  /** Reads the whole file, as SQLite would with an empty cache. */
   async read(): Promise<Uint8Array> {
     const file = this.#file;
     const { size } = await this.#calls.GetFileSize({ file, version: NOW }, CALLER);
@@ -73,7 +73,7 @@ Deno.test("a program that gives up on a commit reads what became of it (promise 
   cluster.network.partition([1], [2, 3]);
   const committed = program.commit(first);
   await cluster.advance(50);
-  // Its own time limit has passed, and it begins anew.
+  // The client times out and starts a new transaction.
   const read = program.read();
   await cluster.advance(50);
   cluster.network.partition([1], [2, 3], false);

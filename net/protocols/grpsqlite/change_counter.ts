@@ -1,12 +1,16 @@
 /**
- * The change counter on page 1 (https://sqlite.org/fileformat2.html#file_change_counter). Each transaction that writes counts on from
- * the state it has read, which tells whether that was the newest one.
+ * Offset of the change counter on page 1 (https://sqlite.org/fileformat2.html#file_change_counter). Every
+ * write transaction increments the value that it read, which reveals whether it started from the latest
+ * state.
  */
 const COUNTER_OFFSET = 24;
-/** "version-valid-for": without this copy SQLite does not believe the number of pages. */
+/**
+ * Offset of the "version-valid-for" number. SQLite trusts the header's page count only if it equals the
+ * change counter.
+ */
 const COPY_OFFSET = 92;
 
-/** Puts it into bytes of the database that were read from `offset` on. */
+/** Patches the counter into `bytes`, which were read from the database at `offset`. */
 export function showCounter(counter: number, bytes: Uint8Array, offset: number): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   for (const at of [COUNTER_OFFSET - offset, COPY_OFFSET - offset]) {
@@ -14,7 +18,7 @@ export function showCounter(counter: number, bytes: Uint8Array, offset: number):
   }
 }
 
-/** Undefined where page 1 is not written. */
+/** Returns the change counter in `writes`, or undefined if they do not include page 1. */
 export function counterOf(
   writes: readonly { readonly offset: number; readonly data: Uint8Array }[],
 ): number | undefined {

@@ -3,7 +3,7 @@ import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 
 const hashing = createXXHash3();
 
-/** XXH3-64, as clients send it for what they have, and for what they write. Zero stands for none. */
+/** Verifies an XXH3-64 checksum, which clients send for cached and written pages. Zero means no checksum. */
 export async function isChecksumOf(checksum: bigint, bytes: Uint8Array): Promise<boolean> {
   if (checksum === 0n) return false;
   const hash = await hashing;

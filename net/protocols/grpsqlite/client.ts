@@ -13,22 +13,22 @@ export interface ClientDeps {
   readonly writers: PageWriters;
 }
 
-/** Databases that one client can have mounted to write. */
+/** Maximum number of databases that one client can mount for writing. */
 const MOUNTS_MAX = 8;
 
-/** What one client has open here. */
+/** The mounts and read views that one client has open on this node. */
 export class Client {
   usedMs: Milliseconds;
   readonly #from: string;
   readonly #principal: Principal;
   readonly #writers: PageWriters;
   readonly #views: OpenViews;
-  /** By lease. */
+  /** Keyed by lease ID. */
   readonly #mounts = new RecentMap<string, Mount>(MOUNTS_MAX);
 
   /**
-   * @param from its address
-   * @param node as the principal may use it
+   * @param from the client's address
+   * @param node the node service, restricted to the principal's permissions
    */
   constructor(from: string, principal: Principal, node: Pages, { clock, writers }: ClientDeps) {
     this.#from = from;
@@ -48,18 +48,21 @@ export class Client {
     return mount;
   }
 
-  /** Undefined where the mount has ended, or was never there. */
+  /** Returns undefined if the lease is unknown or was released. */
   mountOf(lease: string): Mount | undefined {
     return this.#mounts.get(lease);
   }
 
-  /** A client that has mounted the database to write sees its own last commit, others the moment that they name, or now. */
+  /**
+   * Opens a read view. A lease holder sees its own last commit. Other clients see index `at`, or the latest
+   * state by default.
+   */
   async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtPointInTime> {
     const index = lease === "" ? at : await this.mustHaveMount(lease).settledIndex();
     return await this.#views.open(database, index);
   }
 
-  /** @throws GrpcError: the client may remember pages that others have changed */
+  /** @throws GrpcError if the lease was lost, since the client's cached pages may then be stale */
   mustHaveMount(lease: string): Mount {
     const mount = this.#mounts.get(lease);
     if (mount === undefined) throw leaseLost();
@@ -83,7 +86,7 @@ export class Client {
   }
 }
 
-/** SQLite is given a path; its last part is the name of the database. */
+/** Returns the database name, which is the last component of the path given to SQLite. */
 export function databaseOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }

@@ -16,8 +16,8 @@ type ClientConstructor<C> = new (
 ) => C;
 
 /**
- * Clients by the session that each is given at its beginning and names with each call. The session has the client's token in it, so
- * that a node which was restarted, or another one, knows the client again.
+ * Tracks clients by session ID, which each client receives on connecting and sends with every call. The ID
+ * embeds the client's token, so a restarted or different node can still authenticate the client.
  */
 export class ClientTable<C extends Client> {
   readonly #Client: ClientConstructor<C>;
@@ -36,9 +36,7 @@ export class ClientTable<C extends Client> {
     return `${crypto.randomUUID()}.${token}`;
   }
 
-  /**
-   * @throws GrpcError or NodeError when its token is missing or wrong, also when it was revoked meanwhile
-   */
+  /** @throws GrpcError or NodeError if the session's token is missing, invalid or revoked */
   async find(session: string, caller: Caller): Promise<C> {
     const principal = await this.#admit(session);
     caller.isAdmitted = true;

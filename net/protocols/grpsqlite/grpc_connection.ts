@@ -23,32 +23,35 @@ import {
 } from "./http2_frame.ts";
 import { type Http2Event, Http2Reader, PREFIX_BYTES } from "./http2_reader.ts";
 
-/** Who is at the other end of a connection. */
+/** The remote end of a connection. */
 export interface Caller {
   readonly address: string;
-  /** The client has shown a valid token, or the node asks for none. */
+  /** Whether the client presented a valid token or the node requires none. */
   isAdmitted: boolean;
 }
 
-/** @throws anything: `toGrpcError` says what the client hears */
+/** Handles one call. `toGrpcError` converts any thrown error to a status for the client. */
 export type CallHandler = (path: string, message: Uint8Array, caller: Caller) => Promise<Uint8Array>;
 
-/** An answer on its way: the client says how much of its data it takes at a time. */
+/** A response that is being sent, subject to HTTP/2 flow control. */
 interface Response {
-  /** Frames before the data; empty when they are sent. */
+  /** The frames that precede the data. Empty once they have been sent. */
   head: Uint8Array;
   readonly data: Uint8Array;
   sent: number;
   readonly end: Uint8Array;
-  /** Time limit for the client to take more of the data. */
+  /** The deadline for the client to accept more data. */
   readonly taking: Deadline;
-  /** Resolves when all of it is sent, or nobody wants it any more. */
+  /** Resolves when the response is fully sent or the client cancels it. */
   readonly over: PromiseWithResolvers<void>;
 }
 
-/** Clients of this protocol ask for one thing after the other, and send heartbeats meanwhile. */
+/** Maximum concurrent calls per connection. Clients normally send one call at a time, plus heartbeats. */
 const CALLS_MAX = 32;
-/** Errors may quote what was asked for. Three bytes stand for each byte of it, and all have to fit into one frame. */
+/**
+ * Error messages may quote the request. They are truncated so that they still fit in one frame after
+ * percent-encoding.
+ */
 const ERROR_LENGTH_MAX = 1_000;
 const ENHANCE_YOUR_CALM = 11;
 const EVENTS_PER_TURN = 32;
@@ -57,34 +60,41 @@ const HEADERS = [[":status", "200"], ["content-type", "application/grpc"]] as co
 const HEAD = encodeHeaderBlock(HEADERS);
 const END = encodeHeaderBlock([["grpc-status", String(GrpcStatus.ok)]]);
 
-/** A whole message may be sent at once. What all clients send together is limited by the budget of the server. */
+/**
+ * The initial settings and window update. The windows fit a whole message; the server's memory budget limits
+ * the total across clients.
+ */
 const OPENING = Buffer.concat([
   encodeSettings([[Setting.streamsMax, CALLS_MAX], [Setting.windowBytes, LIMITS.requestBodyBytesMax * 2]]),
   encodeWindow(0, WINDOW_BYTES_MAX - WINDOW_BYTES_DEFAULT),
 ]);
 
-/**
- * Answers gRPC calls with one message each way (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) on one socket.
- */
+/** Serves unary gRPC calls on one socket (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md). */
 export class GrpcConnection implements ServedConnection {
   readonly #reader = new Http2Reader();
   readonly #stream: MessageStream<Http2Event>;
   readonly #respond: CallHandler;
   readonly #caller: Caller;
   readonly #memory: ClientMemory;
-  /** Streams whose call is not answered yet. */
+  /** IDs of the streams that are awaiting a response. */
   readonly #calls = new Set<number>();
-  /** Calls under way, with those that the client has reset meanwhile and those whose answer it does not take. */
+  /**
+   * Number of calls in progress, including calls that the client has reset or whose response it is not
+   * reading.
+   */
   #servedCount = 0;
-  /** Bytes of the requests of these calls. */
+  /** Total request size of the calls in progress. */
   #servedBytes = 0;
   readonly #responses = new Map<number, Response>();
-  /** Bytes that the client takes: on all streams, on a new one, and beyond that on those that are open. */
+  /**
+   * Flow-control state in bytes: the connection window, the initial stream window, and the increments for
+   * each open stream.
+   */
   #window = WINDOW_BYTES_DEFAULT;
   #streamWindow = WINDOW_BYTES_DEFAULT;
   readonly #streamWindows = new Map<number, number>();
   #writing: Promise<void> = Promise.resolve();
-  /** The last call that is served; the client knows it from `drain` on. */
+  /** The last stream that will be served. `drain` sets it and sends it to the client in GOAWAY. */
   #lastStreamId = Infinity;
 
   constructor(socket: ByteStream, address: string, response: CallHandler, memory: ClientMemory) {
@@ -112,7 +122,7 @@ export class GrpcConnection implements ServedConnection {
         await this.#stream.linger();
       }
     } catch {
-      // The client is gone, or does not take its answers.
+      // The client disconnected or stopped reading.
     }
     this.#stream.close();
   }
@@ -150,7 +160,7 @@ export class GrpcConnection implements ServedConnection {
       case "call": {
         if (event.streamId > this.#lastStreamId) return;
         const served = this.#serve(event);
-        // Refusals leave one by one, so that they cannot pile up for a client that does not read them.
+        // Wait for each rejection to be sent, so that they cannot accumulate if the client is not reading.
         return this.#servedCount > CALLS_MAX ? await served : undefined;
       }
       case "ping":
@@ -194,7 +204,7 @@ export class GrpcConnection implements ServedConnection {
     if (this.#caller.isAdmitted) this.#stream.moveTo(this.#memory.requests);
     const { responses } = this.#memory;
     responses.bytes += response.data.length;
-    // The client may have given up.
+    // The client may have reset the stream in the meantime.
     if (this.#calls.has(streamId)) {
       this.#responses.set(streamId, response);
       await this.#sendResponses().catch(() => this.#stream.close());
@@ -217,20 +227,20 @@ export class GrpcConnection implements ServedConnection {
       return responseOf(encodeHeaders(streamId, HEAD, false), data, encodeHeaders(streamId, END, true));
     } catch (error) {
       const { status, message } = toGrpcError(error);
-      // gRPC's percent-encoding: of the percent sign, and of all but the printable characters.
+      // gRPC requires percent-encoding for "%" and for everything outside printable ASCII.
       const text = message.slice(0, ERROR_LENGTH_MAX).toWellFormed().replace(
         /[^\x20-\x24\x26-\x7e]+/g,
         encodeURIComponent,
       );
       const rejection = [...HEADERS, ["grpc-status", String(status)], ["grpc-message", text]] as const;
       const head = encodeHeaders(streamId, encodeHeaderBlock(rejection), true);
-      // The client may still be sending.
+      // Reset the stream after a rejection, because the client may still be sending.
       const end = body === undefined ? encodeFrame(FrameType.reset, 0, streamId, new Uint8Array(4)) : NOTHING;
       return responseOf(head, NOTHING, end);
     }
   }
 
-  /** Sends as much of the answers as the client takes now. */
+  /** Sends as much pending response data as the flow-control windows allow. */
   async #sendResponses(): Promise<void> {
     const frames: Uint8Array[] = [];
     for (const [streamId, response] of this.#responses) {
@@ -254,7 +264,7 @@ export class GrpcConnection implements ServedConnection {
     if (frames.length > 0) await this.#write(Buffer.concat(frames));
   }
 
-  /** Writes come one after the other. */
+  /** Serializes writes to the socket. */
   #write(bytes: Uint8Array): Promise<void> {
     return this.#writing = this.#writing.then(() => this.#stream.write(bytes));
   }
@@ -270,7 +280,7 @@ function responseOf(head: Uint8Array, data: Uint8Array, end: Uint8Array): Respon
   return { head, data, sent: 0, end, taking, over: Promise.withResolvers() };
 }
 
-/** @returns the only message of a request */
+/** Extracts the single message from a request body. */
 function messageOf(body: Uint8Array): Uint8Array {
   const length = body.length < PREFIX_BYTES ? -1 : new DataView(body.buffer, body.byteOffset).getUint32(1);
   if (length !== body.length - PREFIX_BYTES) {

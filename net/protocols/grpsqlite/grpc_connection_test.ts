@@ -19,16 +19,16 @@ import {
 
 const PREFACE = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
-/** The client's end of a connection, as frames. */
+/** The client side of a connection, which sends and receives raw frames. */
 class RawClient implements ByteStream {
-  /** Type and stream of all frames that came, and for data its length. */
+  /** The type, stream ID and payload length of every received frame. */
   readonly frames: [type: number, streamId: number, length: number][] = [];
   readonly memory = Object.assign(new ClientMemory(), {
     requests: { bytes: 0, bytesMax: 100_000 },
     unauthenticated: { bytes: 0, bytesMax: 100_000 },
   });
   readonly connection: GrpcConnection;
-  /** It reads what it is sent. */
+  /** Whether the client reads from the socket. If false, the server's writes block. */
   isReading = true;
   isClosed = false;
   #sent = new Uint8Array(PREFACE);
@@ -43,7 +43,7 @@ class RawClient implements ByteStream {
     return this.#sent.length;
   }
 
-  /** Resolves when everybody has done what there was to do. */
+  /** Sends the frames and waits for the server to process them. */
   async send(...frames: Uint8Array[]): Promise<void> {
     this.#sent = new Uint8Array([...this.#sent, ...frames.flatMap((frame) => [...frame])]);
     this.#wake();
@@ -114,7 +114,7 @@ Deno.test("GrpcConnection sends as much as the client takes, on each stream and 
   await client.send(encodeSettings([[Setting.windowBytes, 10]]), ...calls(3), encodeWindow(3, 20));
   const sent = () => [1, 3, 5].map((id) => client.dataOf(id));
   deepStrictEqual(sent(), [10, 30, 10]);
-  // Streams that are open take less, and then more again.
+  // Shrink and then grow the windows of open streams.
   await client.send(encodeSettings([[Setting.windowBytes, 0]]), encodeWindow(1, 5), encodeWindow(3, 5));
   deepStrictEqual(sent(), [10, 30, 10]);
   await client.send(encodeSettings([[Setting.windowBytes, 50]]));

@@ -1,7 +1,7 @@
 import { ERROR_CODES, type ErrorCode, toErrorRecord } from "../../../core/base/errors.ts";
 import { ProtobufError } from "./protobuf.ts";
 
-/** Those codes of gRPC that are used here: https://grpc.io/docs/guides/status-codes */
+/** The gRPC status codes that this server uses: https://grpc.io/docs/guides/status-codes */
 export const GrpcStatus = {
   ok: 0,
   unknown: 2,
@@ -17,7 +17,7 @@ export const GrpcStatus = {
   unauthenticated: 16,
 } as const;
 
-/** What a call ends with when it has no answer. Clients see the message of few calls, their logs those of all. */
+/** The error status of a failed call. The VFS logs every message but passes few of them to the application. */
 export class GrpcError extends Error {
   override name = "GrpcError";
 
@@ -34,7 +34,10 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   internal: GrpcStatus.internal,
 };
 
-/** For anything thrown while a call was served. By `failedPrecondition` a client means that another one has its database. */
+/**
+ * Converts any error to a gRPC status. Clients take `failedPrecondition` to mean that another client holds
+ * the database.
+ */
 export function toGrpcError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error;
   if (error instanceof ProtobufError) return new GrpcError(GrpcStatus.invalidArgument, error.message);

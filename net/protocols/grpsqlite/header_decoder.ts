@@ -2,7 +2,7 @@ import { MessageError } from "../../common/tcp/message_stream.ts";
 
 type Header = readonly [name: string, value: string];
 
-/** RFC 7541, appendix A. */
+/** The static table from RFC 7541, appendix A. */
 const STATIC: readonly Header[] = (
   ":authority|:method: GET|:method: POST|:path: /|:path: /index.html|:scheme: http|:scheme: https|" +
   ":status: 200|:status: 204|:status: 206|:status: 304|:status: 400|:status: 404|:status: 500|" +
@@ -19,8 +19,8 @@ const STATIC: readonly Header[] = (
 });
 
 /**
- * RFC 7541, appendix B: the length of each symbol's code, as a character that lies so far behind "0". The codes follow: they count up,
- * the shorter ones first, those of one length in the order of their symbols.
+ * The Huffman code length of each symbol (RFC 7541, appendix B), stored as a character offset from "0". The
+ * codes are canonical: they are assigned consecutively, ordered by length and then by symbol.
  */
 const CODE_LENGTHS = Array.from(
   "=GLLLLLLLHNLLNLLLLLLLLNLLLLLLLLL6::<=68;::8;8666555666666678?6<:=6777777777777777777777787" +
@@ -31,7 +31,7 @@ const CODE_LENGTHS = Array.from(
 const CODE_LENGTH_MAX = 30;
 const END_OF_STRING = 256;
 
-/** For each length of codes: the first code, and the symbols. */
+/** The first code and the symbols for each code length. */
 const CODES = Array.from({ length: CODE_LENGTH_MAX + 1 }, (_, length) => ({
   first: 0,
   symbols: CODE_LENGTHS.flatMap((each, symbol) => each === length && length > 0 ? [symbol] : []),
@@ -42,14 +42,20 @@ for (let length = 1; length <= CODE_LENGTH_MAX; length++) {
 }
 
 const TABLE_BYTES_MAX = 4_096;
-/** What an entry counts beside its text. */
+/** The per-entry overhead that counts toward the table size. */
 const ENTRY_BYTES = 32;
-/** One character for each byte, because the table counts bytes. What is read here is ASCII. */
+/**
+ * Decodes one character per byte, because the table size is measured in bytes. The headers that matter here
+ * are ASCII.
+ */
 const BYTES = new TextDecoder("latin1");
 
-/** The headers of one HTTP/2 connection (HPACK, RFC 7541). Each block may refer to those before it. */
+/**
+ * Decodes the headers of one HTTP/2 connection (HPACK, RFC 7541). It is stateful, because a block can refer
+ * to earlier ones.
+ */
 export class HeaderDecoder {
-  /** The newest first. */
+  /** The dynamic table, newest entry first. */
   readonly #table: Header[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;

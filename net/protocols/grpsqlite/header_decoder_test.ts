@@ -41,7 +41,7 @@ Deno.test("HeaderDecoder forgets what does not fit, and refuses what nobody may 
   const decoder = new HeaderDecoder();
   decode(decoder, "400161" + "0162"); // a: b
   deepStrictEqual(decode(decoder, "be"), [["a", "b"]]);
-  decode(decoder, "20"); // A table without room.
+  decode(decoder, "20"); // Set the table size to 0.
   for (
     const block of [
       "be",
@@ -57,7 +57,8 @@ Deno.test("HeaderDecoder forgets what does not fit, and refuses what nobody may 
   ) {
     throws(() => decode(decoder, block), MessageError, block);
   }
-  // The table counts bytes, so what is not ASCII does not shift it: an entry of 36 bytes, and no room for another one.
+  // Entry sizes count bytes, not characters. The first entry takes 36 bytes, which leaves no space for a
+  // second.
   const bytes = new HeaderDecoder();
   decode(bytes, "3f25" + "40016103f09f98" + "4001620163");
   throws(() => decode(bytes, "bf"), MessageError);

@@ -1,4 +1,4 @@
-/** Frames of HTTP/2, as far as a server of short calls meets them: https://www.rfc-editor.org/rfc/rfc9113 */
+/** The HTTP/2 frame types that a unary gRPC server encounters: https://www.rfc-editor.org/rfc/rfc9113 */
 export const FrameType = {
   data: 0,
   headers: 1,
@@ -17,9 +17,9 @@ export const Flag = { endStream: 1, acknowledges: 1, endHeaders: 4, padded: 8, h
 export const Setting = { streamsMax: 3, windowBytes: 4 } as const;
 
 export const HEAD_BYTES = 9;
-/** The largest frame, unless a setting allows more. */
+/** The default maximum frame payload size. */
 export const PAYLOAD_BYTES_MAX = 16_384;
-/** Of a connection, and of a stream unless a setting says otherwise. */
+/** The initial flow-control window of a connection, and the default for streams. */
 export const WINDOW_BYTES_DEFAULT = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 
@@ -42,7 +42,7 @@ export function encodeSettings(settings: readonly (readonly [number, number])[])
   return encodeFrame(FrameType.settings, 0, 0, new Uint8Array(payload.buffer));
 }
 
-/** The client may send so many bytes more. */
+/** Encodes a WINDOW_UPDATE that lets the client send `bytes` more bytes. */
 export function encodeWindow(streamId: number, bytes: number): Uint8Array {
   return encodeFrame(FrameType.window, 0, streamId, encodeUint32s(bytes));
 }
@@ -57,10 +57,13 @@ function encodeUint32s(...values: number[]): Uint8Array {
   return new Uint8Array(bytes.buffer);
 }
 
-/** Tells the client that its table of headers holds nothing. It wants to be told so after it has made the table smaller (RFC 7541, 4.2). */
+/**
+ * A dynamic table size update to 0. A client that has reduced the table size requires an update (RFC 7541,
+ * 4.2).
+ */
 const EMPTY_TABLE = 0x20;
 
-/** Names and values are spelled out, so the client has nothing to remember. */
+/** Encodes all headers as literals, without using the dynamic table. */
 export function encodeHeaderBlock(headers: readonly (readonly [string, string])[]): Uint8Array {
   const block = headers.flatMap(([name, value]) => [
     0,

@@ -4,22 +4,22 @@ import { MessageError, type MessageReader } from "../../common/tcp/message_strea
 import { HeaderDecoder } from "./header_decoder.ts";
 import { Flag, FrameType, HEAD_BYTES, PAYLOAD_BYTES_MAX, Setting } from "./http2_frame.ts";
 
-/** What a client has sent that the connection must know of. */
+/** An event decoded from the client's frames. */
 export type Http2Event =
   | {
     readonly kind: "call";
     readonly streamId: number;
     readonly path: string;
-    /** Undefined: it would be larger than a call may be. */
+    /** Undefined if the body exceeds the size limit. */
     readonly body: Uint8Array | undefined;
   }
-  /** To be acknowledged. */
+  /** Settings and pings must be acknowledged. */
   | { readonly kind: "settings"; readonly windowBytes: number | undefined }
   | { readonly kind: "ping"; readonly content: Uint8Array }
-  /** The client takes so many bytes more, on one stream or, with the id 0, on all together. */
+  /** The client accepts `bytes` more bytes on the stream, or on the whole connection if `streamId` is 0. */
   | { readonly kind: "window"; readonly streamId: number; readonly bytes: number }
   | { readonly kind: "reset"; readonly streamId: number }
-  /** Nothing is to be done: late data, priorities, a farewell, and what later versions may add. */
+  /** A frame that needs no action: late data, PRIORITY, GOAWAY or an unknown type. */
   | { readonly kind: "other" };
 
 interface Frame {
@@ -31,37 +31,43 @@ interface Frame {
 
 interface OpenCall {
   readonly path: string;
-  /** With room for more. Joined at once: frames may have one byte each, and kept apart they would take a hundred. */
+  /**
+   * A growable buffer. Frames are copied into it on arrival, because keeping many tiny frames would cost
+   * about 100 bytes each.
+   */
   body: Uint8Array;
   length: number;
 }
 
 const PREFACE = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-/** In front of a message: a flag for compression, and the length of the message. */
+/** Size of the gRPC message prefix: a compression flag and the message length. */
 export const PREFIX_BYTES = 5;
 const BODY_BYTES_MAX = LIMITS.requestBodyBytesMax + PREFIX_BYTES;
-/** Calls whose body has not arrived. Clients are told a lower number, which they may not know yet. */
+/**
+ * Maximum number of partially received calls. The advertised limit is lower, but a client may not have
+ * received it yet.
+ */
 const CALLS_MAX = 256;
-/** Headers in more frames than this are made to keep us busy: three of the largest hold all that is allowed. */
+/** Guards against CONTINUATION floods. The largest allowed header block fits in three full frames. */
 const CONTINUATIONS_MAX = 8;
 const NOTHING = new Uint8Array(0);
 const OTHER = { kind: "other" } as const;
 
-/** The client's side of an HTTP/2 connection, in any chunking, to calls and what is to be answered beside them. */
+/** Parses the bytes from an HTTP/2 client into calls and control events, regardless of chunk boundaries. */
 export class Http2Reader implements MessageReader<Http2Event> {
   #chunk: Uint8Array = NOTHING;
-  /** The preface first, then head and payload of each frame. */
+  /** The buffer being filled: first the preface, then each frame's header and payload in turn. */
   #part = new Uint8Array(PREFACE.length);
   #filled = 0;
   #head: Omit<Frame, "payload"> | undefined;
   #hasBegun = false;
   readonly #decoder = new HeaderDecoder();
-  /** Headers that go on in the next frame. */
+  /** An incomplete header block that continues in the next frame. */
   #block: Frame | undefined;
   #continuationCount = 0;
   readonly #calls = new Map<number, OpenCall>();
   lastStreamId = 0;
-  /** Bytes of bodies, which count against what the client may send. */
+  /** Body bytes received, which count against the connection's flow-control window. */
   bodyBytes = 0;
 
   get isMidMessage(): boolean {
@@ -76,7 +82,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     return this.#calls.size > 0;
   }
 
-  /** Bytes of calls that are not complete yet. */
+  /** The number of bytes buffered for incomplete calls. */
   get heldBytes(): number {
     let bytes = this.#block?.payload.length ?? 0;
     for (const { path, length } of this.#calls.values()) bytes += path.length + length;
@@ -97,7 +103,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     }
   }
 
-  /** The bytes that were expected, once they are there. */
+  /** Returns the expected preface, header or payload once it has fully arrived. */
   #nextPart(): Uint8Array | undefined {
     const taken = this.#chunk.subarray(0, this.#part.length - this.#filled);
     this.#part.set(taken, this.#filled);
@@ -185,7 +191,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     if (streamId > this.lastStreamId) {
       if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many calls at once");
       this.lastStreamId = streamId;
-      // Pages of other sites can make a browser send anything else here.
+      // Require the gRPC content type, because a web page can make a browser send other types cross-origin.
       const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
       const path = isGrpc ? headers.get(":path") ?? "" : "without content-type: application/grpc";
       this.#calls.set(streamId, { path, body: NOTHING, length: 0 });
@@ -197,7 +203,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     const { flags, streamId } = frame;
     this.bodyBytes += frame.payload.length;
     const call = this.#calls.get(streamId);
-    // It was refused or reset, and the client does not know yet.
+    // The stream was rejected or reset while this frame was in flight.
     if (call === undefined) return OTHER;
     const content = contentOf(frame);
     if (call.length + content.length > BODY_BYTES_MAX) {
@@ -227,7 +233,7 @@ function append(call: OpenCall, content: Uint8Array): void {
   call.length = length;
 }
 
-/** The payload of a frame without its padding and its priority. */
+/** Returns a frame's payload without the padding and priority fields. */
 function contentOf({ type, flags, payload }: Frame): Uint8Array {
   const isPadded = (flags & Flag.padded) !== 0;
   const start = (isPadded ? 1 : 0) + (type === FrameType.headers && (flags & Flag.hasPriority) !== 0 ? 5 : 0);

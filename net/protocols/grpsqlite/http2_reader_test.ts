@@ -20,7 +20,7 @@ const data = (streamId: number, content: Uint8Array, flags = 0): Uint8Array =>
 const path = (streamId: number, type = "application/grpc+proto"): Uint8Array =>
   encodeHeaders(streamId, encodeHeaderBlock([[":path", `/${streamId}`], ["content-type", type]]), false);
 
-/** @param size of the pieces in which the frames arrive */
+/** @param size the chunk size in which the bytes arrive */
 function read(reader: Http2Reader, size: number, ...frames: Uint8Array[]): Http2Event[] {
   const bytes = new Uint8Array(frames.flatMap((frame) => [...frame]));
   const events: Http2Event[] = [];
@@ -38,7 +38,7 @@ Deno.test("Http2Reader joins the parts of calls, in any chunking", () => {
     encodeSettings([[4, 70_000], [99, 1]]),
     encodeFrame(FrameType.settings, Flag.acknowledges, 0, new Uint8Array(0)),
     encodeWindow(0, 5),
-    // Padded, with a priority, and cut into two.
+    // A padded header block with a priority, split across two frames.
     encodeFrame(
       FrameType.headers,
       padded | hasPriority,

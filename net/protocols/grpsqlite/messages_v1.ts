@@ -1,4 +1,4 @@
-/** The first version of gRPSQLite's messages. Zero stands for no checksum, as in answers. */
+/** Messages of gRPSQLite protocol version 1. A checksum of zero means none; responses never include one. */
 import type { MessageOf } from "./protobuf.ts";
 
 export const SERVICE_V1 = "/grpc_vfs.Grpsqlite/";
@@ -50,5 +50,5 @@ export const CALLS_V1 = {
 
 export type RequestV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["request"]>;
 export type ResponseV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["answer"]>;
-/** One file of one client. */
+/** Identifies a client's file. */
 export type FileV1 = MessageOf<typeof FILE>;

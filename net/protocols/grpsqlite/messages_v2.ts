@@ -1,11 +1,11 @@
-/** The second version of gRPSQLite's messages, as far as a server with atomic commits is sent them. */
+/** The messages of gRPSQLite protocol version 2 that clients send to a server with atomic commits. */
 import type { MessageOf } from "./protobuf.ts";
 
 export const SERVICE_V2 = "/grpsqlite.v2.Grpsqlite/";
 
 const NOTHING = {} as const;
 const LEASE = { session: [1, "string"], lease: [2, "string"], database: [3, "string"] } as const;
-/** There is but one file: the database. */
+/** The database is the only file in this version. */
 const FILE = { file: [1, LEASE] } as const;
 
 export const CALLS_V2 = {

@@ -5,12 +5,16 @@ import { counterOf } from "./change_counter.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse } from "./page_writers.ts";
 
-/** Commits of one batch, each with another leader. A cluster that changes leaders more often than this has other problems. */
+/**
+ * Maximum attempts to commit one batch. Each retry follows a leader change, so more would indicate an
+ * unstable cluster.
+ */
 const COMMITS_MAX = 3;
 
 /**
- * A database that one client has mounted to write. The writer is lost with its leader; the mount then takes a new one from the next
- * leader, and goes on if nobody has written meanwhile. Otherwise it is lost: its client remembers pages that were changed.
+ * A database that one client has mounted for writing. A leader change ends the page writer, so the mount
+ * opens another on the new leader. If another client wrote in the meantime, the mount is lost, because its
+ * client's cached pages are stale.
  */
 export class Mount {
   readonly lease: string;
@@ -18,10 +22,10 @@ export class Mount {
   readonly #writers: Pick<PageWriters, "ask">;
   #writer: WriterResponse;
   #index: LogIndex;
-  /** What the client finds on page 1, and counts on from. */
+  /** The change counter that the client sees on page 1 and increments on commit. */
   #counter: number;
   #committing: Promise<unknown> = Promise.resolve();
-  /** The last request to the writer. They go one by one, so that the state of the writer is known. */
+  /** The most recent request to the writer. Requests are serialized so that the writer's state is always known. */
   #last: Promise<unknown> = Promise.resolve();
   #isLost = false;
 
@@ -38,7 +42,7 @@ export class Mount {
     this.#counter = writer.index % 2 ** 32;
   }
 
-  /** @throws NodeError `database_mounted` when another client has it */
+  /** @throws NodeError `database_mounted` if another client has mounted the database */
   static async open(
     request: Pick<WriterRequest, "database" | "holder" | "principal">,
     writers: Pick<PageWriters, "ask">,
@@ -54,24 +58,30 @@ export class Mount {
     return this.#writer.pageSize;
   }
 
-  /** Of the state that the client sees: its last commit. */
+  /** The log index that the client sees, which is the index of its last commit. */
   get index(): LogIndex {
     return this.#index;
   }
 
-  /** Waits for a commit that is under way: a client that gave up on it begins anew, and has to see what became of it. */
+  /**
+   * Returns the index after any pending commit finishes. A client that timed out on that commit must see its
+   * outcome.
+   */
   async settledIndex(): Promise<LogIndex> {
     await this.#committing;
     this.mustBeKept();
     return this.#index;
   }
 
-  /** To be shown on page 1. After 0 no commit can follow: the state is not the newest any more. */
+  /**
+   * Returns the change counter to show on page 1. An outdated index gets 0, so that a commit based on it is
+   * rejected.
+   */
   counterAt(index: LogIndex): number {
     return index === this.#index ? this.#counter : 0;
   }
 
-  /** Whether a transaction was made on the newest state. */
+  /** Whether the writes are based on the latest state. */
   isNextOf(writes: readonly FileWrite[]): boolean {
     return counterOf(writes) === (this.#counter + 1) % 2 ** 32;
   }
@@ -81,8 +91,8 @@ export class Mount {
   }
 
   /**
-   * @param base index of the page 1 that the client has
-   * @throws anything when the writes were not committed, or may not have been
+   * @param base the log index of the client's copy of page 1
+   * @throws if the writes were not committed or the outcome is unknown
    */
   commit(base: LogIndex, writes: readonly FileWrite[]): Promise<void> {
     const committed = this.#inTurn(() => this.#commit(base, writes));
@@ -109,7 +119,7 @@ export class Mount {
     }
   }
 
-  /** Keeps the mount for `pagesHoldMs`. After that, others may write. */
+  /** Extends the mount by `pagesHoldMs`. Once it expires, other clients can write. */
   renew(): Promise<void> {
     return this.#inTurn(async () => {
       this.mustBeKept();
@@ -126,7 +136,7 @@ export class Mount {
     if (this.#isLost) throw leaseLost();
   }
 
-  /** Where the leader cannot be told, the writer ends by itself. */
+  /** Releases the mount. If the leader is unreachable, the writer expires on its own. */
   close(): Promise<void> {
     return this.#inTurn(() => this.#giveUp());
   }
@@ -144,10 +154,9 @@ export class Mount {
   }
 
   /**
-   * Takes a new writer. The mount is lost if the database is not in the state that the client sees.
-   *
-   * @param logged a commit that the last leader had in its log; the new one knows whether it counts
-   * @returns the same if it does
+   * Opens a new writer. The mount is lost if the database no longer matches the state that the client sees.
+   * @param logged a commit that the previous leader had appended to its log
+   * @returns `logged` if the commit survived the leader change
    */
   async #recover(logged?: WriterResponse): Promise<WriterResponse | undefined> {
     this.mustBeKept();
@@ -159,7 +168,10 @@ export class Mount {
     throw leaseLost();
   }
 
-  /** Whoever looks after the cluster can end a mount for good: others shall write, or the database is dropped. */
+  /**
+   * Sends a request to the writer. The mount is permanently lost if an operator canceled it or dropped the
+   * database.
+   */
   async #ask(
     to: NodeId | "leader",
     kind: WriterCall,
@@ -184,7 +196,10 @@ export function leaseLost(): GrpcError {
   );
 }
 
-/** Whether the writer has refused the request, and goes on: another writer would refuse it as well. */
+/**
+ * Whether the writer is still open but rejected the request, so that retrying with a new writer would not
+ * help.
+ */
 function isRejected(error: unknown): boolean {
   return error instanceof NodeError && error.code !== "not_found" &&
     (error.code === "rate_limited" || ERROR_CODES[error.code].retry === "never");

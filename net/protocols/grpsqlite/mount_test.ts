@@ -9,11 +9,11 @@ type Step = readonly [kind: string, response: Partial<WriterResponse> | Error];
 const REQUEST = { database: "main", holder: "a test", principal: "" };
 const WRITES = [{ offset: 0, data: new Uint8Array(4_096) }];
 const LOST = new NodeError("not_leader", "The leader is gone");
-/** The mount begins at index 5, and the first leader logs its commit as entry 7 of term 2. */
+/** The mount starts at index 5, and the first leader logs its commit at index 7 in term 2. */
 const BEGUN: readonly Step[] = [["open", { member: 1, id: "a", index: 5, term: 1 }]];
 const LOGGED: readonly Step[] = [...BEGUN, ["commit", { index: 7, term: 2 }], ["settle", LOST]];
 
-/** Commits once over a leader that answers so, step by step. */
+/** Commits once against a fake leader that returns the scripted responses in order. */
 async function commitOver(steps: readonly Step[]): Promise<Mount> {
   const left = [...steps];
   const ask = (_to: unknown, kind: string): Promise<WriterResponse> => {
@@ -29,7 +29,7 @@ async function commitOver(steps: readonly Step[]): Promise<Mount> {
 
 Deno.test("Mount: the next leader knows whether a commit counts (promise 5)", async () => {
   equal((await commitOver([...LOGGED, ["open", { index: 7, term: 2 }]])).index, 7);
-  // It was lost, and is made again.
+  // The commit was lost, so the mount retries it.
   const again = [["commit", { index: 9, term: 3 }], ["settle", {}]] as const;
   equal((await commitOver([...LOGGED, ["open", { index: 5, term: 1 }], ...again])).index, 9);
 });

@@ -4,15 +4,15 @@ import type { Clock } from "../../../core/base/ports.ts";
 import type { Pages, PageView } from "../../../core/service/pages.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 
-/** What SQLite reads when it opens a file, before any transaction. */
+/** Size of the database header, which SQLite reads on open, before any transaction. */
 export const HEADER_BYTES = 100;
-/** SQLite reads no more at once: its largest page. */
+/** SQLite's largest read, equal to its maximum page size. */
 export const READ_BYTES_MAX = 65_536;
 
-/** One database at one moment, as bytes of a file. */
+/** Presents a database at a fixed log index as a file. */
 export class FileAtPointInTime {
   readonly #view: PageView;
-  /** Kept because each transaction begins with it. */
+  /** Cached because every transaction starts by reading page 1. */
   #firstPage: Promise<Uint8Array> | undefined;
   #readingCount = 0;
   #isClosed = false;
@@ -35,7 +35,7 @@ export class FileAtPointInTime {
     return this.#view.pageSize * this.#view.pageCount;
   }
 
-  /** Exactly `length` bytes; beyond the end they are zeros. */
+  /** Returns exactly `length` bytes, padded with zeros past the end of the file. */
   async read(offset: number, length: number): Promise<Uint8Array> {
     const { pageSize, pageCount } = this.#view;
     const into = new Uint8Array(length);
@@ -69,20 +69,21 @@ export class FileAtPointInTime {
     this.#closeView();
   }
 
-  /** Only after the last read: what is read from a closed view may be newer. */
+  /** Closes the view only if no read is in progress, because a closed view could return newer pages. */
   #closeView(): void {
     if (this.#readingCount === 0) this.#view.close();
   }
 }
 
 /**
- * What the transactions of one client see. The protocol does not tell when a transaction that reads ends, so each view stays open
- * until nothing has been read from it for a while. After that it can be opened again as long as the history reaches back to it.
+ * The read views of one client. The protocol does not signal the end of a read transaction, so a view stays
+ * open until it has been idle for a while. It can be reopened later if its index is still within the retained
+ * history.
  */
 export class OpenViews {
   readonly #node: Pages;
   readonly #clock: Pick<Clock, "nowMs">;
-  /** By database and index. Least recently used first. */
+  /** Keyed by database and index, least recently used first. */
   readonly #views = new Map<string, FileAtPointInTime>();
 
   constructor(node: Pages, clock: Pick<Clock, "nowMs">) {
@@ -90,7 +91,7 @@ export class OpenViews {
     this.#clock = clock;
   }
 
-  /** @param at undefined: now */
+  /** @param at the log index to read at; defaults to the latest */
   async open(database: string, at?: LogIndex): Promise<FileAtPointInTime> {
     const known = at === undefined ? undefined : this.#use(database, at);
     if (known !== undefined) return known;

@@ -12,11 +12,11 @@ const PAGES = "pages";
 const REQUEST = {
   kind: [1, "string"],
   database: [2, "string"],
-  /** Who mounts it, for the errors of others. */
+  /** Describes the mounting client in the errors that other clients receive. */
   holder: [3, "string"],
   /** The principal as JSON. */
   principal: [4, "string"],
-  /** The writer that the request is about. In `open`: the one that the new one replaces. */
+  /** The ID of the target writer. For `open`, the ID of the writer to replace. */
   id: [5, "string"],
   base: [6, "int"],
   writes: [7, [{ offset: [1, "int"], data: [2, "bytes"] }]],
@@ -32,22 +32,22 @@ const RESPONSE = {
 const EMPTY = decodeMessage(REQUEST, new Uint8Array(0));
 const NOTHING = decodeMessage(RESPONSE, new Uint8Array(0));
 
-/** `commit` is answered when the leader has logged the pages, `settle` when a majority has them. */
+/** `commit` returns once the leader has logged the pages, and `settle` once a majority has them. */
 export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
 export type WriterRequest = MessageOf<typeof REQUEST>;
-/** Bytes of the database file, whole pages. */
+/** One or more whole pages to write to the database file. */
 export type FileWrite = WriterRequest["writes"][number];
-/** Which member has the writer, and the entry of the newest commit, or of the one that was asked for. */
+/** Identifies the node that holds the writer, and the log entry of the requested or latest commit. */
 export type WriterResponse = MessageOf<typeof RESPONSE>;
 
 /**
- * Writers of mounted databases. A writer is at the leader and its client at any member, so members pass requests for it on, also to
- * themselves.
+ * Manages the writers of mounted databases. A writer lives on the leader but its client can connect to any
+ * node, so requests are forwarded when necessary.
  */
 export class PageWriters {
   readonly #node: Cluster;
   readonly #access: Access;
-  /** By an id that nobody can guess. */
+  /** Keyed by an unguessable ID. */
   readonly #writers = new Map<string, { readonly writer: PageWriter; committed?: Promise<unknown> }>();
 
   constructor(node: Cluster, access: Access) {
@@ -65,7 +65,8 @@ export class PageWriters {
     request: Partial<WriterRequest>,
     timeoutMs: Milliseconds,
   ): Promise<WriterResponse> {
-    // To put megabytes of pages into a message and take them out again would hold up everybody here.
+    // Skip serialization for local requests: encoding and decoding megabytes of pages would block the event
+    // loop.
     if (to === this.#node.nodeId) {
       return { ...NOTHING, ...await this.#respond({ ...EMPTY, ...request, kind }, timeoutMs) };
     }
@@ -90,7 +91,7 @@ export class PageWriters {
       throw new NodeError("not_found", "The database is not mounted any more; mount it again");
     }
     const { writer } = mount;
-    // Where the writer has ended, this throws the reason.
+    // If the writer has closed, this throws the reason.
     await writer.renew(LIMITS.pagesHoldMs);
     if (kind === "renew") return {};
     const pages = writes.flatMap((write) => pagesOf(write, writer.pageSize));
@@ -102,10 +103,10 @@ export class PageWriters {
   async #open(request: WriterRequest, timeoutMs: Milliseconds): Promise<WriterResponse> {
     const { database, holder, principal, id } = request;
     this.#writers.get(id)?.writer.close();
-    // Writers that have ended are kept as long as there is room: they know why, and their clients will ask.
+    // Keep closed writers until the table is full, so that their clients can find out why they were closed.
     if (this.#writers.size >= LIMITS.pagesClientsMax) this.#forgetEnded();
     const node = this.#access.nodeFor(JSON.parse(principal) as Principal);
-    // To mount a database makes it, but not again when it was dropped meanwhile.
+    // Mounting creates a missing database, but recovering a mount must not recreate one that was dropped.
     if (id !== "") (await node.openPages(database, undefined, timeoutMs)).close();
     const writer = await node.openPageWriter(database, { holder, holdMs: LIMITS.pagesHoldMs, timeoutMs });
     const newId = crypto.randomUUID();

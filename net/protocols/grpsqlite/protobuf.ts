@@ -1,17 +1,20 @@
-/** Messages of Protocol Buffers as plain data. Each is described by a table of its fields; fields beyond it are skipped. */
+/** A table-driven Protocol Buffers codec. Fields that are not in a message's table are skipped. */
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
 interface Scalars {
   readonly string: string;
   readonly bytes: Uint8Array;
   readonly bool: boolean;
-  /** Any integer type. Exact within the safe integers. */
+  /** Any integer type. Values outside the safe integer range lose precision. */
   readonly int: number;
-  /** An unsigned integer of 64 bits that has to be exact. */
+  /** An unsigned 64-bit integer that must be exact. */
   readonly uint64: bigint;
 }
 
-/** By name: the field's number and type. A table stands for a message, a table in an array for a repeated one. */
+/**
+ * Maps field names to their number and type. A nested table is a message, and a table in an array is a
+ * repeated message.
+ */
 export interface Fields {
   readonly [name: string]: readonly [number, keyof Scalars | Fields | readonly [Fields]];
 }
@@ -23,17 +26,20 @@ export type MessageOf<F extends Fields> = {
     : never;
 };
 
-/** The calls of a service: request and answer by name. */
+/** Maps the methods of a service to their request and response types. */
 export interface CallTable {
   readonly [name: string]: { readonly request: Fields; readonly answer: Fields };
 }
 
-/** The bytes are no such message. */
+/** Thrown when bytes do not decode as the expected message. */
 export class ProtobufError extends Error {
   override name = "ProtobufError";
 }
 
-/** 32,768 of the smallest pages fit into a request, each with four fields. More would hold up everybody here, for a stranger. */
+/**
+ * A request can hold 32,768 minimum-size pages with four fields each. The limit stops unauthenticated clients
+ * from blocking the event loop.
+ */
 const FIELDS_MAX = 150_000;
 
 const EMPTY = { string: "", bytes: new Uint8Array(0), bool: false, int: 0, uint64: 0n } as const;
@@ -91,7 +97,7 @@ function readScalar(reader: BinaryReader, type: keyof Scalars): Scalars[keyof Sc
   }
 }
 
-/** Fields that are left out have their empty value. */
+/** Omitted fields decode as their default value. */
 export function encodeMessage<F extends Fields>(fields: F, message: Partial<MessageOf<F>>): Uint8Array {
   const writer = new BinaryWriter();
   write(writer, fields, message);

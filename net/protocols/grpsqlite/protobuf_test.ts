@@ -11,7 +11,7 @@ Deno.test("decodeMessage() takes a request full of the smallest pages, and no en
   const writes = Array.from({ length: count }, (_, i) => ({ offset: i * data.length, data, checksum: 1n }));
   deepStrictEqual(decodeMessage(request, encodeMessage(request, { writes })).writes.length, count);
 
-  // Empty writes, and fields that nobody knows.
+  // Both empty writes and unknown fields count toward the limit.
   const empty = Uint8Array.of(5 * 8 + 2, 0);
   const unknown = Uint8Array.of(15 * 8, 0);
   for (const field of [empty, unknown]) {

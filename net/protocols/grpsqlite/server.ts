@@ -17,12 +17,12 @@ export interface PagesServerOptions {
   readonly clock: Clock;
   readonly events: EventSink;
   readonly limits: { readonly connectionCountMax: number };
-  /** Undefined: clients speak in clear. */
+  /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
   readonly memory?: ClientMemory;
 }
 
-/** Lets the VFS of gRPSQLite mount databases, with a bound on everything that it can make the node hold. */
+/** Serves databases to the gRPSQLite VFS, limiting the resources that each client can consume. */
 export class PagesServer {
   static readonly addressName = "pagesAddress";
   readonly port: number;

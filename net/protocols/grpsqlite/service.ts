@@ -11,7 +11,7 @@ import { CALLS_V2, SERVICE_V2 } from "./messages_v2.ts";
 import { PageWriters } from "./page_writers.ts";
 import { type CallTable, decodeMessage, encodeMessage, type MessageOf } from "./protobuf.ts";
 
-/** What answers the calls of a table. */
+/** The handlers for the methods in a call table. */
 export type Calls<T extends CallTable> = {
   [C in keyof T]: (
     request: MessageOf<T[C]["request"]>,
@@ -19,7 +19,7 @@ export type Calls<T extends CallTable> = {
   ) => Promise<Partial<MessageOf<T[C]["answer"]>>>;
 };
 
-/** Answers the calls of both versions. */
+/** Dispatches calls for both protocol versions. */
 export class Service {
   readonly #v1: CallsV1;
   readonly #v2: CallsV2;

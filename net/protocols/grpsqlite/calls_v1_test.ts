@@ -8,7 +8,7 @@ import { PageWriters } from "./page_writers.ts";
 
 const CALLER = { address: "here", isAdmitted: false };
 
-Deno.test("CallsV1 answers about files that are not there, ends and PRAGMAs as the VFS needs it", async () => {
+Deno.test("CallsV1 handles missing files, reads past the end and PRAGMAs as the VFS expects", async () => {
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock);

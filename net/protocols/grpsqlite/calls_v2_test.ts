@@ -66,7 +66,7 @@ class Program {
   }
 }
 
-Deno.test("a program that gives up on a commit reads what became of it (promise 5)", async () => {
+Deno.test("a client that abandons a commit sees its outcome on the next read (promise 5)", async () => {
   const program = await Program.open();
   const { cluster } = program;
   const first = changedPages(await cluster.finish(program.read()), "INSERT INTO t VALUES ('first')");
@@ -84,7 +84,7 @@ Deno.test("a program that gives up on a commit reads what became of it (promise 
   await program.mustHold("first", "second");
 });
 
-Deno.test("a commit that arrives after its program has given up on it, and the next one, do not mix", async () => {
+Deno.test("an abandoned commit that arrives late is not mixed with the next commit", async () => {
   const program = await Program.open();
   const { cluster } = program;
   const file = await cluster.finish(program.read());
@@ -99,7 +99,7 @@ Deno.test("a commit that arrives after its program has given up on it, and the n
   await program.mustHold("late", "again");
 });
 
-Deno.test("a read may fetch a mebibyte ahead, and ends where the file does", async () => {
+Deno.test("a read can prefetch 1 MiB and stops at the end of the file", async () => {
   const program = await Program.open();
   const { cluster } = program;
   const fill =

@@ -6,7 +6,7 @@ import { Client } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import { PageWriters } from "./page_writers.ts";
 
-Deno.test("ClientTable: a client that was known is gone with its token", async () => {
+Deno.test("ClientTable rejects an existing session after its token is revoked", async () => {
   const cluster = await NodeCluster.start(1);
   const { clock } = cluster.network;
   const access = openAccess(cluster.node(1), clock, "first");

@@ -109,7 +109,7 @@ const body = (streamId: number): Uint8Array =>
 const call = (streamId: number): Uint8Array => new Uint8Array([...begin(streamId), ...body(streamId)]);
 const calls = (count: number): Uint8Array[] => Array.from({ length: count }, (_, i) => call(2 * i + 1));
 
-Deno.test("GrpcConnection sends as much as the client takes, on each stream and on all", async () => {
+Deno.test("GrpcConnection respects stream and connection flow-control windows", async () => {
   const client = new RawClient(() => Promise.resolve(new Uint8Array(95)));
   await client.send(encodeSettings([[Setting.windowBytes, 10]]), ...calls(3), encodeWindow(3, 20));
   const sent = () => [1, 3, 5].map((id) => client.dataOf(id));
@@ -125,7 +125,7 @@ Deno.test("GrpcConnection sends as much as the client takes, on each stream and 
   client.close();
 });
 
-Deno.test("GrpcConnection: a client that takes no answers holds few of them, and not for long", async () => {
+Deno.test("GrpcConnection limits pending responses and times out a client that does not accept them", async () => {
   const client = new RawClient(() => Promise.resolve(new Uint8Array(1_000)));
   await client.send(encodeSettings([[Setting.windowBytes, 0]]), ...calls(100));
   equal(client.frames.filter(([type]) => type === FrameType.reset).length, 100 - 32);
@@ -137,7 +137,7 @@ Deno.test("GrpcConnection: a client that takes no answers holds few of them, and
   equal(client.memory.unauthenticated.bytes, 0);
 });
 
-Deno.test("GrpcConnection: from a client that reads nothing, no endless calls are taken", async () => {
+Deno.test("GrpcConnection stops accepting calls from a client that does not read", async () => {
   let count = 0;
   const client = new RawClient(() => Promise.resolve(new Uint8Array(count++)));
   await client.send();
@@ -148,7 +148,7 @@ Deno.test("GrpcConnection: from a client that reads nothing, no endless calls ar
   client.close();
 });
 
-Deno.test("GrpcConnection: calls that never end all at once leave nothing in the budget", async () => {
+Deno.test("GrpcConnection releases memory when calls continuously overlap", async () => {
   const client = new RawClient((_path, _message, caller) => {
     caller.isAdmitted = true;
     return Promise.resolve(new Uint8Array(1));
@@ -162,7 +162,7 @@ Deno.test("GrpcConnection: calls that never end all at once leave nothing in the
   client.close();
 });
 
-Deno.test("GrpcConnection: when it drains, what has begun is served, and what comes later is not", async () => {
+Deno.test("a draining GrpcConnection finishes started calls and ignores new ones", async () => {
   const paths: string[] = [];
   const client = new RawClient((path) => Promise.resolve(new Uint8Array(paths.push(path))));
   await client.send(begin(1, "/begun"));
@@ -174,14 +174,14 @@ Deno.test("GrpcConnection: when it drains, what has begun is served, and what co
   equal(client.isClosed, true);
 });
 
-Deno.test("GrpcConnection: errors fit into a frame, whatever they quote", async () => {
+Deno.test("GrpcConnection fits any error message into one frame", async () => {
   const client = new RawClient((path) => Promise.reject(new Error(`There is no ${path}\ud800`)));
   await client.send(begin(1, "é".repeat(8_000)), body(1));
   match(String(client.frames.at(-1)), new RegExp(`^${FrameType.headers},1,`));
   client.close();
 });
 
-Deno.test("headers begin with the size of their table: a client that has made it smaller waits for that", () => {
+Deno.test("a header block starts with a table size update, which clients require after shrinking the table", () => {
   const [first] = encodeHeaderBlock([[":status", "200"]]);
   equal(first, 0x20, "a table of no bytes (RFC 7541, 6.3)");
 });

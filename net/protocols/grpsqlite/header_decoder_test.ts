@@ -37,7 +37,7 @@ Deno.test("HeaderDecoder reads the examples of RFC 7541, C.3 and C.4", () => {
   }
 });
 
-Deno.test("HeaderDecoder forgets what does not fit, and refuses what nobody may send", () => {
+Deno.test("HeaderDecoder evicts entries that do not fit and rejects invalid blocks", () => {
   const decoder = new HeaderDecoder();
   decode(decoder, "400161" + "0162"); // a: b
   deepStrictEqual(decode(decoder, "be"), [["a", "b"]]);

@@ -31,7 +31,7 @@ function read(reader: Http2Reader, size: number, ...frames: Uint8Array[]): Http2
   return events;
 }
 
-Deno.test("Http2Reader joins the parts of calls, in any chunking", () => {
+Deno.test("Http2Reader reassembles calls regardless of chunk boundaries", () => {
   const block = path(1).subarray(9);
   const frames = [
     PREFACE,
@@ -78,7 +78,7 @@ Deno.test("Http2Reader joins the parts of calls, in any chunking", () => {
   }
 });
 
-Deno.test("Http2Reader refuses what would take too much memory, and what is not HTTP/2", () => {
+Deno.test("Http2Reader rejects oversized input and invalid HTTP/2", () => {
   const reader = new Http2Reader();
   const part = data(1, new Uint8Array(16_384));
   const parts = Array.from({ length: Math.ceil(LIMITS.requestBodyBytesMax / 16_384) + 1 }, () => part);

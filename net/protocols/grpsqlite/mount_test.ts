@@ -27,14 +27,14 @@ async function commitOver(steps: readonly Step[]): Promise<Mount> {
   return mount;
 }
 
-Deno.test("Mount: the next leader knows whether a commit counts (promise 5)", async () => {
+Deno.test("Mount learns the outcome of a commit from the next leader (promise 5)", async () => {
   equal((await commitOver([...LOGGED, ["open", { index: 7, term: 2 }]])).index, 7);
   // The commit was lost, so the mount retries it.
   const again = [["commit", { index: 9, term: 3 }], ["settle", {}]] as const;
   equal((await commitOver([...LOGGED, ["open", { index: 5, term: 1 }], ...again])).index, 9);
 });
 
-Deno.test("Mount: it is lost when somebody else has written", async () => {
+Deno.test("Mount is lost if another client has written", async () => {
   const lost = { status: GrpcStatus.failedPrecondition };
   for (const newest of [{ index: 7, term: 3 }, { index: 8, term: 2 }]) {
     await rejects(commitOver([...LOGGED, ["open", newest], ["close", {}]]), lost);
@@ -45,14 +45,14 @@ Deno.test("Mount: it is lost when somebody else has written", async () => {
   );
 });
 
-Deno.test("Mount: it does not come back when it was cancelled, or its database dropped", async () => {
+Deno.test("Mount does not recover after it is canceled or its database is dropped", async () => {
   for (const code of ["cancelled", "database_not_found"] as const) {
     const ended = new NodeError(code, "The mount ended");
     await rejects(commitOver([...BEGUN, ["commit", ended]]), { status: GrpcStatus.failedPrecondition });
   }
 });
 
-Deno.test("Mount: what is refused is not tried again", async () => {
+Deno.test("Mount does not retry a rejected commit", async () => {
   const rejection = new NodeError("database_full", "Too large");
   await rejects(commitOver([...BEGUN, ["commit", rejection]]), rejection);
 });

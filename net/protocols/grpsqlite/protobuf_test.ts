@@ -5,7 +5,7 @@ import { decodeMessage, encodeMessage, ProtobufError } from "./protobuf.ts";
 
 const { request } = CALLS_V1.AtomicWriteBatch;
 
-Deno.test("decodeMessage() takes a request full of the smallest pages, and no endless fields", () => {
+Deno.test("decodeMessage() accepts a full request of minimum-size pages but limits the number of fields", () => {
   const data = new Uint8Array(512);
   const count = Math.floor(LIMITS.requestBodyBytesMax / data.length);
   const writes = Array.from({ length: count }, (_, i) => ({ offset: i * data.length, data, checksum: 1n }));

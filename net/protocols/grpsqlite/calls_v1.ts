@@ -93,8 +93,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     await process.unmount(lease);
     throw new GrpcError(
       GrpcStatus.invalidArgument,
-      `Cannot mount ${database} to write: its pages have ${pageSize} bytes, and this version of the VFS writes pages of ` +
-        `${SECTOR_BYTES} only; use the second version`,
+      `Cannot mount ${database} for writing: its page size is ${pageSize} bytes, but version 1 of the VFS supports only ` +
+        `${SECTOR_BYTES}; use version 2`,
     );
   }
 
@@ -104,7 +104,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
       if (!mount.isLost) throw error;
     });
     if (mount?.isLost === false) return NOTHING;
-    throw new GrpcError(GrpcStatus.notFound, "The lease is lost");
+    throw new GrpcError(GrpcStatus.notFound, "The lease was lost");
   }
 
   async Read({ offset, length, timeMillis, checksum, ...file }: RequestV1<"Read">, caller: Caller) {
@@ -169,7 +169,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     if (process.temporary.write(data, offset)) return NOTHING;
     throw new GrpcError(
       GrpcStatus.resourceExhausted,
-      `Cannot write: temporary files of all clients take more than ${this.#space.bytesMax} bytes; use PRAGMA temp_store = memory`,
+      `Cannot write: temporary files exceed ${this.#space.bytesMax} bytes across all clients; use PRAGMA temp_store = memory`,
     );
   }
 
@@ -194,7 +194,9 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
 
   /** NOT_FOUND makes SQLite run the PRAGMA itself. It would treat any other response as the PRAGMA's result. */
   Pragma({ pragmaName }: RequestV1<"Pragma">): Promise<never> {
-    return Promise.reject(new GrpcError(GrpcStatus.notFound, `There is no PRAGMA ${pragmaName} here`));
+    return Promise.reject(
+      new GrpcError(GrpcStatus.notFound, `The server does not handle PRAGMA ${pragmaName}`),
+    );
   }
 }
 
@@ -211,8 +213,8 @@ function kindOf(file: FileV1): "database" | "journal" | "temporary" {
 function oneDatabase({ fileName, database }: FileV1): GrpcError {
   return new GrpcError(
     GrpcStatus.invalidArgument,
-    `Cannot use ${fileName} beside ${database}: with this version of the VFS a process can have one database open; use the ` +
-      "second version",
+    `Cannot open ${fileName} while ${database} is open: version 1 of the VFS supports one database per process; ` +
+      "use version 2",
   );
 }
 

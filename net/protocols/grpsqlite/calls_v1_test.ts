@@ -25,13 +25,13 @@ Deno.test("CallsV1 handles missing files, reads past the end and PRAGMAs as the 
   const size = await sizeOf("folder/main");
   deepStrictEqual(size, 8_192);
   const zeros = new Uint8Array(4_096);
-  deepStrictEqual(await read("folder/main", size), zeros, "a shorter answer would be a broken file");
+  deepStrictEqual(await read("folder/main", size), zeros, "a short read would look like a corrupt file");
   const page = await read("folder/main", 0);
   const known = BigInt(`0x${await xxhash3(page)}`);
   deepStrictEqual(
     await read("folder/main", 0, known),
     new Uint8Array(0),
-    "what a client has is not sent again",
+    "a page that the client has cached is not resent",
   );
   deepStrictEqual(await read("folder/main", 0, known + 1n), page);
   for (const missing of ["folder/main-journal", "folder/main-wal", ""]) {

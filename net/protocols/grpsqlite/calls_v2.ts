@@ -104,7 +104,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
         if (Buffer.compare(data, part) === 0) continue;
         throw new GrpcError(
           GrpcStatus.unavailable,
-          `Cannot commit to ${file.database}: the transaction was made on an older state; nothing was logged, try again`,
+          `Cannot commit to ${file.database}: the transaction is based on an older state; nothing was committed; try again`,
         );
       }
     }
@@ -127,7 +127,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
 
   /** The VFS forwards only PRAGMAs that are not built into SQLite. */
   Pragma({ name }: RequestV2<"Pragma">): Promise<never> {
-    return Promise.reject(new GrpcError(GrpcStatus.notFound, `There is no PRAGMA ${name}`));
+    return Promise.reject(new GrpcError(GrpcStatus.notFound, `Unknown PRAGMA ${name}`));
   }
 }
 
@@ -142,6 +142,6 @@ function indexOf(version: Uint8Array): LogIndex | undefined {
   if (Number.isSafeInteger(index) && index > 0) return index;
   throw new GrpcError(
     GrpcStatus.invalidArgument,
-    "Cannot read at that version: this server has given out no such one",
+    "Cannot read at the requested version: this server did not issue it",
   );
 }

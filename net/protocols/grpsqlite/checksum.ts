@@ -18,7 +18,7 @@ export async function requireIntact(
     if (checksum === 0n || await isChecksumOf(checksum, data)) continue;
     throw new GrpcError(
       GrpcStatus.invalidArgument,
-      "Cannot write: bytes have changed on their way; nothing was logged",
+      "Cannot write: checksum mismatch, the data was corrupted in transit; nothing was committed",
     );
   }
 }

@@ -65,8 +65,8 @@ export class ClientTable<C extends Client> {
     if (token === "" && !this.#access.isOpen) {
       throw new GrpcError(
         GrpcStatus.unauthenticated,
-        "Cannot open databases without a token: set GRPSQLITE_CLIENT_TOKEN, with the first version of the VFS " +
-          "GRPC_VFS_CLIENT_TOKEN",
+        "Cannot open databases without a token: set GRPSQLITE_CLIENT_TOKEN " +
+          "(GRPC_VFS_CLIENT_TOKEN for version 1 of the VFS)",
       );
     }
     return await this.#access.admit(token);

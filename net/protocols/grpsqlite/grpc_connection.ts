@@ -284,9 +284,9 @@ function responseOf(head: Uint8Array, data: Uint8Array, end: Uint8Array): Respon
 function messageOf(body: Uint8Array): Uint8Array {
   const length = body.length < PREFIX_BYTES ? -1 : new DataView(body.buffer, body.byteOffset).getUint32(1);
   if (length !== body.length - PREFIX_BYTES) {
-    throw new GrpcError(GrpcStatus.invalidArgument, "The request is not exactly one message");
+    throw new GrpcError(GrpcStatus.invalidArgument, "The request must contain exactly one message");
   }
-  if (body[0] !== 0) throw new GrpcError(GrpcStatus.unimplemented, "Compressed messages are not understood");
+  if (body[0] !== 0) throw new GrpcError(GrpcStatus.unimplemented, "Compressed messages are not supported");
   return body.subarray(PREFIX_BYTES);
 }
 
@@ -300,7 +300,7 @@ function withPrefix(message: Uint8Array): Uint8Array {
 function tooMuch(): GrpcError {
   return new GrpcError(
     GrpcStatus.resourceExhausted,
-    `The request has more than ${LIMITS.requestBodyBytesMax} bytes, or comes beside ${CALLS_MAX} others: change fewer pages ` +
-      "in one transaction",
+    `The request has more than ${LIMITS.requestBodyBytesMax} bytes, or ${CALLS_MAX} calls are already in progress; ` +
+      "change fewer pages per transaction",
   );
 }

@@ -183,5 +183,5 @@ Deno.test("GrpcConnection fits any error message into one frame", async () => {
 
 Deno.test("a header block starts with a table size update, which clients require after shrinking the table", () => {
   const [first] = encodeHeaderBlock([[":status", "200"]]);
-  equal(first, 0x20, "a table of no bytes (RFC 7541, 6.3)");
+  equal(first, 0x20, "table size 0 (RFC 7541, 6.3)");
 });

@@ -114,7 +114,7 @@ export class HeaderDecoder {
 
   #byte(): number {
     const byte = this.#block[this.#at++];
-    if (byte === undefined) throw broken("it ends inside a header");
+    if (byte === undefined) throw broken("a header is truncated");
     return byte;
   }
 
@@ -127,14 +127,14 @@ export class HeaderDecoder {
       value += (byte & 127) * scale;
       if (byte < 128) return value;
     }
-    throw broken("a number in it is too large");
+    throw broken("an integer is too large");
   }
 
   #string(): string {
     const isCoded = (this.#block[this.#at] ?? 0) >= 128;
     const length = this.#integer(7);
     const bytes = this.#block.subarray(this.#at, this.#at + length);
-    if (bytes.length < length) throw broken("it ends inside a text");
+    if (bytes.length < length) throw broken("a string is truncated");
     this.#at += length;
     return BYTES.decode(isCoded ? decodeText(bytes) : bytes);
   }
@@ -149,12 +149,14 @@ function decodeText(bytes: Uint8Array): Uint8Array {
     const { first, symbols } = CODES[length] ?? { first: 0, symbols: [] };
     const symbol = symbols[code - first];
     if (symbol === undefined && length < CODE_LENGTH_MAX) continue;
-    if (symbol === undefined || symbol === END_OF_STRING) throw broken("a text in it has no such code");
+    if (symbol === undefined || symbol === END_OF_STRING) {
+      throw broken("a string has an invalid Huffman code");
+    }
     text.push(symbol);
     code = length = 0;
   }
   // The last byte is padded with ones.
-  if (length > 7 || code !== 2 ** length - 1) throw broken("a text in it ends inside a code");
+  if (length > 7 || code !== 2 ** length - 1) throw broken("a string has invalid Huffman padding");
   return Uint8Array.from(text);
 }
 

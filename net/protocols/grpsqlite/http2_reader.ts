@@ -126,7 +126,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     }
     if (!this.#hasBegun) {
       if (part.some((byte, i) => byte !== PREFACE[i])) {
-        throw rejected("it does not begin as HTTP/2 without TLS does");
+        throw rejected("it does not begin with the HTTP/2 connection preface");
       }
       this.#hasBegun = true;
       this.#expect(HEAD_BYTES);
@@ -189,7 +189,7 @@ export class Http2Reader implements MessageReader<Http2Event> {
     this.#continuationCount = 0;
     const headers = this.#decoder.decode(payload);
     if (streamId > this.lastStreamId) {
-      if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many calls at once");
+      if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many concurrent calls");
       this.lastStreamId = streamId;
       // Require the gRPC content type, because a web page can make a browser send other types cross-origin.
       const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;

@@ -42,7 +42,7 @@ export class FileAtPointInTime {
     const first = Math.floor(offset / pageSize) + 1;
     const last = Math.min(Math.ceil((offset + length) / pageSize), pageCount);
     if (this.#isClosed) {
-      throw new GrpcError(GrpcStatus.unavailable, "Too many transactions at once; try again");
+      throw new GrpcError(GrpcStatus.unavailable, "Too many concurrent transactions; try again");
     }
     if (last < first) return into;
     this.#readingCount++;
@@ -144,5 +144,5 @@ function keyOf(database: string, index: LogIndex): string {
 /** @throws GrpcError */
 export function mustBeRange(offset: number, length: number, lengthMax = READ_BYTES_MAX): void {
   if (offset >= 0 && length >= 0 && length <= lengthMax && Number.isSafeInteger(offset + length)) return;
-  throw new GrpcError(GrpcStatus.invalidArgument, `Cannot use ${length} bytes at ${offset}`);
+  throw new GrpcError(GrpcStatus.invalidArgument, `Invalid range: ${length} bytes at offset ${offset}`);
 }

@@ -124,7 +124,7 @@ function pagesOf({ offset, data }: FileWrite, pageSize: number): Parameters<Page
   if (offset < 0 || offset % pageSize !== 0 || data.length % pageSize !== 0) {
     throw new NodeError(
       "bad_request",
-      `Cannot write ${data.length} bytes at ${offset}: pages have ${pageSize} bytes, and only whole ones are written`,
+      `Cannot write ${data.length} bytes at ${offset}: writes must cover whole pages of ${pageSize} bytes`,
     );
   }
   return Array.from({ length: data.length / pageSize }, (_, i) => ({

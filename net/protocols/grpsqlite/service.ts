@@ -65,5 +65,5 @@ async function handleCall<T extends CallTable>(
 }
 
 function noCall(name: string): GrpcError {
-  return new GrpcError(GrpcStatus.unimplemented, `There is no call ${name}`);
+  return new GrpcError(GrpcStatus.unimplemented, `Unknown method ${name}`);
 }

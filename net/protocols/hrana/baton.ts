@@ -1,12 +1,12 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { NodeId } from "../../../core/base/ids.ts";
 
-/** What a client shows to go on with a stream: good for one request, which gives the next one. */
+/** A single-use token that a client presents to continue a stream. Each response carries the next baton. */
 export interface Baton {
-  /** The member that holds the stream. */
+  /** The node that holds the stream. */
   readonly member: NodeId;
   readonly stream: number;
-  /** Counts the requests of the stream. */
+  /** The number of the request within the stream. */
   readonly sequence: number;
   readonly isInTransaction: boolean;
 }
@@ -14,8 +14,8 @@ export interface Baton {
 const MAC_CHARACTERS = 22;
 
 /**
- * Signs batons with a key that only this process has, and for one owner: nobody can guess their way into the stream of somebody else,
- * nor use a baton that was found in a log.
+ * Signs batons with a per-process key and binds them to an owner. A client cannot forge a baton for another
+ * client's stream or use one found in a log file.
  */
 export class BatonSigner {
   readonly #key: Uint8Array;
@@ -29,7 +29,7 @@ export class BatonSigner {
     return `${text}.${this.#mac(`${text} ${owner}`)}`;
   }
 
-  /** Undefined for a baton that this process has not signed for that owner. */
+  /** Returns undefined unless this process signed the baton for `owner`. */
   verify(text: string, owner: string): Baton | undefined {
     const baton = readBaton(text);
     if (baton === undefined) return undefined;
@@ -47,7 +47,7 @@ export class BatonSigner {
   }
 }
 
-/** What a baton says, whoever signed it: enough to pass it on. */
+/** Parses a baton without verifying its signature, which is sufficient for routing. */
 export function readBaton(text: string): Baton | undefined {
   const match = /^(\d{1,15})\.(\d{1,15})\.(\d{1,15})\.([01])\.[\w-]{22}$/.exec(text);
   if (match === null) return undefined;
@@ -62,7 +62,10 @@ export function readBaton(text: string): Baton | undefined {
 
 const RESPONSE_HEAD_BYTES = 200;
 
-/** The baton that an answer begins with, which may be long; undefined where the stream is closed or there is none. */
+/**
+ * Extracts the baton from the start of a response without parsing the rest. Returns undefined if there is
+ * none, as for a closed stream.
+ */
 export function batonOf(response: Uint8Array): string | undefined {
   const head = new TextDecoder().decode(response.subarray(0, RESPONSE_HEAD_BYTES));
   return /^\{"baton":"([^"]*)"/.exec(head)?.[1];

@@ -1,13 +1,19 @@
 import { type ErrorRecord, fromErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
 import { type ErrorBody, toErrorBody } from "../../common/error_body.ts";
 
-/** As libSQL's clients read it: `code` is what programs compare. `error` is that of the HTTP API, for walraft's own client. */
+/**
+ * An error in libSQL's format, where applications compare `code`. The extra `error` field holds the HTTP API
+ * error for walraft's client.
+ */
 export interface HranaError extends ErrorBody {
   readonly message: string;
   readonly code: string;
 }
 
-/** SQLite's names of its primary result codes (https://sqlite.org/rescode.html), and of two that programs act on. */
+/**
+ * Names of SQLite's primary result codes (https://sqlite.org/rescode.html) and of two extended codes that
+ * applications rely on.
+ */
 const SQLITE_NAMES: Readonly<Record<number, string>> = {
   1: "SQLITE_ERROR",
   2: "SQLITE_INTERNAL",
@@ -34,21 +40,24 @@ const SQLITE_NAMES: Readonly<Record<number, string>> = {
   2067: "SQLITE_CONSTRAINT_UNIQUE",
 };
 
-/** What walraft puts in front of SQLite's own words; libSQL's server has other words there, which programs may look for. */
+/**
+ * The prefix that walraft adds to SQLite's messages. It is replaced with libSQL's prefix, which applications
+ * may match on.
+ */
 const SQL_MESSAGE_PREFIX = /^Cannot run the statement: /;
 
 export function toHranaError(error: unknown): HranaError {
   return error instanceof HranaFailure ? error.error : hranaErrorOf(toErrorRecord(error));
 }
 
-/** An error that another member has worded already. */
+/** Wraps an error that another node has already converted to Hrana format. */
 export class HranaFailure extends Error {
   constructor(readonly error: HranaError) {
     super(error.message);
   }
 }
 
-/** Codes of SQLite by their names; the others are those of the HTTP API, in capitals. */
+/** Converts an error, using SQLite's code name if there is one and the uppercased HTTP API code otherwise. */
 export function hranaErrorOf(record: ErrorRecord): HranaError {
   const { code, message, details } = record;
   const { sqlite_code: sqliteCode = 0 } = details;

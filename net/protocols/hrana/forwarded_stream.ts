@@ -8,7 +8,10 @@ import { joinJson, type Json, type Stream } from "./stream.ts";
 
 const LINE_END = 10;
 
-/** The stream of a WebSocket that has left this member for the leader. It is asked there like the stream of a client over HTTP. */
+/**
+ * A WebSocket stream that runs on the leader instead of this node. Its requests are forwarded with a baton,
+ * as for an HTTP client.
+ */
 export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "close"> {
   readonly #service: Pick<HranaService, "answer">;
   readonly #client: { readonly database: string; readonly principal: Principal };

@@ -29,16 +29,22 @@ import type { Principal } from "../../common/principal.ts";
 import { ReceivedMessages } from "./received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";
 
-/** A client joins its paths to the URL it is given: that of a database, or the root, which is `main`. */
+/**
+ * Clients append these endpoints to their base URL, which is either a database URL or the root (the `main`
+ * database).
+ */
 const PATH =
   /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
-/** What comes of the URL of a database without its last slash. The API's own paths of databases named `v2` are others. */
+/**
+ * The paths that result when a database URL lacks its trailing slash. They do not collide with API routes for
+ * a database named `v2`.
+ */
 const PATH_WITHOUT_SLASH = /^\/v1\/databases\/(?:v[23]|v3-protobuf)\/(?:pipeline|cursor)$/;
-/** The URL itself: for WebSockets, and for `POST` with statements in plain JSON. */
+/** The base URL, which accepts WebSocket upgrades and `POST` requests with statements in plain JSON. */
 const BASE_PATH = /^\/(?:v1\/databases\/([^/]+)\/?)?$/;
 const DATABASE_DEFAULT = "main";
 
-/** libSQL's protocol over HTTP, on the port of the API. */
+/** Serves libSQL's Hrana protocol over HTTP, on the API port. */
 export class HranaHttp implements HttpExtension {
   readonly name = "hrana";
   readonly #service: HranaService;
@@ -46,7 +52,7 @@ export class HranaHttp implements HttpExtension {
 
   constructor(service: HranaService, version: string) {
     this.#service = service;
-    // DBeaver's driver wants a name, a version and more.
+    // DBeaver's driver expects a name, a version and some trailing text.
     const body = [`walraft ${version} speaks libSQL's protocol\n`];
     this.#greeting = { status: 200, headers: [TEXT_HEADER], body };
   }
@@ -126,14 +132,14 @@ export class HranaHttp implements HttpExtension {
   }
 }
 
-/** Of the endpoints whose bodies are in Protocol Buffers. */
+/** Decoders for the endpoints that use Protocol Buffers. */
 const PROTOBUF_REQUESTS: Readonly<Record<string, (bytes: Uint8Array) => unknown>> = {
   "v3-protobuf/pipeline": readPipeline,
   "v3-protobuf/cursor": readCursor,
 };
 const PROTOBUF = "application/x-protobuf";
 
-/** Pages can name this type only after asking, as they can that of JSON. */
+/** Requires the protobuf content type. Like JSON, it forces a CORS preflight for requests from web pages. */
 function readProtobuf(
   request: HttpRequest,
   space: BodySpace,
@@ -172,7 +178,10 @@ function toMessage(endpoint: string, body: unknown): Request {
   return { kind: "pipeline", request: validate(PipelineRequest, body) };
 }
 
-/** Clients look for `message` and `code` at the top, and take the stream for lost. */
+/**
+ * Builds an error response. Clients expect `message` and `code` at the top level, and treat the stream as
+ * lost.
+ */
 function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
   const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;
   return { status, headers: [JSON_HEADER], body: utf8([JSON.stringify(toBody(toHranaError(error)))]) };
@@ -180,7 +189,10 @@ function failure(error: unknown, toBody: (error: HranaError) => object = (same) 
 
 const UTF8 = new TextEncoder();
 
-/** Strings of a body must be ASCII; these may hold names and messages. */
+/**
+ * Encodes string parts as UTF-8. The HTTP layer accepts only ASCII strings, but names and messages may
+ * contain any character.
+ */
 function utf8(parts: readonly (string | Uint8Array)[]): Uint8Array[] {
   return parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
 }

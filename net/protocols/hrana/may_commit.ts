@@ -2,8 +2,7 @@ import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import type { StreamRequest } from "./messages.ts";
 
 /**
- * Whether requests whose answer never came may have committed something.
- *
+ * Whether requests that received no response may have committed a write.
  * @param isInTransaction see `Stream.isInTransaction`
  */
 export function mayCommit(requests: readonly StreamRequest[], isInTransaction: boolean): boolean {
@@ -13,7 +12,8 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
     for (const { sql, sql_id: id } of textsOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
-      // Stored earlier, where the stream is: no such text ends the transaction.
+      // The SQL was stored earlier, on the node that holds the stream. It may write, but it cannot end an
+      // open transaction.
       if (text === undefined && !isInside) return true;
       for (const { kind, keyword } of statementsOf(text ?? "")) {
         if (kind === "commit") return true;
@@ -27,8 +27,8 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
 }
 
 /**
- * Whether any member can answer them as well as the leader: they are queries, calls, which go on to the leader where they have to, or
- * begin a transaction that only reads.
+ * Whether any node can serve the requests. This is true if they begin a read-only transaction, or contain
+ * only queries and procedure calls (which are forwarded to the leader when necessary).
  */
 export function onlyReads(requests: readonly StreamRequest[]): boolean {
   const texts = requests.flatMap(textsOf);
@@ -38,12 +38,12 @@ export function onlyReads(requests: readonly StreamRequest[]): boolean {
     !requests.some(({ type }) => type === "store_sql");
 }
 
-/** A PRAGMA may change something. */
+/** Whether the statement is read-only. PRAGMAs are excluded because some of them write. */
 export function isQuery({ kind, keyword }: StatementText): boolean {
   return kind === "read" && keyword !== "PRAGMA";
 }
 
-/** Whether running it may end a transaction, so that what comes after it commits by itself. */
+/** Whether `sql` may end a transaction, so that later statements would run in autocommit mode. */
 export function endsTransaction(sql: string): boolean {
   return statementsOf(sql).some(({ kind }) => kind === "commit" || kind === "rollback");
 }

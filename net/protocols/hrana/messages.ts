@@ -1,6 +1,7 @@
 /**
- * What libSQL's clients ask, in Hrana versions 1 to 3 as JSON (https://github.com/tursodatabase/libsql/tree/main/docs). Fields that
- * are not known are ignored, as the protocol wants it.
+ * Schemas for JSON requests in Hrana versions 1 to 3
+ * (https://github.com/tursodatabase/libsql/tree/main/docs). Unknown fields are ignored, as the protocol
+ * requires.
  */
 import { z } from "zod";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -11,7 +12,10 @@ const sqlId = z.int32();
 const optional = <T extends z.ZodType>(schema: T) =>
   schema.nullish().transform((value) => value ?? undefined);
 
-/** The reader of bodies tells `3.0` from `3`, and gives long integers as bigint: JavaScript writes 1e20 with all its digits. */
+/**
+ * Normalizes a float. The body parser returns `3.0` as a RealLiteral and large integers as bigints, and
+ * JavaScript serializes 1e20 as an integer.
+ */
 const toNumber = (value: unknown): unknown => {
   if (value instanceof RealLiteral) return value.value;
   return typeof value === "bigint" ? Number(value) : value;
@@ -44,7 +48,7 @@ export const Stmt = z.object({
 });
 export type Stmt = z.output<typeof Stmt>;
 
-/** On earlier steps of a batch. */
+/** A condition on the earlier steps of a batch. */
 export type Condition =
   | { readonly type: "ok" | "error"; readonly step: number }
   | { readonly type: "not"; readonly cond: Condition }
@@ -93,7 +97,7 @@ export const PipelineRequest = z.object({
 export type PipelineRequest = z.output<typeof PipelineRequest>;
 
 export const CursorRequest = z.object({ baton: optional(z.string()), batch: Batch });
-/** One statement of `StatementsRequest`, in the form of the others. */
+/** Converts one statement of a `StatementsRequest` to the shape of `Stmt`. */
 function toStmt(statement: unknown): unknown {
   if (typeof statement === "string") return { sql: statement };
   const { q, params } = Object(statement) as { readonly q?: unknown; readonly params?: unknown };
@@ -108,14 +112,14 @@ function toValue(value: unknown): unknown {
   if (value === null) return { type: "null" };
   if (typeof value === "string") return { type: "text", value };
   if (typeof value === "boolean") return { type: "integer", value: value ? "1" : "0" };
-  // As SQLite does with digits that are too many for an integer.
+  // As in SQLite, an integer that overflows 64 bits becomes a float.
   if (typeof value === "bigint" && !fitsInt64(value)) return { type: "float", value };
   if (typeof value === "bigint" || Number.isInteger(value)) return { type: "integer", value: String(value) };
   if (typeof value === "number" || value instanceof RealLiteral) return { type: "float", value };
   return { type: "blob", ...Object(value) };
 }
 
-/** What libSQL's server took before this protocol, and DBeaver's driver sends: `POST /`, with values in plain JSON. */
+/** libSQL's legacy `POST /` request, with values in plain JSON. DBeaver's driver still uses it. */
 export const StatementsRequest = z.object({
   statements: z.array(z.preprocess(toStmt, Stmt)).min(1).max(LIMITS.statementsPerBatchMax),
 });

@@ -1,12 +1,13 @@
 /**
- * What clients ask in Protocol Buffers, as the objects that the same requests are in JSON: `messages.ts` checks both. The numbers of
- * the fields are those of HRANA_3_SPEC.md in https://github.com/tursodatabase/libsql/tree/main/docs.
+ * Decodes Protocol Buffers requests to the same objects as their JSON equivalents, so that `messages.ts`
+ * validates both. Field numbers come from HRANA_3_SPEC.md in
+ * https://github.com/tursodatabase/libsql/tree/main/docs.
  */
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { NodeError } from "../../../core/base/errors.ts";
 import { checkDepth, ValueBudget } from "../../server/api/json_body.ts";
 
-/** The bytes of one message, and how much it may still have. */
+/** The input being decoded, with its remaining value budget and current nesting depth. */
 interface Source {
   readonly bytes: BinaryReader;
   readonly budget: ValueBudget;
@@ -16,14 +17,17 @@ interface Source {
 type Json = Readonly<Record<string, unknown>>;
 /** Reads one field. */
 type Read = (source: Source) => unknown;
-/** By their numbers: name, reader, and whether there may be many. */
+/** Maps a field number to its name, its reader and whether it is a repeated field. */
 type Fields = Readonly<Record<number, readonly [name: string, read: Read, isList?: "list"]>>;
 
 const text: Read = ({ bytes }) => bytes.string();
 const int: Read = ({ bytes }) => bytes.int32();
 const bool: Read = ({ bytes }) => bytes.bool();
 
-/** @param defaults what fields are that were left out because they are 0 or empty; others are missing */
+/**
+ * @param defaults values for fields that the encoding omits when they are 0 or empty; other absent fields
+ * stay undefined
+ */
 function message(fields: Fields, defaults: Json = {}): Read {
   return (source) => {
     const { bytes } = source;
@@ -50,7 +54,7 @@ function readFields({ bytes, budget, depth }: Source, end: number, fields: Field
   return found;
 }
 
-/** One of several: `{ type, … }` in JSON, and a field for each type here. */
+/** Reads a `oneof`, which has one field per variant, as `{ type, … }`. */
 function choice(types: Readonly<Record<number, readonly [type: string, read: Read]>>): Read {
   const fields = Object.fromEntries(
     Object.entries(types).map(([number, [type, read]]) => [number, ["chosen", typed(type, read)] as const]),
@@ -63,7 +67,7 @@ function typed(type: string, read: Read): Read {
   return (source) => ({ type, ...read(source) as Json });
 }
 
-/** A field alone, under its name in JSON. */
+/** Wraps a single value in an object under its JSON name. */
 function named(name: string, read: Read): Read {
   return (source) => ({ [name]: read(source) });
 }
@@ -114,7 +118,7 @@ const STREAM = { stream_id: 0 };
 const onStream = (fields: Fields = {}): Read => message({ 1: ["stream_id", int], ...fields }, STREAM);
 const SQL_OR_ID_OF_STREAM = onStream({ 2: ["sql", text], 3: ["sql_id", int] });
 const CURSOR = { cursor_id: 0 };
-/** Of a WebSocket, by the numbers of their fields. */
+/** The WebSocket request types, with their field numbers. */
 const SOCKET_REQUESTS: readonly (readonly [number, string, Read])[] = [
   [2, "open_stream", onStream()],
   [3, "close_stream", onStream()],
@@ -149,17 +153,17 @@ const SOCKET_MESSAGE: Fields = {
   ],
 };
 
-/** The body of a pipeline. @throws NodeError bad_request, body_too_large */
+/** Decodes a pipeline request. @throws NodeError bad_request, body_too_large */
 export function readPipeline(bytes: Uint8Array): Json {
   return readWhole(bytes, { 1: ["baton", text], 2: ["requests", STREAM_REQUEST, "list"] });
 }
 
-/** The body of a cursor. @throws NodeError bad_request, body_too_large */
+/** Decodes a cursor request. @throws NodeError bad_request, body_too_large */
 export function readCursor(bytes: Uint8Array): Json {
   return readWhole(bytes, { 1: ["baton", text], 2: ["batch", BATCH] });
 }
 
-/** A message of a WebSocket. @throws NodeError bad_request, body_too_large */
+/** Decodes a WebSocket message. @throws NodeError bad_request, body_too_large */
 export function readSocketMessage(bytes: Uint8Array): unknown {
   return readWhole(bytes, SOCKET_MESSAGE).message;
 }

@@ -7,7 +7,7 @@ import { readCursor, readPipeline, readSocketMessage } from "./protobuf_requests
 
 const isBadRequest = (error: unknown): boolean => error instanceof NodeError && error.code === "bad_request";
 
-/** A message as the only field of another one. */
+/** Wraps `content` as the only field of an outer message. */
 function inside(field: number, content: Uint8Array): Uint8Array {
   return new BinaryWriter().tag(field, WireType.LengthDelimited).bytes(content).finish();
 }
@@ -26,7 +26,7 @@ Deno.test("what is left out of a request is 0 or empty, and unknown fields are p
 });
 
 Deno.test("bytes that are no request are refused, never anything else", () => {
-  // A text that is longer than the body, and one that is longer than its message.
+  // One string overruns the body, and the other overruns its enclosing message.
   for (const bytes of [[10, 200, 1, 65], [18, 2, 18, 9, 1, 1, 1]]) {
     throws(() => readPipeline(Uint8Array.from(bytes)), isBadRequest);
   }

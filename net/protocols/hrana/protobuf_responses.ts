@@ -1,4 +1,7 @@
-/** Answers in Protocol Buffers, made of those in JSON: so they are the same, and may come from a member that knows JSON only. */
+/**
+ * Transcodes JSON responses to Protocol Buffers. This keeps the formats consistent and works for responses
+ * from nodes that support only JSON.
+ */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { HranaError } from "./errors.ts";
 import type { Value } from "./messages.ts";
@@ -15,7 +18,7 @@ interface Outcome {
 
 interface StmtResult extends Outcome {
   readonly cols: readonly Column[];
-  /** Place in the lists of `WrittenRows`; an array when there are none. */
+  /** An index into `WrittenRows.lists`, or an empty array if there are no rows. */
   readonly rows: number | readonly [];
 }
 
@@ -65,7 +68,7 @@ type SocketResponse =
   | { readonly type: "response_ok"; readonly request_id: number; readonly response: Response }
   | { readonly type: "response_error"; readonly request_id: number; readonly error: HranaError };
 
-/** The numbers of their fields differ between HTTP and WebSockets. */
+/** Field numbers of the response types, which differ between HTTP and WebSockets. */
 const HTTP_RESPONSES: Readonly<Record<string, number>> = {
   close: 1,
   execute: 2,
@@ -91,9 +94,9 @@ const SOCKET_RESPONSES: Readonly<Record<string, number>> = {
   get_autocommit: 13,
 };
 
-/** JSON whose rows are written already, as an answer may have a million of them. */
+/** A JSON response whose rows were transcoded separately, because there may be too many to parse in one step. */
 interface WrittenRows {
-  /** With a number where each list of rows was. */
+  /** The response with each row list replaced by its index in `lists`. */
   readonly json: string;
   readonly lists: readonly (readonly Uint8Array[])[];
 }
@@ -173,7 +176,7 @@ class ResultWriter {
     }
   }
 
-  /** @param field of the count; that of the row's id follows */
+  /** @param field the field number of the row count; the rowid uses the next number */
   #outcome(field: number, { affected_row_count: count, last_insert_rowid: rowid }: Outcome): void {
     this.number(field, count);
     if (rowid !== null) this.#out.tag(field + 1, WireType.Varint).sint64(rowid);
@@ -188,7 +191,7 @@ class ResultWriter {
     });
   }
 
-  /** Steps that have one, by their numbers. */
+  /** Writes the non-null items as a map keyed by step number. */
   #bySteps<T>(field: number, list: readonly (T | null)[], write: (item: T) => void): void {
     list.forEach((item, step) => {
       if (item === null) return;
@@ -249,9 +252,12 @@ class ResultWriter {
   }
 }
 
-/** JSON that is read in one turn of this thread, which also sends heartbeats: some milliseconds. */
+/**
+ * The amount of JSON to parse before yielding. It takes a few milliseconds, so Raft heartbeats on this thread
+ * are not delayed.
+ */
 const TURN_LENGTH = 64 * 1024;
-// None of these can be part of a value: quotes in a text are written with a backslash.
+// These markers cannot occur inside a value, because quotes in JSON strings are escaped.
 const ROWS_BEGIN = '"rows":[[{"type":"';
 const ROW_END = '}],[{"type":"';
 const ROWS_END = '}]],"affected_row_count":';
@@ -303,7 +309,10 @@ export async function writePipelineResponse(text: string): Promise<Uint8Array> {
   return writer.finish();
 }
 
-/** @param lines the head, and an entry each; here, each has its length before it */
+/**
+ * Encodes a cursor response as length-prefixed messages. `lines` holds the header followed by one entry per
+ * line.
+ */
 export async function writeCursorResponse(lines: readonly string[]): Promise<Uint8Array> {
   const out = new BinaryWriter();
   let turnLength = 0;
@@ -318,7 +327,7 @@ export async function writeCursorResponse(lines: readonly string[]): Promise<Uin
   return out.finish();
 }
 
-/** For those with rows. */
+/** Encodes a WebSocket response that may contain rows. */
 export async function writeSocketResponse(text: string): Promise<Uint8Array> {
   const { json, lists } = await writeRows(text);
   return writeSocketResult(json, lists);

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 
-/** Why a WebSocket is closed: its code and reason. */
+/** The status code and reason for closing a WebSocket. */
 export type CloseReason = readonly [code: number, reason: string];
 
 const HELLO_FIRST: CloseReason = [
@@ -13,11 +13,11 @@ const NO_SPACE: CloseReason = [
   "Cannot take the message: too many large requests are under way; try again later",
 ];
 
-/** What the messages of one WebSocket hold, from their first byte until they are answered. */
+/** Accounts for the memory used by one WebSocket's messages, from their first byte until the response is sent. */
 export class ReceivedMessages {
   readonly #memory: ClientMemory;
   #budget: ClientMemory["requests"];
-  /** Part of the budget: messages that are complete, and what has come since the last one. */
+  /** Bytes charged to the budget: complete messages plus any partial message. */
   #heldBytes = 0;
   #completeBytes = 0;
   #isClosed = false;
@@ -27,10 +27,10 @@ export class ReceivedMessages {
     this.#budget = memory.unauthenticated;
   }
 
-  /** @returns why they are not taken; undefined: there is room for them */
+  /** Charges received bytes to the budget. Returns a reason to close the connection if they do not fit. */
   arrive(bytes: number): CloseReason | undefined {
     this.#hold(this.#heldBytes + bytes);
-    // A stranger says hello, and nothing else.
+    // An unauthenticated client may send only enough data for hello.
     const isUnauthenticated = this.#budget === this.#memory.unauthenticated;
     if (isUnauthenticated && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
     const hasSpace = this.#heldBytes <= LIMITS.connectionBufferBytes ||
@@ -38,7 +38,7 @@ export class ReceivedMessages {
     return hasSpace ? undefined : NO_SPACE;
   }
 
-  /** The client has shown who it is. */
+  /** Moves the charged bytes to the request budget once the client has authenticated. */
   admit(): void {
     const bytes = this.#heldBytes;
     this.#hold(0);
@@ -46,13 +46,13 @@ export class ReceivedMessages {
     this.#hold(bytes);
   }
 
-  /** A message is complete. */
+  /** Records that a message was fully received. */
   begin(bytes: number): void {
     this.#completeBytes += bytes;
     this.#hold(this.#completeBytes);
   }
 
-  /** It is answered. */
+  /** Releases a message's bytes after its response was sent. */
   end(bytes: number): void {
     this.#completeBytes -= bytes;
     this.#hold(this.#heldBytes - bytes);

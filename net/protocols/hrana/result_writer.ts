@@ -10,32 +10,32 @@ const FLOAT = UTF8.encode('{"type":"float","value":');
 const TEXT = UTF8.encode('{"type":"text","value":');
 const BLOB = UTF8.encode('{"type":"blob","base64":');
 const END = UTF8.encode("}");
-/** Read as an infinity, for which JSON has no word. */
+/** JSON has no literal for infinity, but these values parse as one. */
 const INFINITE = { positive: UTF8.encode("1e999"), negative: UTF8.encode("-1e999") };
 
 const ROW_LINE = UTF8.encode('{"type":"row","row":');
 const LINE_END = UTF8.encode("}\n");
 
-/** Integers as digits, however many: JDBC reads them so. */
+/** Writes integers of any size as JSON numbers, which the JDBC driver expects. */
 class DigitsEncoder extends JsonEncoder {
   override integer(value: number | bigint): void {
     this.raw(UTF8.encode(String(value)));
   }
 }
 
-/** Rows in plain JSON, for `POST /`: `"columns":[…],"rows":[…]`, and the types of the columns. */
+/** Encodes rows in plain JSON for `POST /`: `"columns":[…],"rows":[…]`, plus the column types. */
 export class PlainResultWriter extends ApiResultWriter {
   constructor() {
     super(new DigitsEncoder(), "arrays");
   }
 
-  /** It is told beside the bytes. */
+  /** The outcome is returned separately from the encoded bytes. */
   override outcome(): void {}
 }
 
 /**
- * Rows as libSQL's clients read them: the fields of a result, `"cols":[…],"rows":[…]`; or the lines of a cursor, `"cols":[…]}` and
- * `{"type":"row","row":[…]}` for each row.
+ * Encodes rows for libSQL clients. A result has the fields `"cols":[…],"rows":[…]`. A cursor has the line
+ * `"cols":[…]}` followed by one `{"type":"row","row":[…]}` line per row.
  */
 export class HranaResultWriter implements ResultWriter {
   readonly #json = new JsonEncoder();
@@ -52,10 +52,10 @@ export class HranaResultWriter implements ResultWriter {
     return this.#json.length;
   }
 
-  /** Batches are statement by statement here: each may depend on the others. */
+  /** Hrana batches run one statement at a time, because each step may depend on earlier ones. */
   beginBatch(): void {}
   endBatch(): void {}
-  /** It is told beside the bytes. */
+  /** The outcome is returned separately from the encoded bytes. */
   outcome(): void {}
 
   beginRows(columns: readonly ResultColumn[]): void {
@@ -110,7 +110,7 @@ export class HranaResultWriter implements ResultWriter {
     this.#begin(NULL);
   }
 
-  /** Always as digits in a string: no client loses any. */
+  /** Integers are always sent as strings, so that clients do not lose precision. */
   integer(value: number | bigint): void {
     this.#begin(INTEGER);
     this.#json.string(String(value));

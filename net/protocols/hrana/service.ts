@@ -15,11 +15,11 @@ import { joinJson, type Json, Stream } from "./stream.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { StreamTable } from "./stream_table.ts";
 
-/** A request over HTTP, on one database. */
+/** An HTTP request for one database. */
 export type HranaMessage =
   & {
     readonly database: string;
-    /** Members of version 0.1, which leave it out, know no other client. */
+    /** Version 0.1 nodes omit this field, because all of their clients are administrators. */
     readonly principal?: Principal;
   }
   & (
@@ -33,17 +33,17 @@ export type HranaMessage =
     | { readonly kind: "statements"; readonly request: { readonly statements: readonly Stmt[] } }
   );
 
-/** Name of the protocol, and of its answers' format. */
+/** The name of both the forwarding protocol and the result format. */
 export const HRANA = "hrana";
-/** A stream as a WebSocket asks it, here or at the leader. */
+/** A WebSocket's stream, which runs either locally or on the leader. */
 export type SocketStream = Stream | ForwardedStream;
 const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, removeEventListener: () => {} };
 const UTF8 = new TextEncoder();
 
 /**
- * Answers libSQL's clients. Streams live where they begin, as long as they only read. All else has to reach the leader: there the whole
- * request is run, because its statements and conditions would need one journey each from anywhere else, and there the stream stays.
- * Clients may come back to any member, which passes their requests on.
+ * Serves libSQL clients. A stream stays on the node where it started while it only reads. Any other request
+ * is forwarded whole to the leader, which avoids a round trip per statement, and the stream then stays there.
+ * A client can continue on any node, which forwards its requests to the node that holds the stream.
  */
 export class HranaService {
   readonly #node: Cluster & Sql;
@@ -52,7 +52,7 @@ export class HranaService {
   readonly #streams: StreamTable;
   readonly memory: ClientMemory;
 
-  /** @param createDatabases whether the first write to a name creates its database */
+  /** @param createDatabases whether the first write to a missing database creates it */
   constructor(
     node: Cluster & Sql,
     access: Access,
@@ -76,7 +76,7 @@ export class HranaService {
     });
   }
 
-  /** @throws NodeError where the protocol has an answer other than 200 */
+  /** @throws NodeError if the protocol requires a status other than 200 */
   async answer(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const baton = "baton" in message.request ? message.request.baton : undefined;
     const held = baton === undefined ? undefined : readBaton(baton);
@@ -88,17 +88,16 @@ export class HranaService {
     try {
       return await this.#forward(held.member, message, signal);
     } catch (error) {
-      // The member itself says so of a baton that it does not take.
+      // A `bad_request` means that the node was reachable and rejected the baton, so return it unchanged.
       if (!(error instanceof NodeError) || error.code === "bad_request") throw error;
       throw streamLost(held.member, mayCommit(requestsOf(message), held.isInTransaction), error);
     }
   }
 
   /**
-   * Gives a WebSocket the stream for its next request, which it asks without a baton, and closes.
-   *
-   * @param stream the one of the request before
-   * @throws NodeError when too many streams are open
+   * Returns the stream for a WebSocket's next request. The caller uses it without a baton and must close it.
+   * @param stream the stream used for the previous request
+   * @throws NodeError if too many streams are open
    */
   async streamFor(
     request: StreamRequest,
@@ -119,7 +118,10 @@ export class HranaService {
     return stream;
   }
 
-  /** What a stream that lives here does for the first time beside reading is done at the leader, in a new stream. */
+  /**
+   * Whether to run the message in a new stream on the leader. An existing local stream moves only if it has
+   * no state, and is then closed.
+   */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     return this.#needsLeader(requestsOf(message)) &&
       (baton === undefined || this.#streams.closeUnused(baton, ownerOf(message)));
@@ -137,12 +139,15 @@ export class HranaService {
     return [response];
   }
 
-  /** Open transactions are rolled back. */
+  /** Closes all streams and rolls back their open transactions. */
   async close(): Promise<void> {
     await this.#streams.close();
   }
 
-  /** The member that holds the stream cannot know that the client is gone, who would come back with the baton. */
+  /**
+   * Closes a forwarded stream after its client disconnects, which the node that holds the stream cannot
+   * detect.
+   */
   async #closePassed(message: HranaMessage, response: Uint8Array): Promise<void> {
     const baton = batonOf(response);
     if (baton === undefined) return;
@@ -195,7 +200,7 @@ export class HranaService {
     }
   }
 
-  /** @param work gets what the answer says of the stream when all requests are done */
+  /** @param work runs the requests and then calls `tail` to get the baton and related response fields */
   async #onStream(
     message: HranaMessage,
     baton: string | undefined,
@@ -209,11 +214,11 @@ export class HranaService {
     stream.beginRequest();
     try {
       return await work(stream, async () => {
-        // Nobody would come back with a baton that was never received.
+        // A disconnected client will never receive the baton, so close the stream now.
         if (signal.aborted) await stream.close();
         const next = stream.isClosed ? null : this.#streams.keep(stream, sequence, owner);
         const { committedIndex } = stream;
-        // For walraft's own client, which reads its own writes on any member.
+        // walraft's client uses the index to read its own writes on any node.
         const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
         return [`"baton":${JSON.stringify(next)},"base_url":null${index}`];
       });
@@ -231,7 +236,7 @@ export class HranaService {
   }
 }
 
-/** Whose streams those of the message are. Signed tokens have no id. */
+/** Returns the key that identifies a stream's owner. It includes the grants because signed tokens have no ID. */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);
 }

@@ -32,13 +32,13 @@ Deno.test("HranaService: with too many streams open a new one is refused before 
   await ask(execute("CREATE TABLE t (a)"), { type: "close" });
   for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask({ type: "get_autocommit" });
   await rejects(ask(execute("INSERT INTO t VALUES (1)")), { code: "queue_full" });
-  // What ends with its request needs no room.
+  // A stream that closes within its request does not need a slot.
   const counted = await ask(execute("SELECT count(*) FROM t"), { type: "close" });
   match(counted, /"type":"integer","value":"0"/);
-  // There is room for others.
+  // Other clients can still open streams.
   principal = { id: undefined, role: "client", grants: [{ database: "main", right: "write" }] };
   match(await ask(execute("INSERT INTO t VALUES (1)")), /"affected_row_count":1/);
-  // Those of WebSockets take places as well, and give them back.
+  // WebSocket streams also occupy slots, and release them on close.
   const open = (client = principal) => service.streamFor({ type: "get_autocommit" }, "main", client);
   await rejects(open(ADMIN), { code: "queue_full" });
   const streams = await Promise.all(Array.from({ length: 100 }, () => open()));
@@ -79,13 +79,13 @@ Deno.test("HranaService: any member serves a transaction that only reads, also w
   await cluster.close();
 });
 
-/** Pipelines for a member, each with the baton of the one before. */
+/** Sends pipelines to one node, each with the baton from the previous response. */
 class TestClient {
   #baton: string | null = null;
 
   constructor(readonly cluster: NodeCluster, readonly service: HranaService) {}
 
-  /** The member that has its stream. */
+  /** The node that holds the client's stream. */
   get holder(): number | undefined {
     return readBaton(this.#baton ?? "")?.member;
   }
@@ -96,7 +96,7 @@ class TestClient {
     const result = await this.cluster.finish(this.service.answer(message, new AbortController().signal));
     const text = new TextDecoder().decode(joinJson(result));
     this.#baton = JSON.parse(text).baton;
-    // It begins with the baton and the log index.
+    // Strip the leading baton and log index.
     return text.slice(text.indexOf('"results"'));
   }
 }
@@ -246,7 +246,8 @@ Deno.test("HranaService: what one request asks for has a bound, however many sta
     equal(text.match(/"type":"text"/g)?.length, 2);
     equal(text.match(/"code":"RESULT_TOO_LARGE"/g)?.length, 2);
   }
-  // Where others do not take their answers, long ones are refused, but none of a statement that has written.
+  // When unread responses fill the budget, large query results are rejected but the results of writes are
+  // not.
   service.memory.responses.bytes = LIMITS.responsesBytesMax / 2;
   const long = "hex(zeroblob(100000))";
   const texts = [
@@ -328,7 +329,7 @@ Deno.test("HranaService: a name that is not there stays so until something is wr
       for (const texts of [["SELECT a FROM t"], ["BEGIN", "SELECT a FROM t", "COMMIT"]]) {
         match(await ask(name, texts, principal), /"message":"There is no database/);
       }
-      // Programs send settings, and look for tables before they make them.
+      // Applications send PRAGMAs and check for tables before creating them.
       const count = "SELECT count(*) + 40 FROM sqlite_schema";
       for (const texts of [["PRAGMA journal_mode = WAL", count], ["BEGIN", count, "COMMIT"]]) {
         match(await ask(name, texts, principal), /^(?!.*"type":"error").*"value":"40"/);

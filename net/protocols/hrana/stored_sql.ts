@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
 
-/** Texts that a client has stored, to name them by their ids. */
+/** SQL strings that a client has stored and refers to by ID. */
 export class StoredSql {
   readonly #texts = new Map<number, string>();
   readonly #kept: Kept;
@@ -43,7 +43,7 @@ export class StoredSql {
     this.#texts.delete(id);
   }
 
-  /** The client is gone: nobody would remove what came later. */
+  /** Releases all stored SQL and rejects later additions, which would otherwise leak. */
   close(): void {
     this.#isClosed = true;
     this.#kept.clear();

@@ -12,7 +12,7 @@ import { endsTransaction, isQuery } from "./may_commit.ts";
 import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
 
-/** JSON in pieces: text, and rows as they were encoded where the SQL ran. */
+/** JSON fragments: strings, and rows that the executor has already encoded. */
 export type Json = readonly (string | Uint8Array)[];
 
 /** A stream is a connection to one database: its requests run in order, one at a time. */
@@ -20,14 +20,14 @@ export class Stream {
   readonly #session: Session;
   readonly #pending: PendingResponses;
   readonly #texts: StoredSql;
-  /** The ids of those that end a transaction. */
+  /** IDs of the stored SQL strings that end a transaction. */
   readonly #endings = new Set<number>();
   isClosed = false;
   onClose: () => void = () => {};
-  /** Answers to the request under way, which lie in memory until the last of them is there. */
+  /** Size of the results of the current request, which stay in memory until the request completes. */
   responseBytes = 0;
 
-  /** Statements of one request share its time and its answer. */
+  /** Starts a request. Its statements share one timeout and one result size limit. */
   beginRequest(): void {
     this.responseBytes = 0;
     this.#session.beginRequest();
@@ -44,17 +44,17 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  /** A transaction is open, and no text that is stored here can end it. */
+  /** Whether a transaction is open and no stored SQL could end it. */
   get isInTransaction(): boolean {
     return !this.#session.isAutocommit && this.#endings.size === 0;
   }
 
-  /** It holds nothing that a new one would lack. */
+  /** Whether the stream has no state, so that a new stream could replace it. */
   get isUnused(): boolean {
     return this.#session.isUnused && this.#texts.isEmpty;
   }
 
-  /** Never rejects: a request that fails is answered so, and the next one runs. */
+  /** Never rejects. A failed request produces an error result, and the next request still runs. */
   async answer(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const before = this.responseBytes;
     const reply = await this.respond(request, signal).then(
@@ -103,7 +103,7 @@ export class Stream {
     return ["{", rows, `,${outcomeOf(fields)}}`];
   }
 
-  /** Runs the steps whose conditions hold. Never rejects: errors are those of their steps. */
+  /** Runs the steps whose conditions hold. Statement errors are reported per step instead of being thrown. */
   async batch(batch: Batch, signal: CancelSignal): Promise<Json> {
     const steps = await this.#steps(batch, (stmt) => this.execute(stmt, signal));
     const list = <T>(items: readonly T[], chunk: (item: T) => Json): Json =>
@@ -117,7 +117,7 @@ export class Stream {
     ];
   }
 
-  /** The same as lines: the beginning of a step, its rows, its end. */
+  /** Like `batch`, but returns JSON lines: the start of each step, its rows and its end. */
   async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {
     const lines: (string | Uint8Array)[] = [];
     this.#session.format = "hrana_cursor";
@@ -137,14 +137,15 @@ export class Stream {
     return lines;
   }
 
-  /** Runs what `POST /` sends, as one transaction. @throws NodeError */
+  /** Runs the statements of a `POST /` request as one transaction. @throws NodeError */
   async statements(list: readonly Stmt[], signal: CancelSignal): Promise<Json> {
     const texts = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
     if (texts.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {
       throw badRequest("Its statements are one transaction, and a further one needs a client with streams");
     }
     this.#session.format = "hrana_plain";
-    // VACUUM and some PRAGMAs run outside of transactions only.
+    // A single statement runs in autocommit mode, because VACUUM and some PRAGMAs cannot run in a
+    // transaction.
     const isTransaction = list.length > 1;
     const begin = texts.every(isQuery) ? "BEGIN TRANSACTION READONLY" : "BEGIN IMMEDIATE";
     if (isTransaction) await this.#session.run(onlyStatement(begin), [], signal);
@@ -159,7 +160,7 @@ export class Stream {
     return [...responses, "]"];
   }
 
-  /** A step that was passed over has neither result nor error. */
+  /** A skipped step has neither a result nor an error. */
   async #steps<T>({ steps }: Batch, run: (stmt: Stmt) => Promise<T>): Promise<StepOutcome<T>[]> {
     const outcomes: StepOutcome<T>[] = [];
     for (const { condition, stmt } of steps) {
@@ -182,14 +183,17 @@ export class Stream {
     const statement = onlyStatement(this.#textOf(stmt));
     const fields = await this.#session.run(statement, parametersOf(stmt), signal) ?? NOTHING;
     const bytes = this.responseBytes + fields.bytes.length;
-    // What was written must not be denied.
+    // Reject only reads. A write has already taken effect, so its result must be returned.
     const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
     if (rejection !== undefined) throw rejection;
     this.responseBytes = bytes;
     return fields;
   }
 
-  /** To be asked before a statement runs: what it has done could not be taken back. @throws NodeError */
+  /**
+   * Checks the result size limit before a statement runs, because its effects cannot be undone afterward.
+   * @throws NodeError
+   */
   #requireFreeSpace(): void {
     const limit = { name: "resultBytesMax", value: LIMITS.resultBytesMax };
     if (this.responseBytes <= limit.value) return;
@@ -200,7 +204,7 @@ export class Stream {
     );
   }
 
-  /** What was not committed is undone. */
+  /** Rolls back any open transaction. */
   async close(): Promise<void> {
     this.isClosed = true;
     this.onClose();
@@ -263,7 +267,7 @@ function isTrue(
   }
 }
 
-/** Of BEGIN and the like. */
+/** The empty result of statements such as BEGIN. */
 const NOTHING: EncodedFields = { format: "hrana", count: 0, bytes: new Uint8Array(0) };
 
 function hasRows({ bytes }: EncodedFields): boolean {

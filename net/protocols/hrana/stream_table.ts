@@ -15,7 +15,10 @@ interface Waiting {
   readonly expiresMs: Milliseconds;
 }
 
-/** The streams that are open between two requests: those of WebSockets, and those whose clients come back with a baton. */
+/**
+ * Tracks the streams that stay open between requests: WebSocket streams, and HTTP streams that are resumed
+ * with a baton.
+ */
 export class StreamTable {
   readonly #member: NodeId;
   readonly #clock: Clock;
@@ -28,15 +31,15 @@ export class StreamTable {
     this.#member = member;
     this.#clock = clock;
     this.#signer = new BatonSigner(random.bytes(KEY_BYTES));
-    // Not from 1: a baton of an earlier life would name a stream of somebody else, if it could be signed.
+    // Start at a random ID as a second defense against batons issued before a restart matching another
+    // client's stream.
     this.#lastId = Math.floor(random.next() * 2 ** 40);
   }
 
   /**
-   * To be asked before anything is done for a new stream. Each client leaves as many places free as it has taken: one alone gets half of
-   * them, and never keeps others out.
-   *
-   * @throws NodeError when too many wait for their clients
+   * Must be called before a new stream runs anything. Each client must leave as many slots free as it holds,
+   * so a single client gets at most half of them and cannot lock out others.
+   * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {
     const free = LIMITS.hranaStreamsMax - this.#waiting.size;
@@ -52,9 +55,8 @@ export class StreamTable {
   }
 
   /**
-   * Counts a stream that stays with its WebSocket, which also tells when the client is gone.
-   *
-   * @throws NodeError when too many streams are open
+   * Registers a WebSocket's stream. It never expires, because the socket detects a disconnect.
+   * @throws NodeError if too many streams are open
    */
   attach(stream: Stream, owner: string): void {
     this.requireFreeSpace(owner);
@@ -63,7 +65,10 @@ export class StreamTable {
     stream.onClose = () => this.#waiting.delete(id);
   }
 
-  /** Keeps a stream until its client comes back. Refuses none: what it has done may be committed. @returns its baton */
+  /**
+   * Stores a stream until its next request and returns its baton. Never fails, because the stream may already
+   * have committed writes.
+   */
   keep(stream: Stream, sequence: number, owner: string): string {
     const id = ++this.#lastId;
     this.#waiting.set(id, {
@@ -77,7 +82,10 @@ export class StreamTable {
     return this.#signer.sign({ member: this.#member, stream: id, sequence, isInTransaction }, owner);
   }
 
-  /** @throws NodeError for a baton that was used, has expired, or is of another client or another life of this node */
+  /**
+   * @throws NodeError if the baton was already used, has expired, belongs to another client or predates a
+   * restart
+   */
   take(text: string, owner: string): { readonly stream: Stream; readonly sequence: number } {
     const baton = this.#signer.verify(text, owner);
     const waiting = baton === undefined ? undefined : this.#waiting.get(baton.stream);
@@ -86,7 +94,7 @@ export class StreamTable {
     return { stream: waiting.stream, sequence: waiting.sequence + 1 };
   }
 
-  /** Closes a stream if a new one is as good. @returns whether it was */
+  /** Closes the stream if it has no state, and returns whether it was closed. */
   closeUnused(text: string, owner: string): boolean {
     const id = this.#signer.verify(text, owner)?.stream ?? 0;
     const stream = this.#waiting.get(id)?.stream;

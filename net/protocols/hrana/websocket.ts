@@ -9,18 +9,18 @@ import type { CloseReason, ReceivedMessages } from "./received_messages.ts";
 
 export type { WebSocket };
 
-/** Messages in Protocol Buffers instead of JSON. */
+/** The subprotocol that uses Protocol Buffers instead of JSON. */
 export const PROTOBUF_PROTOCOL = "hrana3-protobuf";
 const PROTOCOLS = [PROTOBUF_PROTOCOL, "hrana3", "hrana2", "hrana1"];
-/** Silence after which the client is asked whether it is still there, and then after which the connection ends. */
+/** The ping interval. A client that has not responded by the next ping is disconnected. */
 const PING_MS = 30_000;
 
-/** The library writes the answer to the handshake and reads frames from a stream of Node's. */
+/** Adapts a connection to the Node.js stream that the `ws` library needs for the handshake and frames. */
 class SocketStream extends Duplex {
   readonly #connection: UpgradedConnection;
   readonly #received: ReceivedMessages;
   #isRejected = false;
-  /** Says Close with the reason. */
+  /** Called to send a Close frame with the given reason. */
   onRejected: (reason: CloseReason) => void = () => {};
 
   constructor(connection: UpgradedConnection, received: ReceivedMessages) {
@@ -37,7 +37,7 @@ class SocketStream extends Duplex {
     }, (error) => this.destroy(error));
   }
 
-  /** Nothing more is read: the rest of the message would be taken for the next one. */
+  /** Stops reading, because the rest of the rejected message would be parsed as a new one. */
   #reject(reason: CloseReason): void {
     this.#isRejected = true;
     this.onRejected(reason);
@@ -48,7 +48,10 @@ class SocketStream extends Duplex {
     this.#connection.write(bytes).then(() => done(), done);
   }
 
-  /** Both sides have said Close, or the handshake was refused: clients wait until the server closes (RFC 6455, 7.1.1). */
+  /**
+   * Runs after the close handshake or a rejected upgrade. Clients wait for the server to close the socket
+   * (RFC 6455, 7.1.1).
+   */
   override _final(done: (error?: Error) => void): void {
     if (this.#isRejected) {
       this.#connection.linger().finally(() => this.destroy());
@@ -72,7 +75,10 @@ const server = new WebSocketServer({
   handleProtocols: (offered) => PROTOCOLS.find((name) => offered.has(name)) ?? false,
 });
 
-/** Answers the handshake and gives the socket to `serve`, with what to call when its client is known; resolves when it is closed. */
+/**
+ * Completes the handshake and passes the socket to `serve`, which calls `onKnown` once the client has
+ * authenticated. Resolves when the socket closes.
+ */
 export function acceptWebSocket(
   request: HttpRequest,
   connection: UpgradedConnection,
@@ -100,7 +106,7 @@ function keepAlive(socket: WebSocket): () => void {
   let isAlive = true;
   socket.on("pong", () => (isAlive = true));
   const timer = setInterval(() => {
-    // Its answer would not be read.
+    // A paused socket would not read the pong.
     if (socket.isPaused) return;
     if (!isAlive) return socket.terminate();
     isAlive = false;

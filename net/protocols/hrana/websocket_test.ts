@@ -16,7 +16,7 @@ import { HranaConnection } from "./ws_connection.ts";
 
 const WebSocketClient = globalThis.WebSocket;
 
-/** A client that has sent its frames and waits. */
+/** A client that sends its frames and then waits. */
 class Waiting implements UpgradedConnection {
   readonly #frames: Uint8Array[];
   readonly #end = Promise.withResolvers<null>();

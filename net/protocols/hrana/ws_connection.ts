@@ -43,25 +43,31 @@ const Message = z.discriminatedUnion("type", [
 type Message = z.output<typeof Message>;
 
 const POLICY_VIOLATION = 1008;
-/** A client that asks for more at once gets the rest with its next request: each entry is read here when it goes out as Protocol Buffers. */
+/**
+ * Maximum entries per fetch, which bounds the time spent transcoding them to Protocol Buffers. The client
+ * fetches the rest later.
+ */
 const ENTRIES_FETCHED_MAX = 10_000;
 
-/** A stream as the client has named it. */
+/** A stream that the client opened with `open_stream`. */
 class OpenStream {
   /** Undefined before its first request. */
   stream: SocketStream | undefined;
-  /** Requests of one stream run one after the other. */
+  /** The most recent request. Requests on a stream run sequentially. */
   last: Promise<unknown> = Promise.resolve();
 }
 
 class OpenCursor {
   entries: string[] = [];
   bytes = 0;
-  /** Clients ask for the first entries before they have heard that it is open. */
+  /**
+   * Resolves when the cursor is ready. Clients send the first fetch without waiting for the response to
+   * `open_cursor`.
+   */
   opened: Promise<void> = Promise.resolve();
 }
 
-/** One client's WebSocket. */
+/** Serves one client's WebSocket. */
 export class HranaConnection {
   readonly #socket: WebSocket;
   readonly #isProtobuf: boolean;
@@ -69,7 +75,7 @@ export class HranaConnection {
   readonly #service: HranaService;
   readonly #database: string;
   readonly #admit: AdmitClient;
-  /** From its hello on; rejects when its token is wrong or missing. */
+  /** Set when hello arrives. Rejects if the token is missing or invalid. */
   #client: Promise<Principal> | undefined;
   readonly #streams = new Map<number, OpenStream>();
   readonly #texts: StoredSql;
@@ -107,7 +113,7 @@ export class HranaConnection {
     }
   }
 
-  /** What breaks the protocol ends the connection: later messages would be taken for something else. */
+  /** Closes the connection after a protocol violation, because later messages could be misinterpreted. */
   readonly #reject = (error: unknown): void => {
     this.#socket.close(POLICY_VIOLATION, toHranaError(error).message.slice(0, 100));
   };
@@ -141,7 +147,7 @@ export class HranaConnection {
     const bytes = joinJson(json);
     const message = this.#isProtobuf ? await writeSocketResponse(new TextDecoder().decode(bytes)) : bytes;
     const options = { binary: this.#isProtobuf };
-    // One that the client does not read counts as waiting.
+    // A request counts as pending until the client has read its response.
     this.#service.memory.responses.bytes += bytes.length;
     if (!this.#gone.signal.aborted) await new Promise((done) => this.#socket.send(message, options, done));
     this.#service.memory.responses.bytes -= bytes.length;
@@ -154,7 +160,7 @@ export class HranaConnection {
 
   async #respond(request: Request): Promise<Json> {
     await this.#client;
-    // What it opens now would never be closed.
+    // Cleanup has already run, so anything that the request opened now would leak.
     if (this.#gone.signal.aborted) {
       throw new NodeError("cancelled", "Cannot run the request: its client is gone");
     }
@@ -241,7 +247,7 @@ export class HranaConnection {
     return await (open.last = open.last.then(work, work));
   }
 
-  /** For a request that will have an answer. */
+  /** Looks up the stream for a request, after checking that there is memory for a response. */
   #stream(id: number): OpenStream {
     const rejection = this.#service.memory.responses.refusal();
     if (rejection !== undefined) throw rejection;

@@ -6,7 +6,7 @@ const execute = (sql?: string) => ({ type: "execute", stmt: { sql } });
 const store = (sql: string) => ({ type: "store_sql", sql_id: 1, sql });
 const executeStored = { type: "execute", stmt: { sql_id: 1 } };
 
-Deno.test("mayCommit(): COMMIT does, and every write outside of a transaction; a text that has the word does not", () => {
+Deno.test("mayCommit() detects COMMIT and autocommit writes, and ignores keywords inside other statements", () => {
   const inside: readonly [object[], boolean][] = [
     [[execute("INSERT INTO t VALUES ('commit; end')")], false],
     [[execute("SELECT CASE 1 WHEN 1 THEN 2 END")], false],

@@ -12,7 +12,7 @@ function inside(field: number, content: Uint8Array): Uint8Array {
   return new BinaryWriter().tag(field, WireType.LengthDelimited).bytes(content).finish();
 }
 
-Deno.test("what is left out of a request is 0 or empty, and unknown fields are passed over", () => {
+Deno.test("omitted fields default to 0 or empty, and unknown fields are skipped", () => {
   const unknown = new BinaryWriter().tag(99, WireType.Varint).uint32(7).finish();
   const storeSql = inside(6, unknown);
   deepStrictEqual(readPipeline(new Uint8Array([...inside(2, storeSql), ...unknown])), {
@@ -25,7 +25,7 @@ Deno.test("what is left out of a request is 0 or empty, and unknown fields are p
   });
 });
 
-Deno.test("bytes that are no request are refused, never anything else", () => {
+Deno.test("malformed input always fails with bad_request", () => {
   // One string overruns the body, and the other overruns its enclosing message.
   for (const bytes of [[10, 200, 1, 65], [18, 2, 18, 9, 1, 1, 1]]) {
     throws(() => readPipeline(Uint8Array.from(bytes)), isBadRequest);
@@ -41,7 +41,7 @@ Deno.test("bytes that are no request are refused, never anything else", () => {
   }));
 });
 
-Deno.test("conditions inside of conditions have a bound", () => {
+Deno.test("the nesting depth of conditions is limited", () => {
   let condition = inside(6, new Uint8Array(0));
   for (let depth = 0; depth < LIMITS.requestDepthMax; depth++) condition = inside(3, condition);
   throws(() => readCursor(inside(2, inside(1, inside(1, condition)))), /nests deeper/);

@@ -14,7 +14,7 @@ import { PipelineRequest, StatementsRequest } from "./messages.ts";
 import { HranaService } from "./service.ts";
 import { joinJson } from "./stream.ts";
 
-Deno.test("HranaService: with too many streams open a new one is refused before it has done anything", async () => {
+Deno.test("HranaService rejects a new stream before running anything if too many are open", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -48,7 +48,7 @@ Deno.test("HranaService: with too many streams open a new one is refused before 
   await cluster.close();
 });
 
-Deno.test("HranaService: any member serves a transaction that only reads, also when nobody leads any more", async () => {
+Deno.test("HranaService serves a read-only transaction on any node, even after the leader is lost", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const { clock } = cluster.network;
@@ -101,7 +101,7 @@ class TestClient {
   }
 }
 
-Deno.test("HranaService: a follower answers as the leader does, and many statements cost no more journeys to it than one", async () => {
+Deno.test("HranaService returns the same results on a follower, with at most one round trip to the leader per request", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY)"));
   const { clock } = cluster.network;
@@ -174,7 +174,7 @@ Deno.test("HranaService: a follower answers as the leader does, and many stateme
   await cluster.close();
 });
 
-Deno.test("HranaService: a stream goes to the leader with its first write, and outlives that member's leadership", async () => {
+Deno.test("HranaService moves a stream to the leader on its first write, and the stream survives a leader change", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY)"));
   const { clock } = cluster.network;
@@ -203,7 +203,7 @@ Deno.test("HranaService: a stream goes to the leader with its first write, and o
   await cluster.close();
 });
 
-Deno.test("HranaService: a client that leaves before the answer leaves no transaction behind, whichever member it has asked", async () => {
+Deno.test("HranaService rolls back the transaction of a client that disconnects early, on any node", async () => {
   const cluster = await NodeCluster.start(2);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const { clock } = cluster.network;
@@ -227,7 +227,7 @@ Deno.test("HranaService: a client that leaves before the answer leaves no transa
   await cluster.close();
 });
 
-Deno.test("HranaService: what one request asks for has a bound, however many statements it has", async () => {
+Deno.test("HranaService limits the total result size of a request across its statements", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -265,7 +265,7 @@ Deno.test("HranaService: what one request asks for has a bound, however many sta
   await cluster.close();
 });
 
-Deno.test("HranaService: SQL that is stored behind the end of its stream is not kept", async () => {
+Deno.test("HranaService does not store SQL after the stream is closed", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -284,13 +284,13 @@ Deno.test("HranaService: SQL that is stored behind the end of its stream is not 
   await cluster.close();
 });
 
-Deno.test("HranaHttp: a path that cannot be decoded is the client's mistake, not a defect that is logged", () => {
+Deno.test("HranaHttp reports an undecodable path as a client error, not an internal error", () => {
   const http = new HranaHttp({} as HranaService, "0");
   const upgrade = request({ target: "/v1/databases/%/" });
   throws(() => http.upgrade(upgrade, () => Promise.reject()), { code: "bad_request" });
 });
 
-Deno.test("HranaService: a baton is of no use to another client, and stays good for its own", async () => {
+Deno.test("HranaService rejects another client's baton without invalidating it", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -310,7 +310,7 @@ Deno.test("HranaService: a baton is of no use to another client, and stays good 
   await cluster.close();
 });
 
-Deno.test("HranaService: a name that is not there stays so until something is written to it", async () => {
+Deno.test("HranaService does not create a missing database until the first write", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -348,7 +348,7 @@ Deno.test("HranaService: a name that is not there stays so until something is wr
   await cluster.close();
 });
 
-Deno.test("HranaHttp: a URL without its last slash is told from the API's paths of databases named v1 and v2", async () => {
+Deno.test("HranaHttp distinguishes a URL without its trailing slash from API routes for databases named v1 and v2", async () => {
   const http = new HranaHttp({} as HranaService, "0");
   const serve = (target: string) => http.serve(request({ method: "POST", target }), ADMIN, {} as never);
   for (const path of ["v1/execute", "v1/batch", "v2/execute", "v3/batch"]) {
@@ -357,7 +357,7 @@ Deno.test("HranaHttp: a URL without its last slash is told from the API's paths 
   equal((await serve("/v1/databases/v2/pipeline"))?.status, 404);
 });
 
-Deno.test("libSQL's values: numbers are read however a program writes them", () => {
+Deno.test("Hrana values accept numbers in any JSON notation", () => {
   const read = (value: object) => {
     const body = { requests: [{ type: "execute", stmt: { sql: "SELECT ?", args: [value] } }] };
     const decoded = decodeJsonBody(new TextEncoder().encode(JSON.stringify(body)));

@@ -53,7 +53,7 @@ const HEADERS = {
   "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==",
 };
 
-Deno.test("a WebSocket whose client has said Close is closed at once", async () => {
+Deno.test("a WebSocket closes immediately after the client sends Close", async () => {
   const close = [0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
   for (const isKnown of [false, true]) {
     const client = new Waiting(close);
@@ -74,7 +74,7 @@ Deno.test("a WebSocket whose client has said Close is closed at once", async () 
   }
 });
 
-Deno.test("small messages are taken while others have used up the room for requests", () => {
+Deno.test("small messages are accepted while the request budget is exhausted", () => {
   const memory = new ClientMemory();
   memory.requests.bytes = memory.requests.bytesMax;
   const received = new ReceivedMessages(memory);
@@ -83,7 +83,7 @@ Deno.test("small messages are taken while others have used up the room for reque
   equal(received.arrive(10_000)?.[0], 1013);
 });
 
-Deno.test("a client whose message finds no room hears why, though it is still sending", async () => {
+Deno.test("a client receives the close reason for a rejected message while it is still sending", async () => {
   const rooms = { full: new ClientMemory(), early: new ClientMemory() };
   rooms.full.requests.bytes = rooms.full.requests.bytesMax;
   const server = serverFixture((asked) =>
@@ -116,7 +116,7 @@ Deno.test("a client whose message finds no room hears why, though it is still se
   ]);
 });
 
-Deno.test("a client that leaves before it is admitted leaves nothing behind", async () => {
+Deno.test("a client that disconnects before authentication completes leaks no memory", async () => {
   const cluster = await NodeCluster.start(1);
   const { node } = mustHave(cluster.leader, "leader");
   const { clock } = cluster.network;
@@ -150,7 +150,7 @@ Deno.test("a client that leaves before it is admitted leaves nothing behind", as
   await cluster.close();
 });
 
-Deno.test("a WebSocket at a follower runs transactions, and what it leaves open ends with it", async () => {
+Deno.test("a WebSocket on a follower runs transactions and rolls back an open one on close", async () => {
   const cluster = await NodeCluster.start(2);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
   const { clock } = cluster.network;

@@ -70,7 +70,7 @@ export class HranaHttp implements HttpExtension {
     if (base !== null) return this.#respond(request, space, principal, base[1], "");
     if (!PATH_WITHOUT_SLASH.test(path)) return undefined;
     const text =
-      "Cannot serve the request: the URL of a database ends with a slash, such as /v1/databases/main/";
+      "Cannot serve the request: a database URL must end with a slash, such as /v1/databases/main/";
     return Promise.resolve(failure(new NodeError("not_found", text)));
   }
 

@@ -6,11 +6,11 @@ export type CloseReason = readonly [code: number, reason: string];
 
 const HELLO_FIRST: CloseReason = [
   1008,
-  "Cannot take the message: it is too large to come before the answer to hello",
+  "Message too large before authentication; wait for the response to hello",
 ];
 const NO_SPACE: CloseReason = [
   1013,
-  "Cannot take the message: too many large requests are under way; try again later",
+  "Too many large requests are in progress; try again later",
 ];
 
 /** Accounts for the memory used by one WebSocket's messages, from their first byte until the response is sent. */

@@ -70,7 +70,7 @@ export class HranaService {
       const message = JSON.parse(new TextDecoder().decode(body)) as HranaMessage;
       const isNew = !("baton" in message.request) || message.request.baton === undefined;
       if (isNew && !node.runsHere("write")) {
-        throw new NodeError("not_leader", "Cannot begin a stream: this node does not lead");
+        throw new NodeError("not_leader", "Cannot open a stream: this node is not the leader");
       }
       return joinJson(await this.#respond(message, NEVER));
     });
@@ -242,10 +242,10 @@ function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "prin
 }
 
 function streamLost(member: NodeId, mayHaveCommitted: boolean, cause: NodeError): NodeError {
-  const gone = `Cannot go on with the transaction: member ${member}, which held it, does not answer`;
+  const gone = `Cannot continue the transaction: node ${member}, which held it, is not responding`;
   return mayHaveCommitted
-    ? new NodeError("commit_unknown", `${gone}; whether it was committed is not known`, {}, { cause })
-    : new NodeError("no_leader", `${gone}; nothing of it was committed: begin again`, {}, { cause });
+    ? new NodeError("commit_unknown", `${gone}; it may or may not have been committed`, {}, { cause })
+    : new NodeError("no_leader", `${gone}; nothing was committed; begin again`, {}, { cause });
 }
 
 function requestsOf({ request }: HranaMessage): readonly StreamRequest[] {

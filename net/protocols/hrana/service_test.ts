@@ -166,7 +166,7 @@ Deno.test("HranaService returns the same results on a follower, with at most one
         spentMs.push(clock.nowMs() - sinceMs);
       }
       const journeys = (spentMs[1]! - spentMs[0]!) / (2 * delayMs);
-      ok(journeys < 1.5, `${name}: ${journeys} journeys to the leader`);
+      ok(journeys < 1.5, `${name}: ${journeys} round trips to the leader`);
       equal(responses[1], responses[0], name);
     }
   }

@@ -16,13 +16,13 @@ export class StoredSql {
   add(id: number, sql: string): void {
     if (this.#isClosed) throw new NodeError("bad_request", "Cannot store the SQL: its stream is closed");
     if (this.#texts.has(id)) {
-      throw new NodeError("bad_request", `Cannot store the SQL: the id ${id} is taken`);
+      throw new NodeError("bad_request", `Cannot store the SQL: ID ${id} is already in use`);
     }
     if (this.#texts.size >= LIMITS.hranaStoredTextsMax) {
       const limit = { name: "hranaStoredTextsMax", value: LIMITS.hranaStoredTextsMax };
       throw new NodeError(
         "queue_full",
-        `Cannot store the SQL: ${limit.value} texts are stored already; close some`,
+        `Cannot store the SQL: ${limit.value} statements are already stored; close some`,
         { limit },
       );
     }

@@ -141,7 +141,9 @@ export class Stream {
   async statements(list: readonly Stmt[], signal: CancelSignal): Promise<Json> {
     const texts = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
     if (texts.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {
-      throw badRequest("Its statements are one transaction, and a further one needs a client with streams");
+      throw badRequest(
+        "its statements already run as one transaction; use a client that supports streams to control transactions",
+      );
     }
     this.#session.format = "hrana_plain";
     // A single statement runs in autocommit mode, because VACUUM and some PRAGMAs cannot run in a
@@ -199,7 +201,7 @@ export class Stream {
     if (this.responseBytes <= limit.value) return;
     throw new NodeError(
       "result_too_large",
-      `Cannot run the statement: the answers to those before it have more than ${limit.value} bytes; send it in the next request`,
+      `Cannot run the statement: earlier results in this request exceed ${limit.value} bytes; send it in the next request`,
       { limit },
     );
   }
@@ -232,7 +234,9 @@ export class Stream {
     const found = sql ?? (id === undefined ? undefined : this.#texts.get(id));
     if (found !== undefined && (sql === undefined || id === undefined)) return found;
     throw badRequest(
-      found === undefined && id !== undefined ? `There is no stored SQL ${id}` : "Give either sql or sql_id",
+      found === undefined && id !== undefined
+        ? `there is no stored SQL ${id}`
+        : "specify either sql or sql_id",
     );
   }
 }
@@ -252,7 +256,7 @@ function isTrue(
     case "error": {
       const outcome = outcomes[condition.step];
       if (outcome === undefined) {
-        throw badRequest(`A condition names step ${condition.step}, which is not an earlier one`);
+        throw badRequest(`a condition refers to step ${condition.step}, which is not an earlier step`);
       }
       return (condition.type === "ok" ? outcome.result : outcome.error) !== undefined;
     }
@@ -283,16 +287,16 @@ function outcomeOf({ outcome }: EncodedFields): string {
 function onlyStatement(sql: string): StatementText {
   const statements = statementsOf(sql);
   const first = statements.next();
-  if (first.done) throw badRequest("The SQL holds no statement");
+  if (first.done) throw badRequest("the SQL contains no statement");
   if (!statements.next().done) {
-    throw badRequest("The SQL holds several statements: send each for itself, or a sequence");
+    throw badRequest("the SQL contains several statements; send them separately or as a sequence");
   }
   return first.value;
 }
 
 function parametersOf({ args = [], named_args: named = [] }: Stmt): SqlParameters {
   if (named.length === 0) return args.map(toParameter);
-  if (args.length > 0) throw badRequest("Give arguments either by position or by name");
+  if (args.length > 0) throw badRequest("pass arguments either by position or by name");
   return Object.fromEntries(named.map(({ name, value }) => [name, toParameter(value)]));
 }
 

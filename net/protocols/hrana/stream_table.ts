@@ -49,7 +49,7 @@ export class StreamTable {
     const limit = { name: "hranaStreamsMax", value: LIMITS.hranaStreamsMax };
     throw new NodeError(
       "queue_full",
-      `Cannot open a stream: ${this.#waiting.size} of ${limit.value} are open already, ${own} of them with this token`,
+      `Cannot open a stream: ${this.#waiting.size} of ${limit.value} are already open, ${own} of them with this token`,
       { limit },
     );
   }
@@ -126,8 +126,8 @@ export class StreamTable {
 function streamExpired(): NodeError {
   return new NodeError(
     "bad_request",
-    "Cannot go on with the stream: it was closed, has been idle for too long, or its node was restarted; what was not " +
-      "committed is undone: begin again",
+    "Cannot continue the stream: it was closed, was idle for too long, or its node restarted; " +
+      "uncommitted changes were rolled back; begin again",
     { field: "baton" },
   );
 }

@@ -68,7 +68,7 @@ Deno.test("a WebSocket closes immediately after the client sends Close", async (
         socket.once("close", (code: number) => codes.push(code));
       },
     );
-    ok(performance.now() - startMs < 5_000, "its time limit did not end it");
+    ok(performance.now() - startMs < 5_000, "the socket closed before the timeout");
     match(client.written, /^HTTP\/1.1 101 /);
     deepStrictEqual(codes, [1000]);
   }

@@ -121,7 +121,7 @@ export class HranaConnection {
   async #serve(message: Message): Promise<void> {
     if (message.type === "hello") return await this.#hello(message.jwt ?? undefined);
     if (this.#client === undefined) {
-      throw new NodeError("unauthorized", "Cannot serve the request: hello comes first");
+      throw new NodeError("unauthorized", "Cannot serve the request: send hello first");
     }
     await this.#reply(message.request_id, message.request);
   }
@@ -162,12 +162,12 @@ export class HranaConnection {
     await this.#client;
     // Cleanup has already run, so anything that the request opened now would leak.
     if (this.#gone.signal.aborted) {
-      throw new NodeError("cancelled", "Cannot run the request: its client is gone");
+      throw new NodeError("cancelled", "Cannot run the request: the client disconnected");
     }
     switch (request.type) {
       case "open_stream":
         if (this.#streams.has(request.stream_id)) {
-          throw badRequest(`stream ${request.stream_id} is open already`);
+          throw badRequest(`stream ${request.stream_id} is already open`);
         }
         requireFreeSpace(this.#streams, LIMITS.hranaStreamsMax, "streams");
         this.#streams.set(request.stream_id, new OpenStream());
@@ -297,7 +297,7 @@ export class HranaConnection {
 }
 
 function requireFreeSpace(map: ReadonlyMap<unknown, unknown>, countMax: number, what: string): void {
-  if (map.size >= countMax) throw badRequest(`the connection has ${countMax} ${what} already; close some`);
+  if (map.size >= countMax) throw badRequest(`the connection already has ${countMax} ${what}; close some`);
 }
 
 function badRequest(reason: string): NodeError {

@@ -15,10 +15,10 @@ export interface LineConnectionDeps extends ServedMessagesDeps {
   readonly memory: ClientMemory;
 }
 
-/** Answers up to this size leave with one write. */
+/** Responses up to this size are sent in a single write. */
 const ONE_WRITE_BYTES = 64 * 1024;
 
-/** Serves one client, which may send many requests at once, and end its side after the last. */
+/** Serves one client, which may pipeline requests and half-close the connection after the last one. */
 export class LineConnection extends ServedMessages<RequestText> {
   readonly #deps: LineConnectionDeps;
 
@@ -48,7 +48,7 @@ export class LineConnection extends ServedMessages<RequestText> {
     return text.size;
   }
 
-  /** @returns whether the connection goes on */
+  /** @returns whether the connection stays open */
   async #respond({ lines, body }: Result, closes: boolean): Promise<boolean> {
     const length = bodyLength(body);
     const last = [...(closes ? ["Connection: close"] : []), `Content-Length: ${length}`, "", ""];

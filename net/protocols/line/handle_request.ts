@@ -8,14 +8,14 @@ import type { WritingCalls } from "../../server/service/writing_calls.ts";
 import { spliceFields } from "../../server/http/response_encoding.ts";
 import { DATABASE_DEFAULT, type Format, type LineRequest } from "./request.ts";
 
-/** What a client gets for one request. */
+/** The response to one request. */
 export interface Result {
-  /** Without line ends; the first is the status. */
+  /** The status line followed by the headers, without line terminators. */
   readonly lines: readonly string[];
   readonly body: readonly (Uint8Array | string)[];
 }
 
-/** A request is one transaction, on any node. @throws NodeError */
+/** Runs a request as one transaction. Works on any node. @throws NodeError */
 export async function handleRequest(
   node: Sql,
   request: LineRequest,
@@ -33,7 +33,7 @@ export async function handleRequest(
   };
 }
 
-/** The codes and the JSON of the HTTP API. */
+/** Builds an error response with the same status codes and JSON body as the HTTP API. */
 export function errorResponse(error: NodeError, format: Format): Result {
   return {
     lines: [`${HTTP_STATUS[error.code]} ${error.code}`, `retry: ${error.retry}`],
@@ -82,14 +82,17 @@ async function run(
   }
 }
 
-/** Names of `net/server/sql_additions.ts`. */
+/** Result format names, as registered in `net/server/sql_additions.ts`. */
 const FORMATS: Readonly<Record<LineRequest["format"], string>> = {
   table: "line_table",
   json: "json",
   procedure: "procedure_json",
 };
 
-/** Whether a query has to run as a write: a PRAGMA that changes something, or the first query of all, to create the database. */
+/**
+ * Whether to retry a failed query as a write, because it is a PRAGMA that writes or the default database must
+ * be created first.
+ */
 function isForWriter(error: unknown, database: string): boolean {
   if (!(error instanceof NodeError)) return false;
   return error.code === "read_only" || (error.code === "database_not_found" && database === DATABASE_DEFAULT);

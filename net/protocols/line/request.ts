@@ -13,13 +13,13 @@ import type { RequestText } from "./request_reader.ts";
 
 export interface LineRequest {
   readonly database: string;
-  /** At least one. They are one transaction. */
+  /** One or more statements, which run as one transaction. */
   readonly statements: readonly Statement[];
-  /** `query` and `call` are one statement: one that reads, or that runs a procedure. */
+  /** `query` is a single read-only statement, and `call` is a single procedure call. */
   readonly kind: "query" | "call" | "write";
-  /** `procedure`: the result of a call, as the HTTP API has it. */
+  /** `procedure` is the HTTP API's format for the result of a procedure call. */
   readonly format: Format | "procedure";
-  /** A query shows this state or a later one, and then asks nobody. */
+  /** The minimum log index for a query. If set, the query runs without contacting other nodes. */
   readonly commitCount: LogIndex | undefined;
   readonly idempotencyKey: string | undefined;
   readonly timeoutMs: Milliseconds;
@@ -39,7 +39,7 @@ const OPTIONS = {
   "idempotency-key": z.string().regex(IDEMPOTENCY_KEY, "must be 1 to 255 printable ASCII characters")
     .optional(),
   connection: z.string().regex(/^(close|keep-alive)$/i, "must be close or keep-alive").optional(),
-  // Looked at before anything else.
+  // These two headers are handled before validation.
   authorization: z.string().optional(),
   "content-length": z.string().optional(),
 };
@@ -71,7 +71,7 @@ const NUMBERS = new Set(["commitcount", "timeout"]);
 const UTF8 = new TextEncoder();
 const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true });
 
-/** @throws NodeError bad_request; a header that is not known is one: it may be `Databse: test` */
+/** @throws NodeError bad_request, including for an unknown header, which may be a typo such as `Databse: test` */
 export function readRequest({ headers, problem, body }: RequestText): LineRequest {
   if (problem !== undefined) throw badRequest(problem);
   const fields: Record<string, unknown> = {};
@@ -100,7 +100,7 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
     database: rest.database,
     statements,
     kind: isDry || isQueued || texts.length > 1 ? "write" : KINDS[texts[0]!.kind] ?? "write",
-    // What would change has a place there only.
+    // Only the JSON format can report the changes of a dry run.
     format: isDry ? "json" : rest.format,
     commitCount: commitcount,
     idempotencyKey: rest["idempotency-key"],

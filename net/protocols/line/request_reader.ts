@@ -2,18 +2,18 @@ import type { ErrorCode } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { MessageError, type MessageReader } from "../../common/tcp/message_stream.ts";
 
-/** A request whose borders are certain. What it says is looked at by `request.ts`. */
+/** A framed request that has not been validated. `request.ts` interprets it. */
 export interface RequestText {
-  /** By their names in lower case. */
+  /** Keyed by lowercase header name. */
   readonly headers: ReadonlyMap<string, string>;
-  /** What is wrong with the first line that cannot be used; the others have been read. */
+  /** Describes the first invalid header line, if any. The remaining lines are still parsed. */
   readonly problem: string | undefined;
   readonly body: Uint8Array;
-  /** Bytes it took on the way. */
+  /** The size of the request on the wire, in bytes. */
   readonly size: number;
 }
 
-/** Where the next request begins is not known, or whoever sent this means another protocol. */
+/** Thrown when the next request boundary cannot be found or the client is using a different protocol. */
 export class RequestRejected extends MessageError {
   override name = "RequestRefused";
 
@@ -25,28 +25,31 @@ export class RequestRejected extends MessageError {
 const LF = 0x0a;
 const CR = 0x0d;
 const NOTHING = new Uint8Array(0);
-/** A larger buffer is not kept for the next request. */
+/** Maximum size of a buffer that is reused for the next request. */
 const KEPT_BYTES_MAX = 64 * 1024;
-/** Every request begins with one of these. Strangers are told at the first byte that differs. */
+/** Every request starts with one of these words. Other input is rejected at the first mismatching byte. */
 const WORDS = ["query", "call"];
 const FIRST_LINE = /^(query|call)[ \t]*(?::|$)/i;
 const HEADER = /^([A-Za-z][\w-]*)[ \t]*:[ \t]*/;
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Finds the requests in a stream of bytes, however it is cut into chunks. After a RequestRefused it is of no use. */
+/**
+ * Splits a byte stream into requests, regardless of chunk boundaries. It cannot be used after throwing
+ * RequestRejected.
+ */
 export class RequestReader implements MessageReader<RequestText> {
   readonly #bytesMax: number;
   #bytes: Uint8Array = NOTHING;
-  /** Where the request under way begins. */
+  /** The offset of the current request. */
   #start = 0;
   #end = 0;
-  /** Up to here there is no end of the head. */
+  /** How far the search for the end of the headers has progressed. */
   #scanned = 0;
-  /** Empty lines before the request. */
+  /** Bytes of blank lines skipped before the request. */
   #skipped = 0;
   #head: { readonly end: number; readonly bodyLength: number; readonly lines: HeadLines } | undefined;
 
-  /** @param bytesMax of a head, and of a body */
+  /** @param bytesMax the size limit, applied separately to the headers and the body */
   constructor(bytesMax: number = LIMITS.lineBytesMax) {
     this.#bytesMax = bytesMax;
   }
@@ -55,7 +58,10 @@ export class RequestReader implements MessageReader<RequestText> {
     return this.#start < this.#end;
   }
 
-  /** Refuses a request without its end: it may be the half of a DELETE. */
+  /**
+   * Rejects an unterminated request at end of input. It could be a DELETE that was cut off before its WHERE
+   * clause.
+   */
   end(): void {
     if (!this.isMidMessage) return;
     throw new RequestRejected("bad_request", "it has no end; an empty line must follow it", "serve");
@@ -74,7 +80,7 @@ export class RequestReader implements MessageReader<RequestText> {
     this.#end += count;
   }
 
-  /** @throws RequestRefused */
+  /** @throws RequestRejected */
   next(): RequestText | undefined {
     const head = this.#head ??= this.#readHead();
     if (head === undefined) return undefined;
@@ -120,7 +126,7 @@ export class RequestReader implements MessageReader<RequestText> {
     if (!isOurs) throw notOurs();
   }
 
-  /** @returns its length with the empty line */
+  /** @returns the length of the headers including the blank line, or undefined if they are incomplete */
   #findHeadEnd(): number | undefined {
     const bytes = this.#bytes.subarray(this.#start, this.#end);
     for (;;) {
@@ -179,7 +185,10 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
   throw new RequestRejected("body_too_large", `its body has ${text} bytes, and ${bytesMax} is the limit`);
 }
 
-/** A page in a browser can send HTTP to any port. If a connection went on after it, the body would be a request. */
+/**
+ * A web page can send HTTP to any port. The connection must be closed, or the HTTP body would be run as a
+ * request.
+ */
 function notOurs(): RequestRejected {
   return new RequestRejected(
     "bad_request",

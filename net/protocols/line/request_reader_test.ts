@@ -5,14 +5,14 @@ import { RequestReader, RequestRejected, type RequestText } from "./request_read
 const UTF8 = new TextEncoder();
 const BYTES_MAX = 1_000;
 
-/** All that a reader makes of a stream. */
+/** Everything that a reader produced from a stream. */
 interface Outcome {
   readonly requests: RequestText[];
   readonly refusal: string | undefined;
   readonly isMidMessage: boolean;
 }
 
-/** @param chunks sizes, over and over; the stream in one piece without them */
+/** @param chunks chunk sizes, used cyclically; by default the stream is one chunk */
 function read(stream: string | Uint8Array, chunks: readonly number[] = []): Outcome {
   const bytes = typeof stream === "string" ? UTF8.encode(stream) : stream;
   const reader = new RequestReader(BYTES_MAX);

@@ -4,12 +4,13 @@ import type { EncodedFields } from "../../../core/sql/values.ts";
 import { visible } from "../../common/table_format.ts";
 
 const UTF8 = new TextEncoder();
-/** Not fatal: SQLite stores any bytes as text. */
+/** The decoder tolerates invalid UTF-8, because SQLite can store arbitrary bytes as text. */
 const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
- * Results for people: a line for each row, `|` between values, names first. A statement without rows has one that says what it
- * changed. An empty line parts the results of several statements.
+ * Formats results as a human-readable table: column names, then one line per row, with `|` between values. A
+ * statement without rows gets one row that reports its changes. A blank line separates the results of
+ * different statements.
  */
 export class TableWriter implements ResultWriter {
   readonly #out = new OutputBuffer();
@@ -54,7 +55,7 @@ export class TableWriter implements ResultWriter {
     this.#put(String(value));
   }
 
-  /** `3.0` is not an INTEGER. */
+  /** Appends `.0` to whole numbers to distinguish them from integers. */
   real(value: number): void {
     const text = Object.is(value, -0) ? "-0" : String(value);
     this.#put(/^-?\d+$/.test(text) ? `${text}.0` : text);

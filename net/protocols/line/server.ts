@@ -16,12 +16,12 @@ export interface LineServerOptions {
   readonly clock: Clock;
   readonly events: EventSink;
   readonly limits: { readonly connectionCountMax: number };
-  /** Undefined: clients speak in clear. */
+  /** If undefined, connections are unencrypted. */
   readonly tls: PortTls | undefined;
   readonly memory?: ClientMemory;
 }
 
-/** Reader for a client that speaks in clear where it must not. */
+/** A reader that rejects an unencrypted client on a port that requires TLS. */
 const NEEDS_TLS: MessageReader<RequestText> = {
   isMidMessage: false,
   push: () => {},
@@ -31,7 +31,7 @@ const NEEDS_TLS: MessageReader<RequestText> = {
   },
 };
 
-/** Serves requests in lines, with a bound on everything a client can make it wait for or hold. */
+/** Serves the line protocol, limiting the time and memory that each client can consume. */
 export class LineServer {
   static readonly addressName = "lineAddress";
   readonly #acceptor: Acceptor;

@@ -6,7 +6,7 @@ import { listen } from "../../common/tcp/listen.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { LineServer } from "./server.ts";
 
-/** What the server says to a client that leaves its own side open. */
+/** Sends `text` without closing the connection, and returns everything that the server sends. */
 async function responseTo(text: string, tls?: PortTls): Promise<string> {
   const listener = listen("127.0.0.1", 0, "--listen");
   const { port } = listener.addr;
@@ -35,7 +35,7 @@ Deno.test("LineServer closes when a request asks for it, and serves nothing behi
 });
 
 Deno.test("LineServer tells a client in clear that the port speaks TLS", async () => {
-  // Nothing of it is used before a client has begun a handshake.
+  // The other TLS settings are not used until a client starts a handshake.
   const tls = { allowsClear: false } as PortTls;
   match(
     await responseTo("Query: SELECT 1\n\n", tls),

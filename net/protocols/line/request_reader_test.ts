@@ -34,7 +34,7 @@ function read(stream: string | Uint8Array, chunks: readonly number[] = []): Outc
 
 const headersOf = (stream: string) => read(stream).requests.map(({ headers }) => Object.fromEntries(headers));
 
-Deno.test("RequestReader reads what people type, and Bedrock's longer form", () => {
+Deno.test("RequestReader parses hand-typed requests and Bedrock's long form", () => {
   deepStrictEqual(headersOf("\n\nQuery: SELECT 1;\n\n\r\nquery:SELECT 2\r\nFORMAT : json\r\n\r\n"), [
     { query: "SELECT 1;" },
     { query: "SELECT 2", format: "json" },
@@ -57,7 +57,7 @@ const request = fc.record({
 });
 const chunks = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 8 });
 
-Deno.test("RequestReader gives back any requests, however they are cut into chunks", () => {
+Deno.test("RequestReader decodes valid requests regardless of chunk boundaries", () => {
   fc.assert(fc.property(fc.array(request, { maxLength: 5 }), chunks, (all, sizes) => {
     const bytes: number[] = [];
     const expected = all.map(({ sql, headers, body, lineEnd, emptyLines }) => {
@@ -82,7 +82,7 @@ Deno.test("RequestReader gives back any requests, however they are cut into chun
   }));
 });
 
-Deno.test("RequestReader makes the same of any bytes, however they are cut into chunks", () => {
+Deno.test("RequestReader gives the same result for arbitrary bytes regardless of chunk boundaries", () => {
   const chunk = fc.oneof(
     fc.constantFrom(
       "Query",
@@ -108,7 +108,7 @@ Deno.test("RequestReader makes the same of any bytes, however they are cut into 
   );
 });
 
-Deno.test("RequestReader refuses what it cannot find the end of, and everything behind it", () => {
+Deno.test("RequestReader rejects a request that it cannot frame, and all input after it", () => {
   const long = "x".repeat(BYTES_MAX);
   const rejected: readonly (readonly [string | Uint8Array, RegExp])[] = [
     [
@@ -133,7 +133,7 @@ Deno.test("RequestReader refuses what it cannot find the end of, and everything 
   }
 });
 
-Deno.test("RequestReader reads on behind a line that it cannot use", () => {
+Deno.test("RequestReader continues after an invalid header line", () => {
   const { requests } = read(
     "Query: SELECT *\nFROM note\n\nQuery: SELECT 1\nFormat: json\nformat: table\n\nQuery: SELECT 2\n\n",
   );

@@ -12,7 +12,7 @@ function parse(text: string): LineRequest {
   return readRequest(found);
 }
 
-Deno.test("readRequest() takes headers, parameters in the JSON of HTTP, and SQL from the body", () => {
+Deno.test("readRequest() parses headers, JSON parameters and SQL in the body", () => {
   const full = parse(
     'Query: SELECT ?1, ?2, ?3\nParams: [9007199254740993, {"base64":"AAE="}, 3.0]\nDatabase: shop\nFormat: json\n' +
       "commitCount: 12\nTimeout: 500\nIdempotency-Key: a b\n\n",
@@ -41,7 +41,7 @@ Deno.test("readRequest() takes headers, parameters in the JSON of HTTP, and SQL 
   });
 });
 
-Deno.test("readRequest() takes the call of a procedure with its input behind a header, or as the body", () => {
+Deno.test("readRequest() parses a procedure call with its input in a header or the body", () => {
   const input = '{"item": 7}';
   for (const rest of [`Input: ${input}\n\n`, `Content-Length: ${input.length}\n\n${input}`]) {
     const { statements, kind, format } = parse(`Call: orders.buy\n${rest}`);
@@ -59,7 +59,7 @@ Deno.test("readRequest() takes the call of a procedure with its input behind a h
   deepStrictEqual(parse("Query: CALL orders.sweep();\n\n").kind, "call");
 });
 
-Deno.test("readRequest() takes the options of a write", () => {
+Deno.test("readRequest() parses write options", () => {
   const dry = parse("Query: DELETE FROM a\nDry-Run: true\n\n");
   deepStrictEqual([dry.isDry, dry.kind, dry.format], [true, "write", "json"]);
   const queued = parse("Query: DELETE FROM a\nQueued: true\nIdempotency-Key: k\n\n");
@@ -75,7 +75,7 @@ Deno.test("readRequest() takes the options of a write", () => {
   }
 });
 
-Deno.test("readRequest() says what is wrong with a request", () => {
+Deno.test("readRequest() explains why a request is invalid", () => {
   const rejected: readonly (readonly [string, RegExp])[] = [
     ["Query: SELECT 1\nDatabse: shop\n\n", /Unknown field "databse"/],
     ["Query: SELECT 1\nDatabase: ../shop\n\n", /"database" must be 1 to 64 letters/],

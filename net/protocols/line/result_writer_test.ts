@@ -3,7 +3,7 @@ import { TableWriter } from "./result_writer.ts";
 
 const UTF8 = new TextEncoder();
 
-Deno.test("TableWriter keeps a row in its line, a terminal as it is, and REAL apart from INTEGER", () => {
+Deno.test("TableWriter escapes newlines and control characters, and distinguishes REAL from INTEGER", () => {
   const writer = new TableWriter();
   writer.beginRows(["a", "b\n", "c"].map((name) => ({ name, declaredType: undefined })));
   writer.startRow();

@@ -26,7 +26,7 @@ async function responseTo(text: string, tls?: PortTls): Promise<string> {
   return response;
 }
 
-Deno.test("LineServer closes when a request asks for it, and serves nothing behind", async () => {
+Deno.test("LineServer honors Connection: close and ignores later requests", async () => {
   const response = await responseTo(
     "Query: SELECT 1\nFormat: json\nConnection: close\n\nQuery: SELECT 2\n\n",
   );
@@ -34,7 +34,7 @@ Deno.test("LineServer closes when a request asks for it, and serves nothing behi
   equal(response.split("200 OK").length, 2);
 });
 
-Deno.test("LineServer tells a client in clear that the port speaks TLS", async () => {
+Deno.test("LineServer rejects an unencrypted client on a TLS port with a hint", async () => {
   // The other TLS settings are not used until a client starts a handshake.
   const tls = { allowsClear: false } as PortTls;
   match(

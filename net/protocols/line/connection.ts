@@ -67,5 +67,5 @@ function toNodeError(error: unknown): NodeError {
   if (error instanceof NodeError) return error;
   if (error instanceof RequestRejected) return new NodeError(error.code, error.message);
   if (error instanceof MessageError) return new NodeError("queue_full", error.message);
-  return new NodeError("internal", "Cannot serve the request: see the log of the node");
+  return new NodeError("internal", "Cannot serve the request: internal error; see the server log");
 }

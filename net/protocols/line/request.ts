@@ -78,21 +78,21 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
   for (const [name, text] of headers) fields[name] = valueOf(name, text);
   if (headers.has("call")) return readCall(fields, body);
   if (body.length > 0) {
-    if (headers.has("query")) throw badRequest("it has SQL behind Query: and a body as well");
+    if (headers.has("query")) throw badRequest("it has SQL both after Query: and in the body");
     fields.query = decode(body);
   }
-  if (fields.query === undefined) throw badRequest("it has no SQL: write it behind Query:");
+  if (fields.query === undefined) throw badRequest("it has no SQL; write it after Query:");
   const { query, params, timeout, commitcount, ...rest } = validate(QueryHeaders, fields);
   const texts = textsOf(query);
   if (texts.length > 1 && headers.has("params")) {
-    throw badRequest(`it has ${texts.length} statements, and Params are for one`);
+    throw badRequest(`it has ${texts.length} statements, but Params requires exactly one`);
   }
   const statements = texts.map(({ text }) => ({ sql: text, parameters: params }));
   if (rest.guard === "true") mustHaveWhere(statements);
   const [isDry, isQueued] = [rest["dry-run"] === "true", rest.queued === "true"];
-  if (isDry && isQueued) throw badRequest("Dry-Run and Queued exclude each other");
+  if (isDry && isQueued) throw badRequest("Dry-Run and Queued cannot be combined");
   if (isQueued && rest["idempotency-key"] === undefined) {
-    throw badRequest("Queued needs an Idempotency-Key, by which its outcome is asked for");
+    throw badRequest("Queued needs an Idempotency-Key, which is used to look up the outcome");
   }
   return {
     ...(isDry ? { isDry } : {}),
@@ -112,7 +112,7 @@ const KINDS: { readonly [kind: string]: LineRequest["kind"] } = { read: "query",
 
 function readCall(fields: Record<string, unknown>, body: Uint8Array): LineRequest {
   if (body.length > 0) {
-    if (fields.input !== undefined) throw badRequest("it has an input behind Input: and a body as well");
+    if (fields.input !== undefined) throw badRequest("it has input both after Input: and in the body");
     fields.input = decode(body);
   }
   const { call, input, json, timeout, commitcount, database, ...rest } = validate(CallHeaders, fields);

@@ -158,9 +158,9 @@ function parseHead(bytes: Uint8Array): HeadLines {
     } else if (name === undefined) {
       problem ??= `the line ${
         JSON.stringify(line.slice(0, 100))
-      } is no header; to go on with the one before, begin with a space`;
+      } is not a header; to continue the previous line, begin with a space`;
     } else if (headers.has(name)) {
-      problem ??= `the header ${name} comes twice`;
+      problem ??= `the header ${name} appears twice`;
     } else {
       headers.set(last = name, line.replace(HEADER, "").trimEnd());
     }
@@ -192,7 +192,7 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
 function notOurs(): RequestRejected {
   return new RequestRejected(
     "bad_request",
-    'it does not begin with "Query:" or "Call:"; HTTP has a port of its own',
+    'it does not begin with "Query:" or "Call:"; HTTP uses a different port',
   );
 }
 

@@ -139,8 +139,8 @@ Deno.test("RequestReader continues after an invalid header line", () => {
   );
   const problems = requests.map(({ problem }) => problem?.replace(/;.*/, ""));
   deepStrictEqual(problems, [
-    'the line "FROM note" is no header',
-    "the header format comes twice",
+    'the line "FROM note" is not a header',
+    "the header format appears twice",
     undefined,
   ]);
 });

@@ -227,7 +227,7 @@ Deno.test("libSQL's clients with three nodes", async (test) => {
 
   await test.step("a URL without a trailing slash gets a helpful error, and the root URL serves the main database", async () => {
     const client = createHttpClient({ url: baseUrl(follower, "main").slice(0, -1) });
-    await rejects(client.execute("SELECT 1"), /ends with a slash/);
+    await rejects(client.execute("SELECT 1"), /must end with a slash/);
     await createHttpClient({ url: follower.url }).execute("CREATE TABLE at_the_root (a)");
     strictEqual((await follower.query("SELECT count(*) FROM at_the_root")).status, 200);
   });
@@ -239,7 +239,7 @@ Deno.test("libSQL's clients with three nodes", async (test) => {
     await transaction.execute("INSERT INTO t VALUES (1)");
     await leader.kill();
     await rejects(transaction.execute("INSERT INTO t VALUES (2)"), (error) => {
-      match(String(error), /nothing of it was committed: begin again/);
+      match(String(error), /nothing was committed; begin again/);
       return true;
     });
     transaction.close();

@@ -195,5 +195,5 @@ Deno.test("a WebSocket client cannot send a large message before hello", async (
   const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
   for (let i = 0; i < 3; i++) await connection.write(chunk);
   const { readable } = connection;
-  match(await new Response(readable).text(), /too large to come before the answer to hello$/);
+  match(await new Response(readable).text(), /too large before authentication; wait for the response to hello$/);
 });

@@ -231,7 +231,7 @@ Deno.test("what dqlite refuses is refused in its words, and the connection goes 
   );
   match(
     (await client.expect("failure", { kind: "add", nodeId: 5, address: "a:1" })).message,
-    /start it with --join/,
+    /start the node with --join/,
   );
   match((await client.expect("failure", { kind: "remove", nodeId: 5 })).message, /server ID is not valid/);
   match(

@@ -98,7 +98,7 @@ Deno.test("DqliteResultWriter rejects incomplete rows and is empty after take()"
   writer.beginRows(columns);
   writer.startRow();
   writer.integer(1);
-  throws(() => writer.startRow(), /A row of 1 values is not of a result of 2 columns/);
+  throws(() => writer.startRow(), /A row has 1 values, but the result has 2 columns/);
   writer.clear();
   const encode = () => {
     writer.beginRows(columns);

@@ -93,7 +93,7 @@ Deno.test("an abandoned commit that arrives late is not mixed with the next comm
     changedPages(file, "CREATE TABLE u (b)"),
   ];
   await cluster.finish(program.commit(late));
-  await rejects(cluster.finish(program.commit(next)), /made on an older state/);
+  await rejects(cluster.finish(program.commit(next)), /based on an older state/);
   const again = changedPages(await cluster.finish(program.read()), "INSERT INTO t VALUES ('again')");
   await cluster.finish(program.commit(again));
   await program.mustHold("late", "again");

@@ -192,7 +192,7 @@ export class Mount {
 export function leaseLost(): GrpcError {
   return new GrpcError(
     GrpcStatus.failedPrecondition,
-    "The database is not mounted any more, and other clients may have written to it; open it again",
+    "The database is no longer mounted, and other clients may have written to it; open it again",
   );
 }
 

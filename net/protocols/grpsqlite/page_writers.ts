@@ -88,7 +88,7 @@ export class PageWriters {
       return {};
     }
     if (mount === undefined) {
-      throw new NodeError("not_found", "The database is not mounted any more; mount it again");
+      throw new NodeError("not_found", "The database is no longer mounted; mount it again");
     }
     const { writer } = mount;
     // If the writer has closed, this throws the reason.

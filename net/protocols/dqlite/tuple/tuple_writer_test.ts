@@ -94,7 +94,7 @@ Deno.test("TupleWriter rejects a string with a NUL and keeps earlier output", ()
   const writer = new TupleWriter();
   writer.u64(1);
   for (const text of ["\0", "ab\0cd", `${"x".repeat(40)}\0`]) {
-    throws(() => writer.text(text), /Cannot write a text that holds a NUL at offset 8/);
+    throws(() => writer.text(text), /Cannot write a string that contains a NUL at offset 8/);
     equal(writer.textBytes(new TextEncoder().encode(text)), false);
     equal(writer.length, 8);
   }

@@ -1,4 +1,4 @@
-/** The calls that only walraft has, byte by byte from a client that says what a test wants. */
+/** Tests walraft's call extension at the message level, using a raw protocol client. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { CallStatement, ReadRequest, WriteRequest } from "../../net/protocols/dqlite/call.ts";
 import { type Parameter, tupleOf } from "../../net/protocols/dqlite/parameters.ts";
@@ -38,7 +38,7 @@ async function greeted(wire: WireNode): Promise<WireClient> {
   return client;
 }
 
-/** Index of the answer, and values of its rows where it has columns. */
+/** Sends a call and returns the response header with each statement's outcome and rows. */
 async function responded(client: WireClient, request: ReadRequest | WriteRequest) {
   const head = await client.expect("head", request);
   const outcomes: unknown[] = [];
@@ -108,7 +108,7 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
   );
   deepStrictEqual(batch.outcomes, [[1, 0, [], []], [0, 0, [""], [[1]]], [0, 0, [], []]]);
   strictEqual(batch.ageMs, undefined);
-  // Values as SQLite stores them, not as declared types would have them.
+  // Values are sent by storage class, ignoring the declared types.
   const shown = await responded(
     client,
     read("SELECT *, x'00ff' FROM t", { level: "index", at: batch.index }),

@@ -41,7 +41,7 @@ const TEMPLATES: readonly Request[] = [
   { kind: "weight", weight: 3 },
 ];
 
-/** A request of a client, with a few bytes changed; or a head over random bytes. */
+/** Returns a valid request with a few corrupted bytes, or a frame header followed by random bytes. */
 function spoiledFrame(random: SeededRandom): Uint8Array {
   const pick = (count: number): number => Math.floor(random.next() * count);
   if (random.next() < 0.3) {
@@ -57,7 +57,7 @@ function spoiledFrame(random: SeededRandom): Uint8Array {
   const writer = new TupleWriter();
   writeRequest(writer, TEMPLATES[pick(TEMPLATES.length)] as Request);
   const frame = writer.take();
-  // The length stays: a wrong one is only a longer wait.
+  // Keep the length intact, because a wrong length only makes the server wait for more bytes.
   for (let changes = pick(4); changes > 0; changes--) frame[4 + pick(frame.length - 4)] = pick(256);
   return frame;
 }
@@ -70,7 +70,7 @@ async function sendInChunks(client: WireClient, bytes: Uint8Array, random: Seede
   }
 }
 
-/** Lets the server's side of the sockets catch up. */
+/** Yields to the event loop until the server has processed enough for `condition` to hold. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise<void>((resolve) => void setImmediate(resolve));
 }
@@ -110,7 +110,7 @@ Deno.test("random bytes instead of the protocol close the connection", async () 
   for (let connection = 0; connection < 20; connection++) {
     const client = await wire.connect();
     const junk = Uint8Array.from({ length: 64 }, () => Math.floor(random.next() * 256));
-    // A length that no frame may have.
+    // Make the frame length exceed the limit.
     junk[3] = 0xff;
     await client.sendBytes(junk).catch(() => {});
     const response = await client.frame();
@@ -162,7 +162,7 @@ Deno.test("a broken frame behind a query that runs stops it, closes its connecti
   const endless = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
   const parameters = tupleOf([]);
   await client.send({ kind: "query_sql", schema: 0, databaseId: 0, sql: endless, parameters });
-  // Announces no body: where the next frame begins is not known.
+  // A frame with an empty body is a framing error.
   await client.sendBytes(new Uint8Array(8));
   const kinds: string[] = [];
   for (let frame = await client.frame(); frame !== undefined; frame = await client.frame()) {
@@ -182,7 +182,7 @@ Deno.test("whatever is sent behind requests that are not answered yet, the serve
   await intact.run("CREATE TABLE t (a)");
   const ends: readonly (() => Uint8Array)[] = [
     () => new Uint8Array(0),
-    // A head without a body, one that announces too much, one whose body never comes.
+    // Headers for an empty body, an oversized body and a body that never arrives.
     () => new Uint8Array(8),
     () => new Uint8Array(8).fill(0xff),
     () => Uint8Array.of(9, 0, 0, 0, RequestType.query, 0, 0, 0),
@@ -197,7 +197,7 @@ Deno.test("whatever is sent behind requests that are not answered yet, the serve
     }
     writer.bytes((ends[pick(ends.length)] as typeof ends[0])());
     await client.sendBytes(writer.take()).catch(() => {});
-    // Some take answers before they leave, some do not.
+    // Read a random number of responses before disconnecting.
     for (let responses = pick(requests + 1); responses > 0; responses--) {
       if (await client.frame() === undefined) break;
     }
@@ -208,7 +208,7 @@ Deno.test("whatever is sent behind requests that are not answered yet, the serve
   deepStrictEqual([wire.failures, wire.server.memory.responses.bytes, receivedBytes(wire)], [[], 0, 0]);
 });
 
-/** Bytes of frames that are not served yet, of all clients. */
+/** Returns the total size of the received frames that have not been served yet. */
 function receivedBytes({ server: { memory } }: WireNode): number {
   return memory.unauthenticated.bytes + memory.requests.bytes;
 }

@@ -1,6 +1,6 @@
 /**
- * The programs of Debian's package `go-dqlite`, unchanged, against three nodes of walraft. Skipped, and said so, where they
- * are not installed.
+ * Runs the unmodified programs from Debian's `go-dqlite` package against a three-node cluster. The tests are
+ * skipped with a notice if the programs are not installed.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
@@ -10,7 +10,7 @@ import { freePorts } from "../support/free_ports.ts";
 import { WireClient } from "./wire_client.ts";
 import { WireCluster } from "./wire_cluster.ts";
 
-/** dqlite's id of a node that founds a cluster. */
+/** The ID that dqlite gives to a bootstrap node. */
 const BOOTSTRAP_ID = "3297041220608546238";
 const BENCHMARK_SECONDS = 2;
 
@@ -46,7 +46,7 @@ const hasBenchmark = await isInstalled("dqlite-benchmark");
 const portOf = (address: string): number => Number(address.split(":")[1]);
 
 class ShellCluster extends WireCluster {
-  /** Runs one line in the shell and gives what it prints. */
+  /** Runs one command in the dqlite shell and returns its output. */
   async shell(line: string, addresses: readonly string[] = this.addresses): Promise<Ended> {
     return await run("dqlite", ["-s", addresses.join(","), "test.db", line], this.folder);
   }
@@ -177,8 +177,9 @@ Deno.test({
 });
 
 /**
- * The benchmark starts a dqlite node of its own and asks it who is there. Its folder is prepared as if that node had run
- * before: it founded a cluster of itself, and knows walraft's nodes as those to send statements to.
+ * The benchmark starts its own dqlite node and asks it for the cluster members. This prepares that node's
+ * directory as if it had already bootstrapped a single-node cluster, with the walraft nodes listed as the
+ * targets for statements.
  */
 async function prepareBenchmark(directory: string, own: string, addresses: readonly string[]): Promise<void> {
   await Deno.mkdir(`${directory}/${own}`, { recursive: true });
@@ -190,7 +191,7 @@ async function prepareBenchmark(directory: string, own: string, addresses: reado
   await Deno.writeTextFile(`${directory}/${own}/cluster.yaml`, members.join(""));
 }
 
-/** Calls and failed calls of all workers, from the files it leaves. */
+/** Sums the total and failed calls of all workers from the benchmark's result files. */
 async function readResults(directory: string): Promise<{ calls: number; failures: number }> {
   let calls = 0;
   let failures = 0;
@@ -235,9 +236,9 @@ Deno.test({
       return await readResults(`${directory}/${own}/results`);
     };
     const quiet = await benchmark(`${cluster.folder}/quiet`);
-    // How many calls there are is the machine's business.
+    // The number of calls depends on the machine, so check only a lower bound.
     ok(quiet.calls >= workers, JSON.stringify(quiet));
-    // The time of a worker ends in the middle of a call.
+    // A worker's last call may fail because the benchmark's deadline interrupts it.
     ok(quiet.failures <= workers * 2, `no call fails in a healthy cluster: ${JSON.stringify(quiet)}`);
 
     const disturbed = benchmark(`${cluster.folder}/disturbed`);

@@ -82,7 +82,7 @@ Deno.test("values keep their types; declared types decide times and booleans", a
     [integer, float, blob, iso8601, boolean, text],
     [integer, float, blob, unixTime, boolean, text],
     [nothing, nothing, nothing, nothing, nothing, nothing],
-    // What does not fit the declared type goes by storage class; a text with a NUL as a blob.
+    // Values that do not match the declared type use their storage class. Text with a NUL is sent as a blob.
     [blob, float, text, float, text, blob],
     [nothing, nothing, nothing, text, nothing, nothing],
   ]);
@@ -104,7 +104,7 @@ Deno.test("a result comes in parts, and an Interrupt ends it", async () => {
     { kind: "query_sql", schema: 0, databaseId: 0, sql: sql.replace("50000", "5000000"), parameters: NONE },
     { kind: "interrupt", databaseId: 0 },
   );
-  // The query is stopped before it has an answer.
+  // The query is stopped before it returns any rows.
   const stopped = await client.receive();
   strictEqual(stopped.kind === "failure" && stopped.code, 9, JSON.stringify(stopped));
   strictEqual((await client.receive()).kind, "empty");
@@ -321,7 +321,8 @@ Deno.test("what is no frame ends its connection only once the request before it 
     sql: "INSERT INTO t VALUES (1)",
     parameters: tupleOf([]),
   };
-  // Those that are answered at once, in a later turn, and by closing; the frame is read meanwhile, and nobody waits for it.
+  // These requests complete asynchronously, immediately or by closing. The invalid frame is read while
+  // nothing is awaiting it.
   for (
     const first of [insert, { kind: "client", clientId: 1 }, {
       kind: "connect",

@@ -1,4 +1,4 @@
-/** What short queries answer over the dqlite protocol: encoded where SQLite gives the rows, not by way of an executor. */
+/** Tests the dqlite responses of inline queries, which run on the main thread instead of in an executor. */
 import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import { tupleOf } from "../../net/protocols/dqlite/parameters.ts";
@@ -7,12 +7,15 @@ import { ResponseType } from "../../net/protocols/dqlite/response.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
-/** The main thread opens one session a second. */
+/**
+ * A query may need many runs before it runs inline, because the main thread opens at most one session per
+ * second.
+ */
 const RUNS_MAX = 10_000;
 
 const WIDE = Array.from({ length: 40 }, (_, column) => `${column % 3 === 0 ? "v" : column} AS c${column}`);
 
-/** Rows of every storage class, types that are declared, no rows, many columns, texts that are none. */
+/** Covers every storage class, declared types, empty and wide results, and invalid text. */
 const QUERIES = [
   "SELECT * FROM t WHERE id <= ?",
   "SELECT v, at, flag FROM t WHERE id = ?",
@@ -29,7 +32,7 @@ const querySql = (sql: string): Request => ({
   parameters: tupleOf([10]),
 });
 
-/** All messages of the answer; the last one has rows, and no more follow. */
+/** Returns all frames of a response, up to the final Rows message. */
 async function bytesOf(client: WireClient, request: Request): Promise<string[]> {
   await client.send(request);
   const frames: string[] = [];
@@ -67,7 +70,7 @@ for (const engine of ENGINE_NAMES) {
         ok(runs < RUNS_MAX, `${sql} does not become short`);
         deepStrictEqual(await bytesOf(client, query), byExecutor, sql);
       }
-      // Several times: the first one may have made what the others use again.
+      // Run it several times, because later runs may use state that the first one cached.
       for (let round = 0; round < 3; round++) {
         deepStrictEqual(await bytesOf(client, query), byExecutor, sql);
       }

@@ -49,7 +49,7 @@ Deno.test("a connection that drops rolls back, and whoever waits goes on", async
   await first.run("BEGIN; INSERT INTO t VALUES (1, 1)");
   const waiting = second.run("INSERT INTO t VALUES (2, 2)");
   first.close();
-  // Sooner than the limit on idle transactions would do it.
+  // The write must complete before the idle transaction timeout would release the lock.
   await within(waiting, "the write of the second client");
   deepStrictEqual(await second.values("SELECT a FROM t"), [[2]]);
 });

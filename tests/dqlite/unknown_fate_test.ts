@@ -8,7 +8,10 @@ import { openAccess } from "../support/open_access.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
-/** The node, but writes that contain a code as text, such as `'commit_unknown'`, fail with it: before or after they ran. */
+/**
+ * Wraps a node so that a write whose SQL contains `'not_leader'` fails before it runs, and one that contains
+ * `'commit_unknown'` fails afterward.
+ */
 function losing(node: NodeService): NodeService {
   const write = async (request: WriteRequest) => {
     const code = /'(not_leader|commit_unknown)'/.exec(request.statements[0]?.sql ?? "")?.[1] as

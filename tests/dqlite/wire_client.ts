@@ -1,4 +1,4 @@
-/** A client of the dqlite protocol that says what a test wants it to say, and no more. */
+/** A raw dqlite client that sends exactly the messages that a test specifies. */
 import { fail } from "node:assert/strict";
 import { FrameReader } from "../../net/protocols/dqlite/frame_reader.ts";
 import type { Frame } from "../../net/protocols/dqlite/frame.ts";
@@ -13,7 +13,7 @@ import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 
 type ResponseOf<K extends ResponseKind> = Extract<Response, { kind: K }>;
 
-/** A whole result. */
+/** A complete result, assembled from its parts. */
 export interface Rows {
   readonly columns: readonly string[];
   readonly rows: readonly Tuple[];
@@ -52,7 +52,7 @@ export class WireClient {
     await this.sendBytes(writer.take());
   }
 
-  /** Undefined once the server has closed the connection. */
+  /** Returns the next frame, or undefined once the server has closed the connection. */
   async frame(): Promise<Frame | undefined> {
     for (;;) {
       const frame = this.#reader.next();
@@ -74,7 +74,7 @@ export class WireClient {
     return await this.receive();
   }
 
-  /** Asks and fails when the answer is of another kind. */
+  /** Sends a request and asserts the kind of the response. */
   async expect<K extends ResponseKind>(kind: K, request: Request): Promise<ResponseOf<K>> {
     const response = await this.ask(request);
     if (response.kind !== kind) fail(`Expected ${kind}, got ${JSON.stringify(response)}`);
@@ -85,14 +85,14 @@ export class WireClient {
     return this.ask({ kind: "exec_sql", schema: 0, databaseId: 0, sql, parameters: tupleOf(parameters) });
   }
 
-  /** Runs it and fails when it fails. */
+  /** Runs `sql` and asserts that it succeeds. */
   async run(sql: string, ...parameters: Parameter[]): Promise<ResponseOf<"result">> {
     const response = await this.exec(sql, ...parameters);
     if (response.kind !== "result") fail(`${sql}: ${JSON.stringify(response)}`);
     return response;
   }
 
-  /** Code and text of the failure that must be the answer. */
+  /** Runs `sql`, asserts that it fails, and returns the code and message. */
   async failure(sql: string, ...parameters: Parameter[]): Promise<[number, string]> {
     const response = await this.exec(sql, ...parameters);
     if (response.kind !== "failure") fail(`${sql} did not fail: ${JSON.stringify(response)}`);
@@ -104,12 +104,12 @@ export class WireClient {
     return await this.rows();
   }
 
-  /** The values of a query. */
+  /** Runs a query and returns its rows without the types. */
   async values(sql: string, ...parameters: Parameter[]): Promise<unknown[][]> {
     return (await this.query(sql, ...parameters)).rows.map(({ values }) => [...values]);
   }
 
-  /** Takes a result to its end. */
+  /** Reads all remaining parts of a result. */
   async rows(): Promise<Rows> {
     const rows: Tuple[] = [];
     for (let parts = 1;; parts++) {
@@ -124,7 +124,7 @@ export class WireClient {
     try {
       this.socket.close();
     } catch {
-      // A test has closed it.
+      // The test already closed the socket.
     }
   }
 }

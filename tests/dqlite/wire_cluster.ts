@@ -1,7 +1,7 @@
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 
-/** Node processes that speak the dqlite protocol. */
+/** A cluster of node processes with the dqlite protocol enabled. */
 export class WireCluster extends ProcessCluster {
   readonly addresses: string[] = [];
 

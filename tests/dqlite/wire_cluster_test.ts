@@ -1,4 +1,4 @@
-/** The TypeScript client of the dqlite protocol against three node processes. */
+/** Tests the TypeScript dqlite client against three node processes. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { isWalraftError } from "../../net/client/walraft_error.ts";
 import { WireDatabase } from "../../net/client/wire/wire_database.ts";
@@ -46,7 +46,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
     await one.first("SELECT 1");
     const controller = new AbortController();
     const given = one.query(ENDLESS, [], { signal: controller.signal, timeoutMs: 600_000 });
-    // It waits for its turn.
+    // This call queues for the only connection.
     const next = one.first("SELECT 2 AS n");
     setTimeout(() => controller.abort(), 50);
     await rejects(given, (error) => isWalraftError(error, "cancelled") && !error.mayHaveCommitted);

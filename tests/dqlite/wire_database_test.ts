@@ -1,4 +1,4 @@
-/** The TypeScript client of the dqlite protocol against a real node, beside the one of HTTP. */
+/** Tests the TypeScript dqlite client against a real node and compares it with the HTTP client. */
 import { deepStrictEqual, match, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { connect } from "../../net/client/client.ts";
@@ -14,7 +14,7 @@ import { deployment } from "../support/module_text.ts";
 import { openAccess } from "../support/open_access.ts";
 import { WireNode } from "./wire_node.ts";
 
-/** An answer or error as what a program sees of it, without what differs from run to run. */
+/** Returns a call's result or error, with the values that vary between runs removed. */
 async function seen(call: Promise<unknown>): Promise<unknown> {
   try {
     const plain = (key: string, value: unknown) => {
@@ -26,7 +26,7 @@ async function seen(call: Promise<unknown>): Promise<unknown> {
   } catch (error) {
     ok(isWalraftError(error), String(error));
     const { code, message, retry, mayHaveCommitted, details } = error;
-    // An address of HTTP, and what only its errors name: the other protocol leaves them out.
+    // Only HTTP errors include the leader's HTTP address and the constraint name.
     const { leader: _, constraint: __, ...others } = details;
     return { code, message, retry, mayHaveCommitted, details: others };
   }
@@ -41,7 +41,7 @@ const CALLED = `
   },
   echo: (input) => input`;
 
-/** What a program does with a database, whichever client it was given. */
+/** Runs a fixed sequence of operations with the given client and records the results. */
 async function transcript(db: SqlDatabase): Promise<unknown[]> {
   const steps: unknown[] = [];
   const step = async (call: Promise<unknown>) => void steps.push(await seen(call));
@@ -115,7 +115,7 @@ Deno.test("WireDatabase answers as the HTTP client does, whatever is asked", asy
     const overHttp = await transcript(connect(url, { database: "one", discover: false }));
     const overWire = await transcript(new WireDatabase(wire.address, { database: "one_" }));
     for (const [step, found] of overWire.entries()) {
-      // Names of databases stand in messages; what is checked before sending is worded by each client.
+      // Normalize the database names in messages, and the wording of client-side validation errors.
       const text = JSON.stringify(found).replaceAll("one_", "one").replaceAll(' "params"', "");
       const expected = JSON.stringify(overHttp[step]).replaceAll(' "params"', "");
       strictEqual(withoutBodyWords(text), withoutBodyWords(expected), `step ${step}`);
@@ -126,7 +126,7 @@ Deno.test("WireDatabase answers as the HTTP client does, whatever is asked", asy
   }
 });
 
-/** How a field of a body is named in the error of a check, which is of the protocol. */
+/** Removes the message of a validation error, because each protocol names request fields differently. */
 const withoutBodyWords = (text: string): string =>
   text.includes('"code":"bad_request"') ? text.replace(/"message":.*"retry"/, '"retry"') : text;
 
@@ -153,7 +153,7 @@ Deno.test("WireDatabase makes more calls than it may have connections, and none 
   await rejects(db.query("SELECT 1"), /closed/);
 });
 
-/** Sockets to the node of which one breaks: when the answer to a write begins to arrive. */
+/** Returns a dialer that drops one connection, just as the first response to a call starts to arrive. */
 function breakingDial(): { dial: WireOptions["dial"]; broken: () => number } {
   let broken = 0;
   return {
@@ -188,7 +188,7 @@ Deno.test("WireDatabase sends a keyed write again after a lost connection, and i
   const batch = await other.batch(["INSERT INTO t DEFAULT VALUES", "SELECT max(a) AS m FROM t"]);
   deepStrictEqual([batches.broken(), batch.replayed, batch.results[1]?.rows], [1, true, [{ m: 2 }]]);
 
-  // Without a key nobody but the caller may decide.
+  // Without a key, the client must not retry; the caller decides.
   const bare = breakingDial();
   const unkeyed = new WireDatabase(wire.address, {
     database: "main",
@@ -199,7 +199,7 @@ Deno.test("WireDatabase sends a keyed write again after a lost connection, and i
     ok(isWalraftError(error, "network_error"));
     return error.mayHaveCommitted && error.retry === "with_key";
   });
-  // A read is asked again by itself.
+  // Reads are retried automatically.
   const reads = breakingDial();
   const reader = new WireDatabase(wire.address, { database: "main", dial: reads.dial! });
   strictEqual((await reader.first("SELECT count(*) AS n FROM t"))?.n, 3);
@@ -212,7 +212,7 @@ Deno.test("WireDatabase tells a server of dqlite from walraft, and what is no ad
   const serving = (async () => {
     for await (const socket of listener) {
       await socket.read(new Uint8Array(64)).catch(() => null);
-      // Failure 1005 "unknown", as dqlite answers a request it does not know.
+      // Failure 1005 "unknown", which is how dqlite rejects an unknown request type.
       const bytes = Uint8Array.fromHex("0200000000000000" + "ed03000000000000" + "756e6b6e6f776e00");
       await socket.write(bytes).catch(() => 0);
       await socket.read(new Uint8Array(64)).catch(() => null);

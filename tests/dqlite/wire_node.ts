@@ -1,4 +1,4 @@
-/** A node of one that speaks the dqlite protocol: everything real but the disk, which is in memory. */
+/** A single-node cluster that serves the dqlite protocol over real sockets, with an in-memory disk. */
 import { setImmediate } from "node:timers";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { openNode } from "../../core/node/open_node.ts";
@@ -18,9 +18,9 @@ import { WireClient } from "./wire_client.ts";
 export class WireNode {
   readonly node: Node;
   readonly server: DqliteServer;
-  /** The port of HTTP that the node announces, for a test that serves it. */
+  /** The HTTP port that the node advertises. A test that needs HTTP starts its own server on it. */
   readonly httpPort: number;
-  /** What was reported as a defect. */
+  /** The internal errors that the server reported. */
   readonly failures: string[] = [];
   readonly #clients: WireClient[] = [];
 
@@ -68,7 +68,7 @@ export class WireNode {
       shortWork: shortWork(enginesOf(engine)),
       readerCount: 1,
       endOfTurn: queueMicrotask,
-      // A machine that stands still for a moment must not cost the only member its leadership.
+      // A long timeout keeps the only node from losing leadership if the machine stalls.
       electionTimeoutMs: 60_000,
       heartbeatMs: 50,
       checkpointBytes: 1024 * 1024 * 1024,
@@ -83,12 +83,12 @@ export class WireNode {
     return new WireNode(node, { listener: listen("127.0.0.1", port, "--listen"), ...options }, httpPort);
   }
 
-  /** As the node announces it. */
+  /** The dqlite address that the node advertises. */
   get address(): string {
     return `127.0.0.1:${this.server.port}`;
   }
 
-  /** A connection after its opening word. */
+  /** Returns a connection that has sent the handshake. */
   async connect(): Promise<WireClient> {
     const client = await WireClient.connect(this.server.port);
     this.#clients.push(client);
@@ -109,7 +109,7 @@ export class WireNode {
   }
 }
 
-/** Between two messages of an executor the sockets have their turn: an Interrupt may be waiting there. */
+/** Yields to socket I/O between executor messages, so that a pending Interrupt is received. */
 const SOCKETS_FIRST = {
   get opened(): Promise<void> {
     return new Promise((resolve) => void setImmediate(resolve));

@@ -4,7 +4,7 @@ import type { SeededRandom } from "../support/seeded_random.ts";
 import { MountedSqlite } from "./mounted_sqlite.ts";
 import { PagesCluster } from "./pages_cluster.ts";
 
-/** Who is ended with kill -9: the leader, the member that the program speaks to, or the program. */
+/** The targets of kill -9: the leader, the node that the client is connected to, or the client itself. */
 export const VICTIMS = ["leader", "own member", "program"] as const;
 export type Victim = (typeof VICTIMS)[number];
 
@@ -15,15 +15,15 @@ const SETUP = "CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER); "
   `WITH RECURSIVE c(x) AS (VALUES (0) UNION ALL SELECT x + 1 FROM c WHERE x < ${ACCOUNTS - 1}) ` +
   "INSERT INTO account SELECT x, 100 FROM c";
 
-/** Transactions of a mounted SQLite while processes are killed, and what must be true of the database afterwards. */
+/** Runs transactions on a mounted database while killing processes, and then checks the database's invariants. */
 export class CrashRounds {
   readonly #cluster: PagesCluster;
   readonly #random: SeededRandom;
   readonly #version: 1 | 2;
-  /** The last transaction whose COMMIT has succeeded, and the last one that was begun. */
+  /** The numbers of the last successfully committed transaction and the last started one. */
   #committed = 0;
   #begun = 0;
-  /** COMMITs that have failed. */
+  /** The number of failed transactions. */
   failedCount = 0;
 
   constructor(cluster: PagesCluster, random: SeededRandom, version: 1 | 2) {
@@ -43,16 +43,16 @@ export class CrashRounds {
   async #mount(node: NodeProcess, mode: "ro" | "rw"): Promise<MountedSqlite> {
     const port = this.#cluster.portOf(node);
     const program = await MountedSqlite.start({ port, version: this.#version });
-    // A program that was killed is given some time to be heard again.
+    // Retry until the lease of a killed client has expired.
     await eventually("the database can be mounted", () => program.open("main", mode).then(() => true));
     return program;
   }
 
-  /** Commits so many transactions; somewhere among them the victim dies. */
+  /** Commits `transactionCount` transactions and kills the victim at a random point among them. */
   async run(victim: Victim, transactionCount: number): Promise<void> {
     const leader = await this.#cluster.leader();
     const [follower] = await this.#cluster.followers();
-    // A leader that dies takes the mounts of its own clients along.
+    // Connect to a follower when the leader is the victim, because a node's mounts die with it.
     const own = victim === "leader" ? follower! : this.#random.chance(0.5) ? leader : follower!;
     const killAt = this.#committed + 1 + this.#random.integer(0, transactionCount - 1);
     const last = this.#committed + transactionCount;
@@ -61,7 +61,7 @@ export class CrashRounds {
     while (this.#committed < last) {
       if (killed === undefined && this.#begun >= killAt) {
         const doomed = victim === "program" ? program : victim === "leader" ? leader : own;
-        // Somewhere within a transaction, or between two.
+        // The random delay makes the kill land either inside a transaction or between two.
         const delayMs = this.#random.integer(0, 20);
         killed = new Promise((resolve) => setTimeout(() => resolve(doomed.kill()), delayMs));
       }
@@ -100,7 +100,7 @@ export class CrashRounds {
     }
   }
 
-  /** @returns the last transaction in the database */
+  /** Checks the invariants and returns the number of the last transaction in the database. */
   async #check(program: MountedSqlite): Promise<number> {
     const [[n], ...rest] = await program.run(
       "SELECT max(n) FROM step; SELECT sum(balance) FROM account; PRAGMA integrity_check",

@@ -2,7 +2,7 @@ import { SeededRandom } from "../support/seeded_random.ts";
 import { CrashRounds, VICTIMS } from "./crash_rounds.ts";
 
 const TRANSACTIONS = 100;
-/** Few programs still speak the first version. */
+/** Version 1 gets fewer rounds because few clients still use it. */
 const ROUNDS = { 1: VICTIMS.length, 2: 10 } as const;
 
 for (const version of [1, 2] as const) {

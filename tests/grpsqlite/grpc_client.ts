@@ -3,7 +3,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 
 const asIs = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** The reference implementation of gRPC, for messages that are bytes already. */
+/** Sends already encoded messages with the reference gRPC client. */
 export class GrpcClient {
   readonly #client: Client;
 

@@ -15,7 +15,7 @@ for (const version of [1, 2] as const) {
     await using pages = await PagesNode.start();
     await pages.execute("CREATE TABLE t (a)");
     const reader = await pages.mount("folder/main", "ro", { version });
-    // The file grows between its opening and the first transaction, and again inside the transactions.
+    // The file grows between open and the first transaction, and again during each transaction.
     for (const expected of [5_000, 10_000, 15_000]) {
       await pages.execute(MANY_ROWS);
       await reader.run("BEGIN");
@@ -65,7 +65,7 @@ for (const version of [1, 2] as const) {
     ok(await writer.value("PRAGMA page_count") as number < before / 10);
     const check = "SELECT count(*) FROM t; PRAGMA integrity_check";
     deepStrictEqual(await writer.run(check), [[100], ["ok"]]);
-    // The space that was given back is used again.
+    // The freed space is reused.
     await writer.run(MANY_ROWS);
     await writer.close();
     deepStrictEqual(await pages.rows("SELECT count(*) FROM t", "new"), [[5_100]]);
@@ -88,7 +88,7 @@ for (const version of [1, 2] as const) {
     await rejects(mount("shop", "ro", "wrong"), /the token is wrong/);
     await rejects(mount("blog", "ro", read.token), /Cannot read database blog/);
     await rejects(mount("shop", "rw", read.token), /schema of database shop/);
-    // Pages can change the schema, whatever SQL they come from.
+    // Page writes can change the schema, so a writable mount requires schema permission.
     await rejects(mount("shop", "rw", write.token), /schema of database shop/);
     const reader = await mount("shop", "ro", read.token);
     const writer = await mount("shop", "rw", schema.token);
@@ -108,7 +108,7 @@ Deno.test("version 2: a transaction that does not fit into SQLite's cache can be
   for (const [end, count] of [["ROLLBACK", 0], ["COMMIT", 5_000]] as const) {
     writer.calls.length = 0;
     await writer.run(`BEGIN; UPDATE t SET a = 'changed'; ${MANY_ROWS}; ${end}`);
-    // SQLite writes back what was there, and would do so again if that failed.
+    // On rollback, SQLite writes back the original pages. It would retry if that failed.
     equal(writer.calls.filter((call) => call === "Commit").length, 1);
     const rows = await writer.run("SELECT count(*) FROM t WHERE a = 'changed'; PRAGMA integrity_check");
     deepStrictEqual(rows, [[count], ["ok"]]);
@@ -123,7 +123,7 @@ Deno.test("whoever looks after the cluster sees who has mounted a database, and 
   const [mount] = (await pages.node.activity("main")).activities;
   equal(mount?.sql, 'MOUNTED BY "a program at 127.0.0.1"');
   equal(await pages.node.cancel("main", mount.id), "cancelled");
-  // Also when the next one has changed nothing.
+  // The mount stays canceled even though the next writer changed nothing.
   await (await pages.mount("main", "rw", { version: 2 })).close();
   await rejects(writer.heartbeat(), /no longer mounted/);
   await pages.execute("INSERT INTO t VALUES (1)");

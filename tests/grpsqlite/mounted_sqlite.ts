@@ -4,14 +4,14 @@ import { HEAD_BYTES, type Order, type Report, SHARED_BYTES } from "./sqlite_work
 
 export interface MountOptions {
   readonly port: number;
-  /** Of the protocol and its VFS. */
+  /** The version of the protocol and VFS. */
   readonly version: 1 | 2;
   readonly token?: string;
 }
 
-/** A program of its own whose SQLite has the VFS of gRPSQLite, as far as a server can tell. */
+/** Runs SQLite in a worker with a VFS that looks like gRPSQLite's to the server. */
 export class MountedSqlite {
-  /** Names of the calls it has made. */
+  /** The names of the gRPC methods called so far. */
   readonly calls: string[] = [];
   readonly #worker = new Worker(new URL("./sqlite_worker.ts", import.meta.url), { type: "module" });
   readonly #shared = new SharedArrayBuffer(SHARED_BYTES);
@@ -59,7 +59,7 @@ export class MountedSqlite {
     return this.#order({ kind: "run", sql });
   }
 
-  /** The first column of the first row. */
+  /** Returns the first column of the first row. */
   async value(sql: string): Promise<unknown> {
     return (await this.run(sql))[0]?.[0];
   }
@@ -73,7 +73,7 @@ export class MountedSqlite {
     await this.#order({ kind: "close" });
   }
 
-  /** Nothing that it does from now on reaches anybody; what is on its way may arrive. */
+  /** Simulates a crash. No further calls are sent, but calls in flight may still arrive. */
   kill(): void {
     if (this.#isDead) return;
     this.#isDead = true;

@@ -7,7 +7,7 @@ import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
 import { MountedSqlite, type MountOptions } from "./mounted_sqlite.ts";
 
-/** A node of one whose databases can be mounted, and the programs that have mounted them. */
+/** A single-node cluster that serves gRPSQLite, together with the clients that have mounted its databases. */
 export class PagesNode {
   readonly #wire: WireNode;
   readonly access: Access;
@@ -50,7 +50,7 @@ export class PagesNode {
     return mounted;
   }
 
-  /** Writes as clients of the other protocols do. */
+  /** Writes through the SQL path instead of a mount. */
   async execute(sql: string, database = "main"): Promise<void> {
     const how = { timeoutMs: 10_000, format: "json", rowShape: "arrays" } as const;
     await this.node.write({ database, kind: "execute", statements: [{ sql, parameters: [] }], ...how });

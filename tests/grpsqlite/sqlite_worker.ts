@@ -1,4 +1,7 @@
-/** The thread of `MountedSqlite`: SQLite over the VFS, which waits here for each answer from the other thread. */
+/**
+ * The worker behind `MountedSqlite`. It runs SQLite, whose VFS blocks while the main thread makes each gRPC
+ * call.
+ */
 import createModule from "wa-sqlite/dist/wa-sqlite.mjs";
 import { createXXHash3 } from "hash-wasm";
 import * as sqlite from "wa-sqlite/src/sqlite-api.js";
@@ -10,7 +13,7 @@ import type { Ask } from "./vfs_base.ts";
 import { VfsV1 } from "./vfs_v1.ts";
 import { VfsV2 } from "./vfs_v2.ts";
 
-/** What the test asks for. */
+/** A command from the test. */
 export type Order =
   | {
     readonly kind: "start";
@@ -24,13 +27,13 @@ export type Order =
   | { readonly kind: "heartbeat" }
   | { readonly kind: "close" };
 
-/** To the other thread: a call that it is to make, or the answer to an order. */
+/** A message to the main thread: either a gRPC call to make or the result of a command. */
 export type Report =
   | { readonly path: string; readonly message: Uint8Array }
   | { readonly rows: readonly (readonly unknown[])[] }
   | { readonly error: string };
 
-/** Shared memory: whether there is an answer, its status, its length; then the answer, or why there is none. */
+/** The shared memory holds a ready flag, the status and the length, followed by the response or error message. */
 export const HEAD_BYTES = 12;
 export const SHARED_BYTES = HEAD_BYTES + 256 * 1024;
 
@@ -49,7 +52,7 @@ function asker<T extends CallTable>(shared: SharedArrayBuffer, service: string, 
     Atomics.store(head, 0, 0);
     const { request: fields, answer } = table[name]!;
     worker.postMessage({ path: service + name, message: encodeMessage(fields, request) });
-    // The call for the answer before may still wake it.
+    // Loop, because a late notification for the previous response can cause a spurious wakeup.
     while (Atomics.load(head, 0) === 0) Atomics.wait(head, 0, 0);
     const bytes = new Uint8Array(shared, HEAD_BYTES, head[2]).slice();
     if (head[1] !== 0) throw new GrpcError(head[1]!, new TextDecoder().decode(bytes));
@@ -90,7 +93,7 @@ async function carryOut(order: Order): Promise<unknown[][]> {
 worker.onmessage = ({ data }) => {
   carryOut(data).then(
     (rows) => worker.postMessage({ rows }),
-    // SQLite says little more than "disk I/O error"; the real VFS writes the reason to its log.
+    // SQLite reports only "disk I/O error", so append the reason, which the real VFS would write to its log.
     (error) => worker.postMessage({ error: `${error.message}: ${vfs?.refusal ?? "no refusal"}` }),
   );
 };

@@ -3,7 +3,7 @@ import { FacadeVFS } from "wa-sqlite/src/FacadeVFS.js";
 import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
 import type { CallTable, MessageOf } from "../../net/protocols/grpsqlite/protobuf.ts";
 
-/** Waits for the answer of a call. @throws GrpcError */
+/** Makes a call and blocks until the response arrives. @throws GrpcError */
 export type Ask<T extends CallTable> = <C extends keyof T & string>(
   name: C,
   request: Partial<MessageOf<T[C]["request"]>>,
@@ -20,7 +20,7 @@ export interface VfsParts {
   readonly hash: IHasher;
 }
 
-/** Result codes of SQLite. */
+/** SQLite result codes. */
 export const Code = {
   ok: 0,
   error: 1,
@@ -37,9 +37,9 @@ export const OPEN_READ_ONLY = 1;
 export const OPEN_MAIN = 0x100;
 export const FileControl = { pragma: 14, sync: 21, begin: 31, commit: 32, rollback: 33 } as const;
 
-/** What both versions of gRPSQLite's VFS have in common. */
+/** The code shared by both versions of the simulated gRPSQLite VFS. */
 export class VfsBase extends (FacadeVFS as new (name: string, module: object) => object) {
-  /** Why the last call failed that did. */
+  /** The error message of the most recent failed call. */
   refusal = "";
   readonly #hash: IHasher;
 
@@ -52,7 +52,7 @@ export class VfsBase extends (FacadeVFS as new (name: string, module: object) =>
     return BigInt(`0x${this.#hash.init().update(bytes).digest()}`);
   }
 
-  /** @returns `code` when the server refuses */
+  /** Runs `work` and returns `code` if the server rejects a call. */
   try(code: number, work: () => void): number {
     try {
       work();

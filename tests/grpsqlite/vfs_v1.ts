@@ -15,14 +15,14 @@ import {
 const CHARACTERISTICS = 0x1 | 0x1000 | 0x200 | 0x400 | 0x4000;
 
 /**
- * What the first version of gRPSQLite's VFS does with SQLite's calls, its mistakes included: a process has one lease, one moment and
- * one page 1. It keeps each page that it reads and sends its checksum with the next read.
+ * Mimics version 1 of gRPSQLite's VFS, including its flaws: a process has only one lease, one read timestamp
+ * and one cached page 1. It caches every page that it reads and sends the page's checksum with the next read.
  */
 export class VfsV1 extends VfsBase {
   readonly #ask: Ask<typeof CALLS_V1>;
   readonly #module: Module;
   readonly #capabilities: ResponseV1<"GetCapabilities">;
-  /** By SQLite's pointer; file names as they were given. */
+  /** File names as given to open, keyed by SQLite's file pointer. */
   readonly #files = new Map<number, string>();
   readonly #known = new Set<string>();
   readonly #pages = new Map<string, Uint8Array>();
@@ -177,7 +177,7 @@ export class VfsV1 extends VfsBase {
     }
   }
 
-  /** Every PRAGMA goes to the server first. If it answers, SQLite does nothing. */
+  /** Sends every PRAGMA to the server first. If the call succeeds, SQLite does not run the PRAGMA. */
   #pragma(pFile: number, argument: DataView): number {
     const text = (at: number): string => {
       const pointer = argument.getUint32(at, true);

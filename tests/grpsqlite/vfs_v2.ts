@@ -12,28 +12,28 @@ import {
 
 const RESERVED = 2;
 
-/** One open database, and the transaction that writes to it. */
+/** An open database and its current write transaction. */
 interface Main {
   readonly path: string;
   readonly opened: ResponseV2<"Open">;
   version: Uint8Array;
-  /** Pages by offset. */
+  /** Uncommitted pages, keyed by offset. */
   readonly written: Map<number, Uint8Array>;
-  /** With these pages. Undefined: the server knows. */
+  /** The file size including uncommitted pages, or undefined if there are no local changes. */
   size: number | undefined;
-  /** What a writer remembers of its last commit: nobody else may change it. */
+  /** The size and page 1 as of the last commit. They can be cached because the lease excludes other writers. */
   committed: { size?: number | undefined; first?: Uint8Array | undefined };
   isLost: boolean;
 }
 
 /**
- * What the second version of gRPSQLite's VFS does with SQLite's calls: writes gather until SQLite syncs the file, and go out as one
- * Commit. Everything but the database stays in its memory.
+ * Mimics version 2 of gRPSQLite's VFS. Writes are buffered until SQLite syncs the file, and are then sent as
+ * one Commit. All files except the database stay in memory.
  */
 export class VfsV2 extends VfsBase {
   readonly #ask: Ask<typeof CALLS_V2>;
   readonly #token: string;
-  /** By SQLite's pointer. */
+  /** Keyed by SQLite's file pointer. */
   readonly #databases = new Map<number, Main>();
   readonly #others = new Map<number, Uint8Array>();
 
@@ -49,7 +49,7 @@ export class VfsV2 extends VfsBase {
     }
   }
 
-  /** A lost lease stays lost. */
+  /** Runs a call. Once the lease is lost, all later calls for the database fail too. */
   #askAbout<T>(main: Main, work: () => T): T {
     if (main.isLost) throw new GrpcError(GrpcStatus.failedPrecondition, this.refusal);
     try {

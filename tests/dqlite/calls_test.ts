@@ -58,7 +58,7 @@ async function rejected(client: WireClient, request: ReadRequest | WriteRequest)
   return `${error.code} ${error.details.field ?? ""} ${retry} ${mayHaveCommitted}`;
 }
 
-Deno.test("calls: without a Hello they are requests that nobody knows", async () => {
+Deno.test("calls: are rejected as unknown requests until the client sends Hello", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open("main");
   for (const request of [read("SELECT 1"), write([statement("CREATE TABLE t (a)")])]) {
@@ -75,7 +75,7 @@ Deno.test("calls: without a Hello they are requests that nobody knows", async ()
   deepStrictEqual(await client.values("SELECT 2"), [[2]], "the requests of dqlite go on beside them");
 });
 
-Deno.test("calls: a write answers with index, changes and rows of RETURNING; a read with types and age", async () => {
+Deno.test("calls: a write returns its index, changes and RETURNING rows; a read returns column types and data age", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
   const created = await responded(
@@ -128,7 +128,7 @@ Deno.test("calls: a write answers with index, changes and rows of RETURNING; a r
   ]]]]);
 });
 
-Deno.test("calls: a key is answered once, and the whole answer comes back (promise 5)", async () => {
+Deno.test("calls: a write with an idempotency key runs once, and a retry gets the full response (promise 5)", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
   await responded(client, write([statement("CREATE TABLE t (a INTEGER PRIMARY KEY)")]));
@@ -152,7 +152,7 @@ Deno.test("calls: a key is answered once, and the whole answer comes back (promi
   );
 });
 
-Deno.test("calls: what is wrong is refused with the whole error, and the connection goes on", async () => {
+Deno.test("calls: an invalid call returns the full error and leaves the connection open", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
   await responded(client, write([statement("CREATE TABLE t (a UNIQUE)")]));
@@ -197,7 +197,7 @@ Deno.test("calls: what is wrong is refused with the whole error, and the connect
   deepStrictEqual((await responded(client, read("SELECT * FROM t"))).outcomes, [[0, 0, [""], []]]);
 });
 
-Deno.test("calls: a time limit and an Interrupt stop a query; answers of many parts arrive whole", async () => {
+Deno.test("calls: a timeout or Interrupt stops a query, and multi-part results arrive complete", async () => {
   await using wire = await WireNode.start();
   const client = await greeted(wire);
   await responded(client, write([statement("CREATE TABLE t (a)")]));

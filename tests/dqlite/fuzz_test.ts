@@ -75,7 +75,7 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise<void>((resolve) => void setImmediate(resolve));
 }
 
-Deno.test("whatever clients send, the server answers or closes, and goes on for others", async () => {
+Deno.test("the server responds to a corrupt frame or closes the connection, and keeps serving other clients", async () => {
   const random = new SeededRandom(7);
   await using wire = await WireNode.start();
   const intact = await wire.open();
@@ -104,7 +104,7 @@ Deno.test("whatever clients send, the server answers or closes, and goes on for 
   deepStrictEqual(wire.failures, []);
 });
 
-Deno.test("random bytes instead of the protocol close the connection", async () => {
+Deno.test("random bytes close the connection", async () => {
   const random = new SeededRandom(8);
   await using wire = await WireNode.start();
   for (let connection = 0; connection < 20; connection++) {
@@ -120,7 +120,7 @@ Deno.test("random bytes instead of the protocol close the connection", async () 
   deepStrictEqual(wire.failures, []);
 });
 
-Deno.test("frames too large, empty or unfinished cost nothing but their connection", async () => {
+Deno.test("an oversized, empty or unfinished frame affects only its own connection", async () => {
   const clock = new FixtureClock();
   await using wire = await WireNode.start({ clock });
   const head = (words: number): Uint8Array => {
@@ -156,7 +156,7 @@ Deno.test("frames too large, empty or unfinished cost nothing but their connecti
   await oneTooMany.server.stop(0);
 });
 
-Deno.test("a broken frame behind a query that runs stops it, closes its connection, and nothing else", async () => {
+Deno.test("an invalid frame during a query stops the query and closes only that connection", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   const endless = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
@@ -174,7 +174,7 @@ Deno.test("a broken frame behind a query that runs stops it, closes its connecti
   other.close();
 });
 
-Deno.test("whatever is sent behind requests that are not answered yet, the server goes on for others", async () => {
+Deno.test("the server survives arbitrary bytes after pipelined requests", async () => {
   const random = new SeededRandom(9);
   const pick = (count: number): number => Math.floor(random.next() * count);
   await using wire = await WireNode.start();

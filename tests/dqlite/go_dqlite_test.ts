@@ -58,7 +58,7 @@ class ShellCluster extends WireCluster {
 }
 
 Deno.test({
-  name: "the stock dqlite shell works against three nodes, also after kill -9 of the leader",
+  name: "the stock dqlite shell works against three nodes, including after kill -9 of the leader",
   ignore: !hasShell,
   fn: async (test) => {
     await using cluster = await ShellCluster.three();
@@ -105,7 +105,7 @@ Deno.test({
       match((await cluster.shell("SELEC 1")).err, /near "SELEC": syntax error/);
     });
 
-    await test.step("it gives a database away as a file", async () => {
+    await test.step("it dumps a database to a file", async () => {
       const { code, err } = await cluster.shell(`.dump ${addresses[1]} test.db`);
       strictEqual(code, 0, err);
       const file = await Deno.readFile(`${cluster.folder}/test.db`);
@@ -113,7 +113,7 @@ Deno.test({
       ok(file.length >= 8192);
     });
 
-    await test.step("it shows what members are, and gives them weights", async () => {
+    await test.step("it shows member roles and sets weights", async () => {
       const [follower] = await cluster.followers();
       const address = cluster.addressOf(follower as NodeProcess);
       await cluster.prints(`.describe ${address}`, `${address}|0|0`);
@@ -136,7 +136,7 @@ Deno.test({
       leader.close();
     });
 
-    await test.step("nodes that do not lead say so; a transfer moves clients on", async () => {
+    await test.step("followers respond with not leader, and a leadership transfer redirects clients", async () => {
       const database = connect(cluster.nodes.map(({ url }) => url), { database: "test.db" });
       strictEqual((await database.first<{ n: number }>("SELECT count(*) AS n FROM t"))?.n, 1);
       const [follower] = await cluster.followers();
@@ -155,7 +155,7 @@ Deno.test({
       for (const client of [leader, other]) client.close();
     });
 
-    await test.step("it finds the next leader, and all that was acknowledged", async () => {
+    await test.step("it finds the new leader, which has all acknowledged writes", async () => {
       const killed = await cluster.leader();
       await killed.kill();
       await eventually("another node answers", async () => {
@@ -204,7 +204,7 @@ async function readResults(directory: string): Promise<{ calls: number; failures
 }
 
 Deno.test({
-  name: "the stock dqlite-benchmark runs against three nodes, also over kill -9 of the leader",
+  name: "the stock dqlite-benchmark runs against three nodes, including during kill -9 of the leader",
   ignore: !hasBenchmark || !hasShell,
   fn: async () => {
     await using cluster = await ShellCluster.three();
@@ -255,7 +255,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the stock dqlite shell speaks TLS, and shows the certificate of a client",
+  name: "the stock dqlite shell connects over TLS with a client certificate",
   ignore: !hasShell,
   fn: async () => {
     using authority = await TestAuthority.create();

@@ -41,14 +41,14 @@ Deno.test("a client finds the leader, opens a database, writes and reads", async
   deepStrictEqual(wire.failures, []);
 });
 
-Deno.test("a client of the protocol before 1.0 hears an address without an id", async () => {
+Deno.test("a pre-1.0 client receives the leader's address without an ID", async () => {
   await using wire = await WireNode.start();
   const client = await WireClient.connect(wire.server.port, "legacy");
   deepStrictEqual(await client.ask({ kind: "leader" }), { kind: "node_legacy", address: wire.address });
   client.close();
 });
 
-Deno.test("values keep their types; declared types decide times and booleans", async () => {
+Deno.test("values keep their types, and declared types identify times and booleans", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE t (i INTEGER, f FLOAT, b BLOB, dt DATETIME, bo BOOLEAN, x TEXT)");
@@ -91,7 +91,7 @@ Deno.test("values keep their types; declared types decide times and booleans", a
   deepStrictEqual(rows[3]?.values.slice(1, 5), [1e300, "text", 1.5, "no"]);
 });
 
-Deno.test("a result comes in parts, and an Interrupt ends it", async () => {
+Deno.test("a large result is sent in parts, and an Interrupt stops a query", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   const sql =
@@ -111,7 +111,7 @@ Deno.test("a result comes in parts, and an Interrupt ends it", async () => {
   deepStrictEqual(await client.values("SELECT 1"), [[1]]);
 });
 
-Deno.test("statements are prepared, run with other parameters, and their ids used again", async () => {
+Deno.test("prepared statements run with different parameters, and finalized IDs are reused", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE t (a, b)");
@@ -163,7 +163,7 @@ Deno.test("statements are prepared, run with other parameters, and their ids use
   }
 });
 
-Deno.test("a procedure is called by Exec and by Query, prepared or not, also in the middle of a text", async () => {
+Deno.test("Exec and Query can call a procedure directly, as a prepared statement or among other statements", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE note (text)");
@@ -203,7 +203,7 @@ Deno.test("a procedure is called by Exec and by Query, prepared or not, also in 
   ]);
 });
 
-Deno.test("what dqlite refuses is refused in its words, and the connection goes on", async () => {
+Deno.test("invalid requests fail with dqlite's messages and leave the connection open", async () => {
   await using wire = await WireNode.start();
   const client = await wire.connect();
   deepStrictEqual(await client.failure("SELECT 1"), [12, "no database opened"]);
@@ -242,7 +242,7 @@ Deno.test("what dqlite refuses is refused in its words, and the connection goes 
   deepStrictEqual(await client.values("SELECT a FROM t"), [[1]]);
 });
 
-Deno.test("several statements of one text run in order and share the parameters", async () => {
+Deno.test("multiple statements in one request run in order and share the parameters", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   const { changes } = await client.run(
@@ -279,7 +279,7 @@ Deno.test("several statements of one text run in order and share the parameters"
   strictEqual((await client.values("EXPLAIN INSERT INTO t VALUES (1, 1)")).length > 3, true);
 });
 
-Deno.test("Dump gives a database file that SQLite takes", async () => {
+Deno.test("Dump returns an SQLite database file and an empty WAL", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE t (a)");
@@ -291,7 +291,7 @@ Deno.test("Dump gives a database file that SQLite takes", async () => {
   strictEqual(missing.code, 1002);
 });
 
-Deno.test("with wa-sqlite, which knows no declared types, values go by storage class", async () => {
+Deno.test("values are sent by storage class with wa-sqlite, which does not report declared types", async () => {
   await using wire = await WireNode.start({}, "wa-sqlite");
   const client = await wire.open();
   await client.run("CREATE TABLE t (d DATETIME, b BOOLEAN); INSERT INTO t VALUES (5, 1), ('2024-01-02', 0)");
@@ -300,7 +300,7 @@ Deno.test("with wa-sqlite, which knows no declared types, values go by storage c
   deepStrictEqual(rows.map(({ types }) => [...types as Uint8Array]), [[integer, integer], [text, integer]]);
 });
 
-Deno.test("Open creates no database where only the operator may", async () => {
+Deno.test("Open does not create a database when automatic creation is disabled", async () => {
   await using wire = await WireNode.start({ createDatabases: false });
   const client = await wire.connect();
   const open = (name: string) => client.ask({ kind: "open", name, flags: 0, vfs: "" });
@@ -310,7 +310,7 @@ Deno.test("Open creates no database where only the operator may", async () => {
   strictEqual((await open("test.db")).kind, "database");
 });
 
-Deno.test("what is no frame ends its connection only once the request before it is answered", async () => {
+Deno.test("an invalid frame closes the connection only after the response to the previous request", async () => {
   await using wire = await WireNode.start();
   const setup = await wire.open();
   await setup.run("CREATE TABLE t (a)");
@@ -344,7 +344,7 @@ Deno.test("what is no frame ends its connection only once the request before it 
   deepStrictEqual(await setup.values("SELECT count(*) FROM t"), [[1]]);
 });
 
-Deno.test("parameters that a statement does not have are refused before it runs", async () => {
+Deno.test("excess parameters are rejected before the statement runs", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   await client.run("CREATE TABLE t (a)");
@@ -357,7 +357,7 @@ Deno.test("parameters that a statement does not have are refused before it runs"
   deepStrictEqual(await client.values("SELECT count(*) FROM t"), [[0]]);
 });
 
-Deno.test("a query of a statement without columns ends for go-dqlite, which needs a column to see the end", async () => {
+Deno.test("a result without columns gets a placeholder column so that go-dqlite can detect its end", async () => {
   await using wire = await WireNode.start();
   const client = await wire.open();
   for (

@@ -11,7 +11,7 @@ async function twoClients(wire: WireNode): Promise<[WireClient, WireClient]> {
   return [first, await wire.open()];
 }
 
-Deno.test("a transaction over several requests is one whole; a write of another client waits for it", async () => {
+Deno.test("a transaction that spans requests is atomic, and another client's write waits for it", async () => {
   await using wire = await WireNode.start();
   const [first, second] = await twoClients(wire);
   await first.run("BEGIN");
@@ -26,7 +26,7 @@ Deno.test("a transaction over several requests is one whole; a write of another 
   deepStrictEqual(await third.values("SELECT a, b FROM t"), [[1, "one"], [2, 2], [3, "three"]]);
 });
 
-Deno.test("ROLLBACK undoes, and a statement that fails leaves the transaction open", async () => {
+Deno.test("ROLLBACK discards changes, and a failed statement leaves the transaction open", async () => {
   await using wire = await WireNode.start();
   const [first] = await twoClients(wire);
   await first.run("BEGIN IMMEDIATE; INSERT INTO t VALUES (1, 1)");
@@ -43,7 +43,7 @@ Deno.test("ROLLBACK undoes, and a statement that fails leaves the transaction op
   match((await first.failure("SAVEPOINT s"))[1], /run BEGIN first/);
 });
 
-Deno.test("a connection that drops rolls back, and whoever waits goes on", async () => {
+Deno.test("a dropped connection rolls back its transaction and unblocks waiting writers", async () => {
   await using wire = await WireNode.start();
   const [first, second] = await twoClients(wire);
   await first.run("BEGIN; INSERT INTO t VALUES (1, 1)");
@@ -54,7 +54,7 @@ Deno.test("a connection that drops rolls back, and whoever waits goes on", async
   deepStrictEqual(await second.values("SELECT a FROM t"), [[2]]);
 });
 
-Deno.test("an Interrupt stops a statement inside of a transaction, and the writer is free after ROLLBACK", async () => {
+Deno.test("an Interrupt stops a statement in a transaction, and ROLLBACK releases the write lock", async () => {
   await using wire = await WireNode.start();
   const [first, second] = await twoClients(wire);
   await first.run("BEGIN; INSERT INTO t VALUES (1, 1)");
@@ -72,7 +72,7 @@ Deno.test("an Interrupt stops a statement inside of a transaction, and the write
   deepStrictEqual(await first.values("SELECT a FROM t"), [[2]]);
 });
 
-Deno.test("prepared statements run inside of a transaction, and are checked against its tables", async () => {
+Deno.test("a statement prepared in a transaction can use tables created in that transaction", async () => {
   await using wire = await WireNode.start();
   const [first] = await twoClients(wire);
   await first.run("BEGIN; CREATE TABLE inside (a)");
@@ -88,7 +88,7 @@ Deno.test("prepared statements run inside of a transaction, and are checked agai
   deepStrictEqual(await first.values("SELECT a FROM inside"), [[1], [2]]);
 });
 
-Deno.test("a transaction that the server rolled back takes no statement until the client has noticed", async () => {
+Deno.test("after a server-side rollback, statements fail until the client ends the transaction", async () => {
   await using wire = await WireNode.start();
   const [first] = await twoClients(wire);
   await first.run("BEGIN; INSERT INTO t VALUES (1, 1)");
@@ -99,7 +99,7 @@ Deno.test("a transaction that the server rolled back takes no statement until th
   deepStrictEqual(await first.values("SELECT a FROM t"), [[6]]);
 });
 
-Deno.test("a foreign key that still fails at COMMIT leaves the transaction open, as in SQLite", async () => {
+Deno.test("a deferred foreign key violation at COMMIT leaves the transaction open, as in SQLite", async () => {
   await using wire = await WireNode.start();
   const [first] = await twoClients(wire);
   await first.run("CREATE TABLE c (t REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
@@ -109,7 +109,7 @@ Deno.test("a foreign key that still fails at COMMIT leaves the transaction open,
   deepStrictEqual(await first.values("SELECT t FROM c"), [[7]]);
 });
 
-Deno.test("plain BEGIN lets others write, and hears SQLITE_BUSY_SNAPSHOT only when what it has read has changed", async () => {
+Deno.test("plain BEGIN does not block writers, and fails with SQLITE_BUSY_SNAPSHOT only if data that it read has changed", async () => {
   await using wire = await WireNode.start();
   const [first, second] = await twoClients(wire);
   await first.run("INSERT INTO t VALUES (1, 10), (2, 20)");

@@ -43,7 +43,7 @@ async function losingClient(wire: WireNode): Promise<{ client: WireClient; close
   };
 }
 
-Deno.test("a write whose fate is not known gets a code that no client repeats (promise 5)", async () => {
+Deno.test("a write with an unknown outcome gets a code that clients do not retry (promise 5)", async () => {
   await using wire = await WireNode.start();
   const { client, close } = await losingClient(wire);
   await client.run("CREATE TABLE t (a)");
@@ -55,7 +55,7 @@ Deno.test("a write whose fate is not known gets a code that no client repeats (p
   await close();
 });
 
-Deno.test("a text of which a part is committed is not sent again as a whole (promise 5)", async () => {
+Deno.test("a partially committed multi-statement request gets a code that clients do not retry (promise 5)", async () => {
   await using wire = await WireNode.start();
   const { client, close } = await losingClient(wire);
   await client.run("CREATE TABLE t (a)");

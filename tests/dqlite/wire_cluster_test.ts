@@ -15,7 +15,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
   const db = new WireDatabase(cluster.addresses, { database: "main" });
   const { index } = await db.execute("CREATE TABLE t (writer, number, PRIMARY KEY (writer, number))");
 
-  await test.step("a follower serves every level and passes writes on", async () => {
+  await test.step("a follower serves every consistency level and forwards writes", async () => {
     const only = cluster.addressOf(follower);
     const alone = new WireDatabase(only, { database: "main", discover: false });
     const read = (level: "index" | "stale" | "linearizable") =>
@@ -32,7 +32,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
     alone.close();
   });
 
-  await test.step("a query that is given up is stopped, and further calls go on", async () => {
+  await test.step("an aborted query is stopped, and later calls succeed", async () => {
     let dialled = 0;
     const one = new WireDatabase(cluster.addressOf(await cluster.leader()), {
       database: "main",
@@ -60,7 +60,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
     one.close();
   });
 
-  await test.step("kill -9 of the leader among writers: each write happens once (promise 5)", async () => {
+  await test.step("each concurrent write is applied exactly once across kill -9 of the leader (promise 5)", async () => {
     let written = 0;
     const killing = Promise.withResolvers<void>();
     const write = async (writer: number) => {

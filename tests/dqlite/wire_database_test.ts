@@ -104,7 +104,7 @@ async function transcript(db: SqlDatabase): Promise<unknown[]> {
   return steps;
 }
 
-Deno.test("WireDatabase answers as the HTTP client does, whatever is asked", async () => {
+Deno.test("WireDatabase returns the same results and errors as the HTTP client", async () => {
   await using wire = await WireNode.start();
   const clock = new SystemClock();
   const metrics = new HttpMetrics();
@@ -130,7 +130,7 @@ Deno.test("WireDatabase answers as the HTTP client does, whatever is asked", asy
 const withoutBodyWords = (text: string): string =>
   text.includes('"code":"bad_request"') ? text.replace(/"message":.*"retry"/, '"retry"') : text;
 
-Deno.test("WireDatabase makes more calls than it may have connections, and none when it is closed", async () => {
+Deno.test("WireDatabase queues calls beyond its connection limit and rejects calls after close()", async () => {
   await using wire = await WireNode.start();
   const db = new WireDatabase(wire.address, { database: "main", connectionsMax: 2 });
   await db.execute("CREATE TABLE t (a)");
@@ -174,7 +174,7 @@ function breakingDial(): { dial: WireOptions["dial"]; broken: () => number } {
   };
 }
 
-Deno.test("WireDatabase sends a keyed write again after a lost connection, and it happens once (promise 5)", async () => {
+Deno.test("WireDatabase retries a keyed write after a lost connection, and it is applied once (promise 5)", async () => {
   await using wire = await WireNode.start();
   const setup = new WireDatabase(wire.address, { database: "main" });
   await setup.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)");
@@ -207,7 +207,7 @@ Deno.test("WireDatabase sends a keyed write again after a lost connection, and i
   for (const each of [setup, db, other, unkeyed, reader]) each.close();
 });
 
-Deno.test("WireDatabase tells a server of dqlite from walraft, and what is no address", async () => {
+Deno.test("WireDatabase detects a stock dqlite server and rejects invalid addresses", async () => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const serving = (async () => {
     for await (const socket of listener) {

@@ -116,7 +116,7 @@ Deno.test("version 2: a transaction that does not fit into SQLite's cache can be
   deepStrictEqual(await pages.rows("SELECT count(*) FROM t"), [[10_000]]);
 });
 
-Deno.test("whoever looks after the cluster sees who has mounted a database, and can end that", async () => {
+Deno.test("an operator can see who has mounted a database and cancel the mount", async () => {
   await using pages = await PagesNode.start();
   const writer = await pages.mount("main", "rw", { version: 2 });
   await writer.run("CREATE TABLE t (a)");
@@ -131,7 +131,7 @@ Deno.test("whoever looks after the cluster sees who has mounted a database, and 
   deepStrictEqual(await pages.rows("SELECT a FROM t"), [[1]]);
 });
 
-Deno.test("a database that was dropped does not come back because somebody had mounted it", async () => {
+Deno.test("an existing mount does not recreate a dropped database", async () => {
   await using pages = await PagesNode.start();
   const writer = await pages.mount("main", "rw", { version: 2 });
   await writer.run("CREATE TABLE t (a)");
@@ -142,7 +142,7 @@ Deno.test("a database that was dropped does not come back because somebody had m
   await rejects(pages.rows("SELECT a FROM t"), { code: "database_not_found" });
 });
 
-Deno.test("programs that are refused again and again push out nobody", async () => {
+Deno.test("repeatedly rejected clients do not evict other clients", async () => {
   await using pages = await PagesNode.start();
   const writer = await pages.mount("main", "rw", { version: 2 });
   using client = new GrpcClient(pages.port);
@@ -153,7 +153,7 @@ Deno.test("programs that are refused again and again push out nobody", async () 
   await writer.run("CREATE TABLE t (a)");
 });
 
-Deno.test("a mount keeps to the quotas of its database", async () => {
+Deno.test("a mount is subject to its database's quotas", async () => {
   await using pages = await PagesNode.start();
   await pages.execute(CREATE_QUOTAS, SETTINGS_DATABASE);
   await pages.execute("INSERT INTO quotas VALUES ('main', 65536, NULL, NULL)", SETTINGS_DATABASE);

@@ -72,7 +72,11 @@ Deno.test("calls: are rejected as unknown requests until the client sends Hello"
     version: 1,
   });
   strictEqual((await responded(client, read("SELECT 1"))).outcomes.length, 1);
-  deepStrictEqual(await client.values("SELECT 2"), [[2]], "the requests of dqlite go on beside them");
+  deepStrictEqual(
+    await client.values("SELECT 2"),
+    [[2]],
+    "dqlite requests still work on the same connection",
+  );
 });
 
 Deno.test("calls: a write returns its index, changes and RETURNING rows; a read returns column types and data age", async () => {

@@ -99,7 +99,7 @@ Deno.test("the server responds to a corrupt frame or closes the connection, and 
   }
   ok(responses > CONNECTIONS * 2, `only ${responses} answers`);
   const { failure, result, rows } = ResponseType;
-  for (const type of [failure, result, rows]) ok(kinds.has(type), `no answer of type ${type}`);
+  for (const type of [failure, result, rows]) ok(kinds.has(type), `no response of type ${type}`);
   deepStrictEqual(await intact.values("SELECT 1"), [[1]]);
   deepStrictEqual(wire.failures, []);
 });
@@ -143,8 +143,8 @@ Deno.test("an oversized, empty or unfinished frame affects only its own connecti
   await idle.expect("metadata", { kind: "describe" });
   await until(() => wire.server.connectionCount === 3 && receivedBytes(wire) === 8);
   clock.advance(LIMITS.requestBodyMsMax + 500);
-  strictEqual(await slow.frame(), undefined, "the middle of a frame has a deadline");
-  strictEqual(await unresponsive.read(new Uint8Array(1)), null, "so has the opening word");
+  strictEqual(await slow.frame(), undefined, "a partial frame times out");
+  strictEqual(await unresponsive.read(new Uint8Array(1)), null, "a missing handshake times out");
   unresponsive.close();
   await until(() => receivedBytes(wire) === 0);
   clock.advance(24 * 3_600_000);

@@ -35,7 +35,7 @@ async function isInstalled(program: string): Promise<boolean> {
     await run(program, ["--help"]);
     return true;
   } catch {
-    console.error(`SKIPPED: ${program} is not installed; "apt-get install go-dqlite" would bring it`);
+    console.error(`SKIPPED: ${program} is not installed; run "apt-get install go-dqlite"`);
     return false;
   }
 }
@@ -158,7 +158,7 @@ Deno.test({
     await test.step("it finds the new leader, which has all acknowledged writes", async () => {
       const killed = await cluster.leader();
       await killed.kill();
-      await eventually("another node answers", async () => {
+      await eventually("another node responds", async () => {
         const { code, out } = await cluster.shell("SELECT s FROM t");
         return code === 0 && out.trim() === "changed";
       });
@@ -247,7 +247,7 @@ Deno.test({
     await (await cluster.leader()).kill();
     const { calls } = await disturbed;
     ok(calls >= workers, `${calls} calls`);
-    await eventually("the rows can be counted at the next leader", async () => {
+    await eventually("the new leader can count the rows", async () => {
       const { code, out } = await rowCount(cluster);
       return code === 0 && Number(out) > before;
     });

@@ -260,7 +260,7 @@ Deno.test("multiple statements in one request run in order and share the paramet
   deepStrictEqual(
     await client.values("SELECT count(*) FROM t WHERE a = 9"),
     [[1]],
-    "each is a transaction of its own",
+    "each statement is a separate transaction",
   );
   deepStrictEqual(
     await client.ask({

@@ -44,7 +44,7 @@ async function bytesOf(client: WireClient, request: Request): Promise<string[]> 
 }
 
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`a short query is answered with the bytes of one that an executor runs: ${engine}`, async () => {
+  Deno.test(`an inline query returns the same bytes as an executor: ${engine}`, async () => {
     await using wire = await WireNode.start({}, engine);
     const client = await wire.open();
     await client.run("CREATE TABLE t (id INTEGER PRIMARY KEY, v, at DATETIME, flag BOOLEAN)");
@@ -67,7 +67,7 @@ for (const engine of ENGINE_NAMES) {
       const byExecutor = await bytesOf(client, query);
       const before = count();
       for (let runs = 0; count() === before; runs++) {
-        ok(runs < RUNS_MAX, `${sql} does not become short`);
+        ok(runs < RUNS_MAX, `${sql} never ran inline`);
         deepStrictEqual(await bytesOf(client, query), byExecutor, sql);
       }
       // Run it several times, because later runs may use state that the first one cached.

@@ -20,7 +20,7 @@ Deno.test("a transaction that spans requests is atomic, and another client's wri
   deepStrictEqual(await first.values("SELECT b FROM t"), [["one"]], "it sees its own writes");
   await first.run("INSERT INTO t VALUES (3, 'three')");
   const third = await wire.open();
-  deepStrictEqual(await third.values("SELECT count(*) FROM t"), [[0]], "nobody else sees them");
+  deepStrictEqual(await third.values("SELECT count(*) FROM t"), [[0]], "other clients do not see them");
   await first.run("COMMIT");
   await waiting;
   deepStrictEqual(await third.values("SELECT a, b FROM t"), [[1, "one"], [2, 2], [3, "three"]]);

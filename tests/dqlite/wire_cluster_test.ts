@@ -56,7 +56,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
       return /^(statement_)?timeout$/.test(error.code) && !error.mayHaveCommitted;
     });
     deepStrictEqual(await one.first("SELECT 3 AS n"), { n: 3 });
-    strictEqual(dialled, 3, "who gives up closes the connection, which stops the query");
+    strictEqual(dialled, 3, "aborting closes the connection, which stops the query");
     one.close();
   });
 

@@ -58,7 +58,7 @@ export class WireNode {
       },
       join: ["127.0.0.1:7001"],
       openTransport: (serveBefore) => new MemoryTransport(network, serveBefore),
-      callOnce: () => Promise.reject(new Error("A node of one calls nobody")),
+      callOnce: () => Promise.reject(new Error("A single-node cluster must not call other nodes")),
       startExecutor: startExecutor(
         { id: 2, disk, writerGate: SOCKETS_FIRST, readerGate: SOCKETS_FIRST },
         clock,

@@ -106,7 +106,7 @@ export class CrashRounds {
       "SELECT max(n) FROM step; SELECT sum(balance) FROM account; PRAGMA integrity_check",
     ) as [[number], ...unknown[]];
     deepStrictEqual(rest, [[ACCOUNTS * 100], ["ok"]]);
-    ok(n >= this.#committed, `Transaction ${this.#committed} was committed, and ${n} is the last one there`);
+    ok(n >= this.#committed, `Transaction ${this.#committed} was committed, but the database ends at ${n}`);
     ok(n <= this.#begun);
     return n;
   }

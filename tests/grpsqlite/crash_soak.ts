@@ -7,7 +7,7 @@ const ROUNDS = { 1: VICTIMS.length, 2: 10 } as const;
 
 for (const version of [1, 2] as const) {
   const count = ROUNDS[version] * TRANSACTIONS;
-  Deno.test(`version ${version}: ${count} transactions of a mounted database, and kill -9 among them (promises 1, 5)`, async () => {
+  Deno.test(`version ${version}: a mounted database survives kill -9 during ${count} transactions (promises 1, 5)`, async () => {
     const random = new SeededRandom(version);
     await using rounds = await CrashRounds.start(random, version);
     for (let round = 0; round < ROUNDS[version]; round++) {

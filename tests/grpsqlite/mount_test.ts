@@ -11,7 +11,7 @@ const MANY_ROWS = "WITH RECURSIVE c(x) AS (VALUES (1) UNION ALL SELECT x + 1 FRO
   "INSERT INTO t SELECT hex(randomblob(50)) FROM c";
 
 for (const version of [1, 2] as const) {
-  Deno.test(`version ${version}: a read-only mount sees one moment in each transaction, and holds up nobody`, async () => {
+  Deno.test(`version ${version}: a read-only mount sees a consistent snapshot per transaction and does not block writers`, async () => {
     await using pages = await PagesNode.start();
     await pages.execute("CREATE TABLE t (a)");
     const reader = await pages.mount("folder/main", "ro", { version });
@@ -30,7 +30,7 @@ for (const version of [1, 2] as const) {
     await rejects(reader.run("DELETE FROM t"), /readonly/);
   });
 
-  Deno.test(`version ${version}: a mount holds the writer until it is closed, and others hear who has it`, async () => {
+  Deno.test(`version ${version}: a mount holds the write lock until it is closed, and errors name the holder`, async () => {
     await using pages = await PagesNode.start();
     await pages.execute("CREATE TABLE t (a)");
     const writer = await pages.mount("main", "rw", { version });
@@ -73,7 +73,7 @@ for (const version of [1, 2] as const) {
     deepStrictEqual(await (await pages.mount("new", "ro", { version })).run(check), [[5_101], ["ok"]]);
   });
 
-  Deno.test(`version ${version}: a token opens what it gives rights to`, async () => {
+  Deno.test(`version ${version}: a token can mount only the databases that it has permission for`, async () => {
     await using pages = await PagesNode.start("first");
     await pages.execute("CREATE TABLE t (a)", "shop");
     await pages.execute("CREATE TABLE t (a)", "blog");

@@ -42,7 +42,7 @@ const TEMPLATES: readonly Request[] = [
 ];
 
 /** Returns a valid request with a few corrupted bytes, or a frame header followed by random bytes. */
-function spoiledFrame(random: SeededRandom): Uint8Array {
+function corruptFrame(random: SeededRandom): Uint8Array {
   const pick = (count: number): number => Math.floor(random.next() * count);
   if (random.next() < 0.3) {
     const words = 1 + pick(6);
@@ -86,7 +86,7 @@ Deno.test("the server responds to a corrupt frame or closes the connection, and 
     const client = await wire.open();
     for (let frame = 0; frame < FRAMES_EACH; frame++) {
       try {
-        await sendInChunks(client, spoiledFrame(random), random);
+        await sendInChunks(client, corruptFrame(random), random);
         const response = await client.frame();
         if (response === undefined) break;
         kinds.add(response.type);
@@ -186,7 +186,7 @@ Deno.test("the server survives arbitrary bytes after pipelined requests", async 
     () => new Uint8Array(8),
     () => new Uint8Array(8).fill(0xff),
     () => Uint8Array.of(9, 0, 0, 0, RequestType.query, 0, 0, 0),
-    () => spoiledFrame(random),
+    () => corruptFrame(random),
   ];
   for (let round = 0; round < 40; round++) {
     const client = await wire.open();

@@ -63,7 +63,7 @@ export function readRead(reader: TupleReader): ReadRequest {
     database: reader.text("the name of the database"),
     statement: readStatement(reader),
   };
-  mustEnd(reader);
+  requireEnd(reader);
   return request;
 }
 
@@ -98,7 +98,7 @@ export function readWrite(reader: TupleReader): WriteRequest {
     if (statement.sql === previousSql) bytes += statement.sql.length;
     checkBytes(bytes);
   }
-  mustEnd(reader);
+  requireEnd(reader);
   return { kind: "write", isBatch, timeoutMs, database, idempotencyKey, statements };
 }
 
@@ -156,7 +156,7 @@ export function readHead(reader: TupleReader): HeadResponse {
   const age = reader.u32("the age");
   const isReplayed = flag(reader, "the replay flag");
   const outcomes = safe(reader, "the number of outcomes");
-  mustEnd(reader);
+  requireEnd(reader);
   return { kind: "head", index, ageMs: age === NO_AGE ? undefined : age, isReplayed, outcomes };
 }
 
@@ -181,7 +181,7 @@ export function readOutcome(reader: TupleReader): OutcomeResponse {
     const types = count === 0 ? [] : Array.from({ length: count }, () => reader.text("the type of a column"));
     outcomes.push({ changes, lastInsertRowid, types });
     // An outcome with columns must end the message, because its rows precede the next outcome.
-    if (count > 0) mustEnd(reader);
+    if (count > 0) requireEnd(reader);
   } while (reader.remaining > 0);
   return { kind: "outcome", outcomes };
 }
@@ -203,7 +203,7 @@ export function readError(reader: TupleReader): ErrorResponse {
   const code = reader.text("the code") as ErrorRecord["code"];
   const message = reader.text("the message");
   const details = readDetails(reader);
-  mustEnd(reader);
+  requireEnd(reader);
   return { kind: "error", error: { code, message, details }, retry, mayHaveCommitted };
 }
 
@@ -234,7 +234,7 @@ function safe(reader: TupleReader, field: string): number {
  * Rejects trailing bytes. Unlike dqlite's messages, calls have a negotiated version and never carry unknown
  * fields.
  */
-function mustEnd(reader: TupleReader): void {
+function requireEnd(reader: TupleReader): void {
   if (reader.remaining !== 0) malformed(reader, "the end", `${reader.remaining} bytes are left`);
 }
 

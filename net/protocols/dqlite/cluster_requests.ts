@@ -62,7 +62,7 @@ export class ClusterRequests {
    * not carry the node's Raft address.
    */
   async add({ nodeId, address }: AddRequest): Promise<Result> {
-    const { members } = await this.#mustLead();
+    const { members } = await this.#requireLeader();
     const member = members.find((each) => each[ADDRESS_NAME] === address);
     if (member !== undefined && (nodeId === member.id || nodeId === 0)) return EMPTY;
     // Reject a mismatched ID. The client would use it in later requests, where it would refer to no node or
@@ -81,7 +81,7 @@ export class ClusterRequests {
 
   /** Changes a member's role. A promotion to voter returns only once the member can vote. */
   async assign({ nodeId, role }: AssignRequest): Promise<Result> {
-    const { id, role: current } = findMember(await this.#mustLead(), nodeId, "Resource not found");
+    const { id, role: current } = findMember(await this.#requireLeader(), nodeId, "Resource not found");
     const wanted = WANTED_ROLES[role];
     if (wanted === (current === "leader" ? "voter" : current)) throw rejection("server role is not valid");
     await this.#node.changeMember(id, { role: wanted }, TIMEOUT_MS);
@@ -89,13 +89,13 @@ export class ClusterRequests {
   }
 
   async remove({ nodeId }: RemoveRequest): Promise<Result> {
-    const { id } = findMember(await this.#mustLead(), nodeId, "server ID is not valid");
+    const { id } = findMember(await this.#requireLeader(), nodeId, "server ID is not valid");
     await this.#node.removeMember(id, TIMEOUT_MS);
     return EMPTY;
   }
 
   async transfer({ nodeId }: TransferRequest): Promise<Result> {
-    const status = await this.#mustLead();
+    const status = await this.#requireLeader();
     if (nodeId === 0) {
       await this.#node.transferLeadership(undefined, TIMEOUT_MS);
       return EMPTY;
@@ -124,7 +124,7 @@ export class ClusterRequests {
     return { kind: "stream", chunks: dumpChunks(name, bytes, chunks) };
   }
 
-  async #mustLead(): Promise<ClusterStatus> {
+  async #requireLeader(): Promise<ClusterStatus> {
     const status = await this.#node.cluster();
     if (status.role === "leader") return status;
     throw new NodeError("not_leader", "Cannot change the membership: this node is not the leader");

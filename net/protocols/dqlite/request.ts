@@ -45,7 +45,7 @@ export type Role = (typeof Role)[keyof typeof Role];
  * A prepared statement and its parameters, encoded in the form given by `schema`. The server assigns database
  * IDs in response to `open` and statement IDs in response to `prepare`.
  */
-export interface OfStatement {
+export interface PreparedStatementFields {
   readonly schema: ParameterForm;
   readonly databaseId: number;
   readonly statementId: number;
@@ -53,7 +53,7 @@ export interface OfStatement {
 }
 
 /** The text of one or more statements, and their parameters. */
-interface OfText {
+interface SqlTextFields {
   readonly schema: ParameterForm;
   readonly databaseId: Unsigned;
   readonly sql: string;
@@ -87,10 +87,10 @@ export interface PrepareRequest {
   readonly databaseId: Unsigned;
   readonly sql: string;
 }
-export interface ExecRequest extends OfStatement {
+export interface ExecRequest extends PreparedStatementFields {
   readonly kind: "exec";
 }
-export interface QueryRequest extends OfStatement {
+export interface QueryRequest extends PreparedStatementFields {
   readonly kind: "query";
 }
 export interface FinalizeRequest {
@@ -98,10 +98,10 @@ export interface FinalizeRequest {
   readonly databaseId: number;
   readonly statementId: number;
 }
-export interface ExecSqlRequest extends OfText {
+export interface ExecSqlRequest extends SqlTextFields {
   readonly kind: "exec_sql";
 }
-export interface QuerySqlRequest extends OfText {
+export interface QuerySqlRequest extends SqlTextFields {
   readonly kind: "query_sql";
 }
 export interface InterruptRequest {

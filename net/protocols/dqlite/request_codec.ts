@@ -7,7 +7,7 @@ import { FailureError } from "./failure.ts";
 import { FAILURE } from "./failure_codes.ts";
 import { beginFrame, endFrame, type Frame } from "./frame.ts";
 import {
-  type OfStatement,
+  type PreparedStatementFields,
   type Request,
   type RequestKind,
   RequestType,
@@ -182,7 +182,7 @@ function decodeBound<K extends "exec" | "query">(
   kind: K,
   reader: TupleReader,
   schema: Schema,
-): OfStatement & { readonly kind: K } {
+): PreparedStatementFields & { readonly kind: K } {
   const databaseId = reader.u32("the id of the database");
   const statementId = reader.u32("the id of the statement");
   return { kind, schema, databaseId, statementId, parameters: readParameters(reader, schema) };

@@ -162,22 +162,22 @@ Deno.test("decodeRequest() rejects calls with invalid fields", () => {
     copy[offset] = value;
     return copy;
   };
-  const mustReject = (given: Uint8Array, reason: RegExp) =>
+  const assertRejected = (given: Uint8Array, reason: RegExp) =>
     throws(() => decodeRequest({ type: RequestType.read, schema: 0, body: given }), (error) => {
       ok(error instanceof TupleError, String(error));
       match(error.message, reason);
       return true;
     });
   equal(decodeRequest({ type: RequestType.read, schema: 0, body }).kind, "read");
-  mustReject(spoiled(0, 6), /no such level/);
-  mustReject(spoiled(15, 1), /beyond 2\^53/);
+  assertRejected(spoiled(0, 6), /no such level/);
+  assertRejected(spoiled(15, 1), /beyond 2\^53/);
   // Offsets: 16 database, 24 count and flags, 32 SQL, 40 header, 48 value.
-  mustReject(spoiled(26, 1), /more than the bytes left/);
-  mustReject(spoiled(28, 4), /4 has no meaning/);
-  mustReject(spoiled(28, 2), /there is none before it/);
-  mustReject(spoiled(40, 9), /for rows only/);
-  mustReject(spoiled(40, 0).fill(0xff, 40, 48), /end marker/);
-  mustReject(new Uint8Array([...body, ...new Uint8Array(8)]), /8 bytes are left/);
+  assertRejected(spoiled(26, 1), /more than the bytes left/);
+  assertRejected(spoiled(28, 4), /4 has no meaning/);
+  assertRejected(spoiled(28, 2), /there is none before it/);
+  assertRejected(spoiled(40, 9), /for rows only/);
+  assertRejected(spoiled(40, 0).fill(0xff, 40, 48), /end marker/);
+  assertRejected(new Uint8Array([...body, ...new Uint8Array(8)]), /8 bytes are left/);
   throws(() => decodeRequest({ type: RequestType.read, schema: 1, body }), FailureError);
 });
 

@@ -112,8 +112,8 @@ export class DqliteResultWriter implements ResultWriter {
     const text = wellFormed(utf8);
     if (!this.#writer.textBytes(text)) return this.blob(text);
     const type = wireTypeOf(StorageClass.text, this.#declaredType);
-    const isNoTime = type === ValueType.iso8601 && !isIso8601(UTF8.decode(text));
-    this.#addType(isNoTime ? ValueType.text : type);
+    const isInvalidTime = type === ValueType.iso8601 && !isIso8601(UTF8.decode(text));
+    this.#addType(isInvalidTime ? ValueType.text : type);
   }
 
   blob(bytes: Uint8Array): void {

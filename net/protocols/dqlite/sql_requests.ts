@@ -50,7 +50,7 @@ export class SqlRequests {
   }
 
   async open({ name }: OpenRequest): Promise<Result> {
-    this.#mustLead();
+    this.#requireLeader();
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
     // Opening an existing database must not require permission to create one.
     const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
@@ -87,13 +87,13 @@ export class SqlRequests {
   exec(request: ExecRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(request.databaseId);
     const statement = existing(this.#statements.get(request.statementId));
-    mustTake([statement], request.parameters);
+    rejectExcessParameters([statement], request.parameters);
     return this.#runForResult(session, [statement], request.parameters, signal);
   }
 
   execSql({ databaseId, sql, parameters }: ExecSqlRequest, signal: CancelSignal): Promise<Result> {
     const session = this.#sessionOf(databaseId);
-    mustTake(statementsOf(sql), parameters);
+    rejectExcessParameters(statementsOf(sql), parameters);
     return this.#runForResult(session, statementsOf(sql), parameters, signal);
   }
 
@@ -169,14 +169,14 @@ export class SqlRequests {
    * detects a lost leader itself.
    */
   #sessionOf(databaseId: Unsigned): Session {
-    if (this.#session?.isAutocommit !== false) this.#mustLead();
+    if (this.#session?.isAutocommit !== false) this.#requireLeader();
     if (this.#session === undefined || databaseId !== DATABASE_ID) {
       throw new FailureError(FAILURE.databaseNotOpen);
     }
     return this.#session;
   }
 
-  #mustLead(): void {
+  #requireLeader(): void {
     if (this.#node.runsHere("write")) return;
     throw new NodeError("not_leader", "Cannot run SQL: this node is not the leader");
   }
@@ -216,7 +216,7 @@ function onlyStatement(sql: string): { statement: StatementText; hasTail: boolea
 }
 
 /** Rejects excess parameters before any statement runs. */
-function mustTake(statements: Iterable<StatementText>, { values }: Tuple): void {
+function rejectExcessParameters(statements: Iterable<StatementText>, { values }: Tuple): void {
   let left = values.length;
   if (left === 0) return;
   for (const { parameterCount } of statements) left -= parameterCount;

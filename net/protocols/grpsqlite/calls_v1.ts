@@ -9,7 +9,7 @@ import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 import type { CALLS_V1, FileV1, RequestV1, ResponseV1 } from "./messages_v1.ts";
-import { HEADER_BYTES, mustBeRange } from "./open_views.ts";
+import { checkRange, HEADER_BYTES } from "./open_views.ts";
 import type { Calls } from "./service.ts";
 
 /**
@@ -108,7 +108,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   async Read({ offset, length, timeMillis, checksum, ...file }: RequestV1<"Read">, caller: Caller) {
-    mustBeRange(offset, length);
+    checkRange(offset, length);
     const process = await this.clients.find(file.context, caller);
     const kind = kindOf(file);
     if (kind !== "database") {
@@ -147,7 +147,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
 
   async AtomicWriteBatch({ writes, ...file }: RequestV1<"AtomicWriteBatch">, caller: Caller) {
     const process = await this.clients.find(file.context, caller);
-    const mount = process.mustHaveMount(file.leaseId);
+    const mount = process.requireMount(file.leaseId);
     const { database } = mount;
     if (kindOf(file) !== "database" || file.database !== database) throw oneDatabase(file);
     await requireIntact(writes);
@@ -163,7 +163,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
    */
   async Write({ offset, data, ...file }: RequestV1<"Write">, caller: Caller) {
     if (kindOf(file) !== "temporary") throw notInBatch();
-    mustBeRange(offset, data.length, this.#space.bytesMax);
+    checkRange(offset, data.length, this.#space.bytesMax);
     const process = await this.clients.find(file.context, caller);
     process.temporary ??= new TemporaryFile(this.#space);
     if (process.temporary.write(data, offset)) return NOTHING;

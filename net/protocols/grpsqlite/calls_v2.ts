@@ -9,7 +9,7 @@ import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 import type { CALLS_V2, LeaseV2, RequestV2 } from "./messages_v2.ts";
-import { HEADER_BYTES, mustBeRange, READ_BYTES_MAX } from "./open_views.ts";
+import { checkRange, HEADER_BYTES, READ_BYTES_MAX } from "./open_views.ts";
 import type { FileWrite } from "./page_writers.ts";
 import type { Calls } from "./service.ts";
 
@@ -59,12 +59,12 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   async Heartbeat({ session, lease }: LeaseV2, caller: Caller) {
-    await (await this.clients.find(session, caller)).mustHaveMount(lease).renew();
+    await (await this.clients.find(session, caller)).requireMount(lease).renew();
     return NOTHING;
   }
 
   async Read({ file, offset, length, version, checksum }: RequestV2<"Read">, caller: Caller) {
-    mustBeRange(offset, length, READ_AHEAD_BYTES_MAX);
+    checkRange(offset, length, READ_AHEAD_BYTES_MAX);
     const client = await this.clients.find(file.session, caller);
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
     // SQLite reads the header when it opens a file. Do not pin this version: the first transaction starts
@@ -85,10 +85,10 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   /** Ignores the file size in the request, because page 1 determines the size. */
   async Commit({ file, writes }: RequestV2<"Commit">, caller: Caller) {
     const client = await this.clients.find(file.session, caller);
-    const mount = client.mustHaveMount(file.lease);
+    const mount = client.requireMount(file.lease);
     await requireIntact(writes);
     if (mount.isNextOf(writes)) await mount.commit(mount.index, writes);
-    else await this.#mustBeThere(client, file, writes);
+    else await this.#requireUnchanged(client, file, writes);
     return { version: versionOf(mount.index) };
   }
 
@@ -96,7 +96,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
    * Checks that the writes change nothing, as when SQLite restores pages during a rollback. Otherwise the
    * transaction is based on stale data: the client timed out on an earlier commit that later succeeded.
    */
-  async #mustBeThere(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
+  async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
       for (let at = 0; at < all.length; at += READ_BYTES_MAX) {
         const part = all.subarray(at, at + READ_BYTES_MAX);
@@ -121,7 +121,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     // A short read signals the end of the file. The client would cache zero padding as real pages.
     const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
     const { index } = view;
-    if (lease !== "") showCounter(client.mustHaveMount(lease).counterAt(index), data, offset);
+    if (lease !== "") showCounter(client.requireMount(lease).counterAt(index), data, offset);
     return { data, index };
   }
 

@@ -58,7 +58,7 @@ class Program {
     await this.#calls.Commit({ file: this.#file, writes }, CALLER);
   }
 
-  async mustHold(...rows: string[]): Promise<void> {
+  async assertRows(...rows: string[]): Promise<void> {
     deepStrictEqual(await this.cluster.rows(2, "SELECT a FROM t"), rows.map((row) => [row]));
     deepStrictEqual(await this.cluster.rows(2, "PRAGMA integrity_check"), [["ok"]]);
     this.#calls.clients.close();
@@ -81,7 +81,7 @@ Deno.test("a client that abandons a commit sees its outcome on the next read (pr
   await cluster.finish(
     program.commit(changedPages(await cluster.finish(read), "INSERT INTO t VALUES ('second')")),
   );
-  await program.mustHold("first", "second");
+  await program.assertRows("first", "second");
 });
 
 Deno.test("an abandoned commit that arrives late is not mixed with the next commit", async () => {
@@ -96,7 +96,7 @@ Deno.test("an abandoned commit that arrives late is not mixed with the next comm
   await rejects(cluster.finish(program.commit(next)), /based on an older state/);
   const again = changedPages(await cluster.finish(program.read()), "INSERT INTO t VALUES ('again')");
   await cluster.finish(program.commit(again));
-  await program.mustHold("late", "again");
+  await program.assertRows("late", "again");
 });
 
 Deno.test("a read can prefetch 1 MiB and stops at the end of the file", async () => {

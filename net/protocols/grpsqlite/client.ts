@@ -58,12 +58,12 @@ export class Client {
    * state by default.
    */
   async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtPointInTime> {
-    const index = lease === "" ? at : await this.mustHaveMount(lease).settledIndex();
+    const index = lease === "" ? at : await this.requireMount(lease).settledIndex();
     return await this.#views.open(database, index);
   }
 
   /** @throws GrpcError if the lease was lost, since the client's cached pages may then be stale */
-  mustHaveMount(lease: string): Mount {
+  requireMount(lease: string): Mount {
     const mount = this.#mounts.get(lease);
     if (mount === undefined) throw leaseLost();
     mount.mustBeKept();

@@ -219,7 +219,7 @@ export class GrpcConnection implements ServedConnection {
 
   async #responseTo(streamId: number, path: string, body: Uint8Array | undefined): Promise<Response> {
     try {
-      if (body === undefined) throw tooMuch();
+      if (body === undefined) throw limitExceeded();
       const rejection = this.#memory.responses.refusal();
       if (rejection !== undefined) throw rejection;
       const message = await this.#respond(path, messageOf(body), this.#caller);
@@ -297,7 +297,7 @@ function withPrefix(message: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function tooMuch(): GrpcError {
+function limitExceeded(): GrpcError {
   return new GrpcError(
     GrpcStatus.resourceExhausted,
     `The request has more than ${LIMITS.requestBodyBytesMax} bytes, or ${CALLS_MAX} calls are already in progress; ` +

@@ -142,7 +142,7 @@ function keyOf(database: string, index: LogIndex): string {
 }
 
 /** @throws GrpcError */
-export function mustBeRange(offset: number, length: number, lengthMax = READ_BYTES_MAX): void {
+export function checkRange(offset: number, length: number, lengthMax = READ_BYTES_MAX): void {
   if (offset >= 0 && length >= 0 && length <= lengthMax && Number.isSafeInteger(offset + length)) return;
   throw new GrpcError(GrpcStatus.invalidArgument, `Invalid range: ${length} bytes at offset ${offset}`);
 }

@@ -37,7 +37,7 @@ export class Service {
     if (path.startsWith(SERVICE_V2)) {
       return await handleCall(CALLS_V2, this.#v2, path.slice(SERVICE_V2.length), message, caller);
     }
-    throw noCall(path);
+    throw unknownMethod(path);
   }
 
   closeIdle(nowMs: Milliseconds): void {
@@ -56,7 +56,7 @@ async function handleCall<T extends CallTable>(
   message: Uint8Array,
   caller: Caller,
 ): Promise<Uint8Array> {
-  if (!Object.hasOwn(table, name)) throw noCall(name);
+  if (!Object.hasOwn(table, name)) throw unknownMethod(name);
   const { request, answer } = table[name as keyof T]!;
   return encodeMessage(
     answer,
@@ -64,6 +64,6 @@ async function handleCall<T extends CallTable>(
   );
 }
 
-function noCall(name: string): GrpcError {
+function unknownMethod(name: string): GrpcError {
   return new GrpcError(GrpcStatus.unimplemented, `Unknown method ${name}`);
 }

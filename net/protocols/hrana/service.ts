@@ -135,7 +135,7 @@ export class HranaService {
   async #forward(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const passed = { protocol: HRANA, body: UTF8.encode(JSON.stringify(message)) };
     const response = await this.#node.forward(to, passed, LIMITS.requestMsDefault);
-    if (signal.aborted) await this.#closePassed(message, response);
+    if (signal.aborted) await this.#closeForwarded(message, response);
     return [response];
   }
 
@@ -148,7 +148,7 @@ export class HranaService {
    * Closes a forwarded stream after its client disconnects, which the node that holds the stream cannot
    * detect.
    */
-  async #closePassed(message: HranaMessage, response: Uint8Array): Promise<void> {
+  async #closeForwarded(message: HranaMessage, response: Uint8Array): Promise<void> {
     const baton = batonOf(response);
     if (baton === undefined) return;
     await this.answer(

@@ -102,7 +102,7 @@ export class RequestReader implements MessageReader<RequestText> {
 
   #readHead(): { end: number; bodyLength: number; lines: HeadLines } | undefined {
     this.#skipEmptyLines();
-    this.#mustBeginWithWord();
+    this.#requireKeyword();
     const end = this.#findHeadEnd();
     if (this.#skipped + (end ?? this.#end - this.#start) > this.#bytesMax) {
       throw new RequestRejected("body_too_large", `its headers are longer than ${this.#bytesMax} bytes`);
@@ -118,12 +118,12 @@ export class RequestReader implements MessageReader<RequestText> {
     this.#skipped += this.#start - before;
   }
 
-  #mustBeginWithWord(): void {
+  #requireKeyword(): void {
     const isOurs = WORDS.some((word) => {
       const end = Math.min(this.#end, this.#start + word.length);
       return word.startsWith(String.fromCharCode(...this.#bytes.subarray(this.#start, end)).toLowerCase());
     });
-    if (!isOurs) throw notOurs();
+    if (!isOurs) throw wrongProtocol();
   }
 
   /** @returns the length of the headers including the blank line, or undefined if they are incomplete */
@@ -145,7 +145,7 @@ type HeadLines = Pick<RequestText, "headers" | "problem">;
 function parseHead(bytes: Uint8Array): HeadLines {
   const [first = "", ...others] = decode(bytes).trimEnd().split(/\r?\n/);
   const word = FIRST_LINE.exec(first)?.[1]?.toLowerCase();
-  if (word === undefined) throw notOurs();
+  if (word === undefined) throw wrongProtocol();
   const headers = new Map<string, string>();
   let problem: string | undefined;
   let last = word;
@@ -189,7 +189,7 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
  * A web page can send HTTP to any port. The connection must be closed, or the HTTP body would be run as a
  * request.
  */
-function notOurs(): RequestRejected {
+function wrongProtocol(): RequestRejected {
   return new RequestRejected(
     "bad_request",
     'it does not begin with "Query:" or "Call:"; HTTP uses a different port',

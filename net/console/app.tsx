@@ -30,7 +30,7 @@ const COMPONENTS = {
   access: AccessView,
 };
 
-/** What a token sees: one that only watches has no use for tables, and a client's can give nobody else access. */
+/** Returns the views available to a role. A monitor token cannot read data, so it gets only the Cluster view. */
 function viewsFor(role: Me["role"]): readonly ViewName[] {
   return role === "monitor" ? ["cluster"] : VIEWS;
 }
@@ -47,7 +47,7 @@ function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
   };
 }
 
-/** Asks for a token where the nodes want one. */
+/** The root component. It shows the sign-in form if the cluster requires a token. */
 export function App() {
   const [token, setToken] = useState(keptToken);
   const watch = useMemo(() => watchFor(token), [token]);
@@ -69,7 +69,7 @@ export function App() {
   );
 }
 
-/** Asked again until a node answers. */
+/** Loads the token's permissions whenever the connection is established. */
 function useMe(client: ViewProps["client"], isConnected: boolean): Me | undefined {
   const [me, setMe] = useState<Me>();
   useEffect(() => {
@@ -113,7 +113,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const views = viewsFor(me.role);
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
-  // The timeline has all moments.
+  // The Timeline view selects its own point in time.
   const moment = view === "timeline" ? undefined : chosenPointInTime;
   const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
   const created = (name: string) => {
@@ -153,7 +153,7 @@ function Console({ client, onLeave }: ConsoleProps) {
       <ConnectionNote />
       {moment === undefined ? null : <PastNote moment={moment} onBack={() => setPointInTime(undefined)} />}
       <main>
-        {/* The views write to main when there is no database yet: what they show stays when it appears. */}
+        {/* Views write to "main" while no database exists. Using that key preserves their state once it is created. */}
         <View
           key={database ?? "main"}
           {...{ client, database, moment, me }}

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 interface EnterFormProps {
-  /** Why the last token did not do; empty when none was tried. */
+  /** Why the last token was rejected, or empty if none has been tried. */
   readonly refusal: string;
   readonly onEnter: (token: string) => void;
 }

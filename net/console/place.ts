@@ -3,11 +3,14 @@ import { useEffect, useState } from "preact/hooks";
 export const VIEWS = ["data", "sql", "code", "timeline", "cluster", "access"] as const;
 export type ViewName = (typeof VIEWS)[number];
 
-/** What the address says behind `#`: `#/data/shop/person`. It can be kept as a bookmark, and the browser's arrows work. */
+/**
+ * The location encoded in the URL fragment, such as `#/data/shop/person`. It supports bookmarks and browser
+ * history.
+ */
 export interface Place {
   readonly view: ViewName;
   readonly database: string | undefined;
-  /** Belongs to the view, such as the table that is shown. */
+  /** View-specific segments, such as the table name. */
   readonly rest: readonly string[];
 }
 

@@ -3,22 +3,22 @@ import { may, mayCall, type Principal, type Right } from "../common/principal.ts
 import { ClusterWatch } from "./cluster/cluster_watch.ts";
 
 const TOKEN_KEY = "walraft-token";
-/** A healthy node says how it is within milliseconds. */
+/** The timeout for status requests. A healthy node responds within milliseconds. */
 const ASK_MS_MAX = 1_500;
 
-/** What every view gets. */
+/** The props passed to every view. */
 export interface ViewProps {
-  /** Goes on at the next member when a node dies. */
+  /** The client, which fails over to another node when one dies. */
   readonly client: Client;
-  /** The one chosen; undefined while there is none. */
+  /** The selected database, or undefined if there is none. */
   readonly database: string | undefined;
-  /** A time or a log index: views show the databases as they were then. Undefined: now. */
+  /** The time or log index as of which data is shown, or undefined for the present. */
   readonly moment: string | number | undefined;
-  /** What the token may do. `hasRight(me, "write", database)` decides what is offered. */
+  /** The token's permissions. Use `hasRight` to decide which actions to offer. */
   readonly me: Me;
-  /** Asks again which databases there are: call it after one was created, dropped or replaced. */
+  /** Reloads the database list. Call it after creating, dropping or replacing a database. */
   readonly onDatabasesChanged: () => void;
-  /** Chooses `moment` for all views. */
+  /** Sets `moment` for all views. */
   readonly onPointInTimeChanged: (pointInTime: ViewProps["moment"]) => void;
 }
 
@@ -26,7 +26,7 @@ export function hasRight(me: Me, right: Right, database: string): boolean {
   return may(toPrincipal(me), right, database);
 }
 
-/** Whether the token may call the procedures of a module that write. */
+/** Whether the token can call a module's write procedures. */
 export function hasCallRight(me: Me, module: string, database: string): boolean {
   return mayCall(toPrincipal(me), module, database);
 }
@@ -35,7 +35,7 @@ function toPrincipal({ tokenId, role, grants }: Me): Principal {
   return { id: tokenId, role, grants };
 }
 
-/** Kept as long as the tab lives, and sent to nobody but the nodes. */
+/** Returns the token, which is stored until the tab closes and is sent only to cluster nodes. */
 export function keptToken(): string | undefined {
   return sessionStorage.getItem(TOKEN_KEY) ?? undefined;
 }
@@ -46,8 +46,8 @@ export function keepToken(token: string | undefined): void {
 }
 
 /**
- * @param watch knows who is silent: nothing is sent there, because nobody could say what became of it
- * @param send instead of `fetch`
+ * @param watch steers requests away from unreachable nodes, where a write's outcome would be unknown
+ * @param send a replacement for `fetch`
  */
 export function clientFor(
   token: string | undefined,
@@ -66,7 +66,7 @@ export function watchFor(token: string | undefined): ClusterWatch {
     clients.set(url, client);
     return client.cluster();
   };
-  // The answer is of no interest, only that there is one.
+  // Any response proves that the node is alive, so an opaque one is enough.
   const isAlive = (url: string): Promise<boolean> => {
     const signal = AbortSignal.timeout(ASK_MS_MAX);
     return fetch(`${url}/livez`, { mode: "no-cors", cache: "no-store", signal }).then(() => true);

@@ -1,12 +1,12 @@
-/** A browser that uses the console as people do: it opens the page, clicks what has a name, and waits for texts. */
+/** Drives the console in a headless browser as a user would, by clicking labeled controls and waiting for text. */
 import { type Browser, type ElementHandle, launch, type Page } from "puppeteer-core";
 import { hasProgram } from "./foreign_programs.ts";
 
 const PROGRAM = "chromium-headless-shell";
-/** Only a page that is broken takes this long. */
+/** Only a broken page takes this long. */
 const WAIT_MS_MAX = 15_000;
 
-/** Says so where it is missing. */
+/** Whether the browser is installed. A notice is printed if it is not. */
 export const hasBrowser = await hasProgram(PROGRAM, PROGRAM);
 
 export interface Look {
@@ -29,14 +29,14 @@ export class ConsoleBrowser {
     return new ConsoleBrowser(
       await launch({
         executablePath: program.trim(),
-        // Chromium refuses its sandbox to root.
+        // Chromium's sandbox does not work as root.
         args: Deno.uid() === 0 ? ["--no-sandbox"] : [],
         pipe: true,
       }),
     );
   }
 
-  /** A tab of its own, which shares nothing with others. */
+  /** Opens the URL in a new tab with its own isolated storage. */
   async open(url: string, { width = 1400, height = 900, scheme = "light" }: Look = {}): Promise<ConsolePage> {
     const context = await this.#browser.createBrowserContext();
     const page = await context.newPage();
@@ -53,9 +53,9 @@ export class ConsoleBrowser {
 }
 
 export class ConsolePage {
-  /** For what the methods here do not do. */
+  /** The underlying Puppeteer page, for anything that this class does not cover. */
   readonly page: Page;
-  /** Exceptions of the page's script, and what its security policy refused: a test ends with `deepEqual(page.faults, [])`. */
+  /** Uncaught exceptions and CSP violations. Tests should end with `deepEqual(page.faults, [])`. */
   readonly faults: string[] = [];
 
   constructor(page: Page) {
@@ -67,9 +67,8 @@ export class ConsolePage {
   }
 
   /**
-   * Clicks the button, link, tab, option or cell that has this name: its text, or its label.
-   *
-   * @param within a selector, where several parts of the page have such a one
+   * Clicks the button, link, tab, option or cell whose text or label starts with `name`.
+   * @param within a CSS selector that narrows the search
    */
   async click(name: string, within = "body"): Promise<void> {
     const found = await this.#find(
@@ -79,7 +78,7 @@ export class ConsolePage {
     await found.click();
   }
 
-  /** Replaces what stands in the field with this label. */
+  /** Replaces the contents of the field with this label. */
   async fill(label: string, text: string, within = "body"): Promise<void> {
     const field = await this.#find(`${within} :is(input, textarea, select)`, label);
     if (await field.evaluate((element) => element.tagName === "SELECT")) {
@@ -87,7 +86,7 @@ export class ConsolePage {
       return;
     }
     if (await field.evaluate((element) => (element as unknown as PageField).type === "datetime-local")) {
-      // How such a field is typed into depends on the language of the system.
+      // Set the value directly, because the keystrokes for a date field depend on the locale.
       await field.evaluate((element, value) => {
         (element as unknown as PageField).value = value;
         element.dispatchEvent(new Event("input", { bubbles: true }));
@@ -100,14 +99,14 @@ export class ConsolePage {
     await field.type(text);
   }
 
-  /** Chooses a file of this computer. */
+  /** Selects a local file in the file input. */
   async choose(path: string, within = "body"): Promise<void> {
     const field = await this.page.waitForSelector(`${within} input[type=file]`, { timeout: WAIT_MS_MAX });
     // deno-lint-ignore no-explicit-any -- the types of pages are not loaded here
     await (field as ElementHandle<any>).uploadFile(path);
   }
 
-  /** Downloads of this page go into the folder from now on. */
+  /** Saves the page's future downloads in the directory. */
   async saveInto(directory: string): Promise<void> {
     const session = await this.page.createCDPSession();
     await session.send("Page.setDownloadBehavior", { behavior: "allow", downloadPath: directory });
@@ -122,7 +121,7 @@ export class ConsolePage {
     );
   }
 
-  /** Waits until the page does not show this text any more. */
+  /** Waits until the page no longer shows this text. */
   async miss(text: string | RegExp, waitMs = WAIT_MS_MAX): Promise<void> {
     await this.#until(
       `miss ${text}`,
@@ -131,7 +130,7 @@ export class ConsolePage {
     );
   }
 
-  /** What people can read. */
+  /** Returns the page's visible text. */
   text(): Promise<string> {
     return this.page.evaluate("document.body.innerText") as Promise<string>;
   }
@@ -148,7 +147,10 @@ export class ConsolePage {
     }
   }
 
-  /** The first one that can be seen and used, as soon as there is one. Of several whose names begin so, buttons and fields go before cells, then the shortest name. */
+  /**
+   * Waits for a visible, enabled element whose name starts with `name`. Prefers controls over cells, then the
+   * shortest name.
+   */
   async #find(selector: string, name: string): Promise<ElementHandle> {
     const find = (selector: string, name: string) => {
       const { document, getComputedStyle } = globalThis as unknown as PageGlobals;
@@ -195,7 +197,7 @@ interface PageField {
   value: string;
 }
 
-/** What the functions above use of the page, whose types this project does not load. */
+/** The subset of the DOM used above. This project does not load the DOM types. */
 interface PageElement {
   readonly innerText: string | undefined;
   readonly labels?: Iterable<PageElement> | null;

@@ -1,4 +1,4 @@
-/** The console's view of procedures and jobs, in a browser. */
+/** Browser tests for the console's Code and jobs view. */
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
@@ -23,7 +23,7 @@ export default procedures({
   timers: { check: { every: "1h" } },
 });`;
 
-/** A folder with a shell in which `walraft` is this program. */
+/** Runs shell commands in a temporary directory, with the `walraft` under test on the PATH. */
 class Desk {
   readonly folder: string;
 
@@ -214,7 +214,7 @@ Deno.test({
       });
       await jobs.add("sms");
       await eventually("the page has asked how the nodes are", () => Promise.resolve(asked.cluster >= 12));
-      // Questions that were about to be asked: modules, timers and jobs.
+      // One last poll each for modules, timers and jobs may already have been scheduled.
       ok(asked.jobs <= 3, `${asked.jobs} questions`);
       await page.page.evaluate(
         `delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`,

@@ -1,4 +1,4 @@
-/** The console's view of tables, used by clicks and keys in a browser. */
+/** Browser tests for the console's Data view. */
 import { deepEqual, equal, match } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
@@ -6,7 +6,7 @@ import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.
 
 const GRID = "[role=grid]";
 
-/** The values that the grid shows, row by row. */
+/** Returns the displayed values of one grid column. */
 async function rowsOf(page: ConsolePage, column: number): Promise<string[]> {
   return await page.page.$$eval(
     `${GRID} tbody tr`,
@@ -28,7 +28,7 @@ async function showAllTables(page: ConsolePage): Promise<void> {
   await page.see("New table from a file");
 }
 
-/** The browser writes the file after the page has given it. */
+/** Waits for a download, which the browser writes asynchronously, and returns its text. */
 async function readSaved(path: string): Promise<string> {
   for (let left = 100;; left--) {
     const text = await Deno.readTextFile(path).catch(() => "");

@@ -1,4 +1,7 @@
-/** What only a browser can show: that its security policy and CORS let the console's page go on at another member. */
+/**
+ * Checks in a real browser that the Content Security Policy and CORS let the console fail over to another
+ * node.
+ */
 import { deepEqual, match } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
@@ -6,14 +9,14 @@ import { ConsoleBrowser, hasBrowser } from "./console_browser.ts";
 
 const TOKEN = "the-first-admin";
 
-/** In the page: a call with a token; the text of the answer, or that there is none. */
+/** Runs in the page. Sends an authenticated request and returns the response body, or "refused" if it fails. */
 const ASK = (url: string, token: string) =>
   fetch(url, { headers: { authorization: `Bearer ${token}` } }).then(
     (response) => response.text(),
     () => "refused",
   );
 
-/** In the page: a file goes up as the browser sends it, with its progress. */
+/** Runs in the page. Uploads a file and returns the status and the number of bytes reported as sent. */
 const UPLOAD = (url: string, token: string, bytes: number[]) =>
   new Promise((resolve) => {
     // deno-lint-ignore no-explicit-any -- of the browser, whose types are not loaded
@@ -27,7 +30,7 @@ const UPLOAD = (url: string, token: string, bytes: number[]) =>
     request.send(new Blob([new Uint8Array(bytes)]));
   });
 
-/** In the page: somebody clicks on a link. */
+/** Runs in the page. Clicks a link to the URL. */
 const FOLLOW = (url: string) => {
   // deno-lint-ignore no-explicit-any -- of the browser, whose types are not loaded
   const link = (globalThis as any).document.createElement("a");
@@ -51,7 +54,7 @@ Deno.test({
     await using browser = await ConsoleBrowser.start();
     const opened = await browser.open(`http://localhost:${first!.httpPort}/`);
     const { page } = opened;
-    // While somebody is in a field, the page does not load itself again because of what it may not call.
+    // The sign-in field has the focus, so a blocked request does not reload the page.
     await opened.see("Token");
     match(page.url(), /\/console\/$/);
 

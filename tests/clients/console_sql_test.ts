@@ -1,10 +1,10 @@
-/** The console's view of SQL, used by clicks and keys in a browser. */
+/** Browser tests for the console's SQL view. */
 import { deepEqual, equal } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.ts";
 
-/** Replaces the text of the editor, as somebody who pastes it. */
+/** Replaces the editor's text by pasting. */
 async function write(page: ConsolePage, sql: string): Promise<void> {
   const editor = await page.page.waitForSelector(".cm-content");
   await editor!.click();
@@ -160,7 +160,7 @@ Deno.test({
     await write(page, "CREATE TABLE first (a)");
     await pressWithControl(page, "Enter");
     await page.see("Done");
-    // The list of databases is read again when it is opened.
+    // Opening the picker reloads the database list.
     await page.click("Database none");
     await page.see("As of");
     await page.see("Done");

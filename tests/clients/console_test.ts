@@ -1,4 +1,7 @@
-/** The web console in a browser, with three nodes. What it shows of tables and statements is tested beside this. */
+/**
+ * Browser tests for the console on a three-node cluster. The Data, SQL, Code and Timeline views have their
+ * own test files.
+ */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
@@ -14,7 +17,7 @@ function clientOf(cluster: ProcessCluster) {
   return connect(cluster.nodes.map(({ url }) => url), { token: TOKEN });
 }
 
-/** `2026-11-21T10:00:00` in the time of this computer, which is that of the browser. */
+/** Formats a time such as `2026-11-21T10:00:00` in the local time zone, which the browser shares. */
 function localTime(time: Date): string {
   return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
@@ -26,7 +29,7 @@ async function leaderOf(cluster: ProcessCluster): Promise<NodeProcess> {
   return leader;
 }
 
-/** Its row in the table of nodes. */
+/** Matches the node table's row for this node when it is the leader. */
 const leads = (id: number) => new RegExp(`Node ${id}\\s+\\S+\\s+Leads`);
 
 Deno.test({
@@ -58,7 +61,7 @@ Deno.test({
     await page.see(/Node \d was elected leader in term \d+[^]*This page got no response from node/);
     await page.see("from which this page came, does not answer");
     await page.see("2 of 3 nodes work");
-    // The page itself goes on, too.
+    // The console itself keeps working.
     await page.click("Database");
     await page.click("New database");
     await page.fill("Name", "shop", "dialog");
@@ -139,7 +142,7 @@ Deno.test({
       await page.fill("Token", TOKEN);
       await page.click("Enter");
       await page.saveInto(directory);
-      // Fields for times know whole seconds.
+      // The time field has a resolution of one second.
       const second = Math.ceil(Date.now() / 1_000) * 1_000;
       await eventually("the second is over", () => Promise.resolve(Date.now() > second));
       await database.execute("UPDATE item SET name = 'new'");

@@ -1,4 +1,4 @@
-/** The console's timeline of a database, in a browser. */
+/** Browser tests for the console's Timeline view. */
 import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
 import { connect, type Database, type Grant } from "../../net/client/mod.ts";
 import { toLocalInput } from "../../net/console/frame/point_in_time.ts";
@@ -8,7 +8,7 @@ import { ConsoleBrowser, type ConsolePage, hasBrowser } from "./console_browser.
 
 const TOKEN = "of-the-first-admin-0123456789";
 
-/** The history tells changes apart that have seconds between them. */
+/** Waits before writing, because the history merges changes that are close together. */
 async function change(database: Database, sql: string): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 2_100));
   await database.execute(sql);
@@ -43,12 +43,12 @@ Deno.test({
     await change(shop, `DELETE FROM "<b>item</b>" WHERE id > 2`);
     const endMs = Date.now() + 1_000;
     const page = await open(TOKEN);
-    /** An address keeps its moment when the list has taken changes together. */
+    /** A URL still identifies its state after the list has merged changes. */
     let beforeDelete = "";
 
     await test.step("each change has its rows, as text", async () => {
       await page.see("Browse the rows");
-      // As time goes by, the newest list takes these changes together.
+      // Pin the end time, because the live list merges these changes as they age.
       await eventually("that time", () => Promise.resolve(Date.now() > endMs));
       await page.fill("Changes before", toLocalInput(new Date(endMs)));
       await page.click("Look");
@@ -136,7 +136,7 @@ Deno.test({
     await test.step("the cluster's page says how far the archive is, and when it cannot be written", async () => {
       await page.click("Cluster");
       await page.see(/Changes\s+all archived/);
-      // A file is in the place of the folder of a new database.
+      // A file blocks the path of the new database's archive directory.
       await Deno.writeTextFile(`${archive}/blocked`, "");
       await client.database("blocked").execute("CREATE TABLE t (a)");
       await page.see(/Changes are not being archived: [^]*Changes\s+cannot be archived/);

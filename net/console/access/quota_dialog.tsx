@@ -57,7 +57,7 @@ export function QuotaDialog({ client, quota, ofAll, onChanged, onClose }: QuotaD
 interface LimitFieldsProps {
   readonly limit: Limit;
   readonly field: LimitField;
-  /** Undefined: these are the limits for all. */
+  /** The formatted default limit, or undefined when the defaults themselves are being edited. */
   readonly ofAll: string | undefined;
   readonly onChange: (field: LimitField) => void;
 }

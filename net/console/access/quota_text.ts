@@ -1,4 +1,4 @@
-/** Quotas as people read and type them. Pure. */
+/** Converts quotas to and from the text in tables and forms. */
 import type { Quota, QuotaChange } from "../../client/mod.ts";
 import { formatBytes, formatCount } from "../parts/format.ts";
 
@@ -6,11 +6,11 @@ export type Limit = keyof Quota;
 
 export interface LimitText {
   readonly name: string;
-  /** Behind the field. */
+  /** The unit shown after the input field. */
   readonly unit: string;
   readonly most: number;
   readonly toText: (value: number) => string;
-  /** What one of the unit is. */
+  /** Multiplier that converts the displayed unit to the stored unit. */
   readonly factor: number;
 }
 
@@ -36,7 +36,10 @@ export const LIMITS: Readonly<Record<Limit, LimitText>> = {
 
 export const LIMIT_NAMES = Object.keys(LIMITS) as readonly Limit[];
 
-/** `own`: the number in the field holds. `all`: what is set for all databases. */
+/**
+ * A limit in the form. The kind `own` uses the number in `text`, and `all` inherits the default for all
+ * databases.
+ */
 export interface LimitField {
   readonly kind: "own" | "none" | "all";
   readonly text: string;
@@ -48,7 +51,7 @@ export function toField(limit: Limit, value: number | null): LimitField {
   return { kind: "own", text: String(Number((value / LIMITS[limit].factor).toFixed(3))) };
 }
 
-/** For `setQuota`. */
+/** Converts the form fields to the argument of `setQuota`. */
 export function toChange(fields: Readonly<Record<Limit, LimitField>>): QuotaChange {
   const read = (limit: Limit): number | null => {
     const { kind, text } = fields[limit];
@@ -62,7 +65,7 @@ export function toChange(fields: Readonly<Record<Limit, LimitField>>): QuotaChan
   };
 }
 
-/** @param ofAll what holds where the database has nothing of its own */
+/** Formats the effective limit. @param defaults the limit that applies if the database has none of its own */
 export function wordLimit(limit: Limit, value: number | null, ofAll: number | null): string {
   const holds = value ?? ofAll;
   return holds === null || holds === 0 ? "no limit" : LIMITS[limit].toText(holds);

@@ -7,7 +7,7 @@ import { LIMIT_NAMES, LIMITS, wordLimit } from "./quota_text.ts";
 
 const NOTHING = { sizeBytes: null, writesPerSecond: null, executorPercent: null } as const;
 
-/** Limits for all databases, for the chosen one, and for each that has its own. */
+/** Lists the default limits, the selected database's limits, and every database that overrides the defaults. */
 export function QuotasPanel(
   { client, database }: { readonly client: Client; readonly database: string | undefined },
 ) {

@@ -7,13 +7,13 @@ import { type TokenForm, toTokenRequest } from "./token_wish.ts";
 
 interface TokenDialogProps {
   readonly client: Client;
-  /** Proposed. */
+  /** The initial value of the databases field. */
   readonly database: string | undefined;
   readonly onCreated: () => void;
   readonly onClose: () => void;
 }
 
-/** Asks what a new token may do, then shows it. */
+/** Asks for a new token's permissions, then displays the token. */
 export function TokenDialog({ client, database = "", onCreated, onClose }: TokenDialogProps) {
   const [form, setForm] = useState<TokenForm>({
     role: "client",

@@ -1,12 +1,12 @@
-/** What the form for a new token says, as the request. Pure. */
+/** Converts the new token form to an API request. */
 import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
 
 export interface TokenForm {
   readonly role: "client" | "monitor" | "admin";
-  /** Names and patterns, with commas or spaces between them. */
+  /** Database names and patterns, separated by commas or spaces. */
   readonly databases: string;
   readonly right: Grant["right"];
-  /** Empty: for good. */
+  /** The token's lifetime, or empty if it never expires. */
   readonly days: string;
   readonly note: string;
 }
@@ -30,7 +30,7 @@ const PERMISSIONS: Readonly<Record<Grant["right"], string>> = {
   schema: "do everything in",
 };
 
-/** `may read and write shop, eu-*` */
+/** Returns a description such as `read and write shop, eu-*`. */
 export function describePermissions({ role, grants }: Pick<TokenInfo, "role" | "grants">): string {
   if (role === "admin") return "everything";
   if (role === "monitor") return "watch the cluster, no data";

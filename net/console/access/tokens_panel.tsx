@@ -83,7 +83,7 @@ export function TokensPanel({ client, me, database }: TokensPanelProps) {
 
 interface TokenRowProps {
   readonly token: TokenInfo;
-  /** This page uses it. */
+  /** Whether the user is signed in with this token. */
   readonly isOwn: boolean;
   readonly onRevoke: () => void;
 }

@@ -13,7 +13,7 @@ interface UploadDialogProps extends ViewProps {
   readonly onClose: () => void;
 }
 
-/** Makes a database of a SQLite file. One that exists is replaced only when its name is typed. */
+/** Creates a database from a SQLite file. To replace an existing database, the user must type its name. */
 export function UploadDialog({ client, database, onDatabasesChanged, onClose }: UploadDialogProps) {
   const [file, setFile] = useState<File>();
   const [name, setName] = useState("");
@@ -27,7 +27,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
     setShare(0);
     try {
       const uploader = clientFor(keptToken(), watch, uploadFetch(setShare));
-      // A database that was created a moment ago is not replaced unseen.
+      // Do not overwrite a database that was created after the dialog opened.
       const condition = exists ? {} : { ifUnchangedSince: 0 };
       await uploader.database(name).restore(file, { signal: end.current.signal, ...condition });
     } finally {
@@ -89,13 +89,13 @@ function Progress({ share, bytes }: { readonly share: number; readonly bytes: nu
   );
 }
 
-/** Whether there is such a database now. */
+/** Whether the database existed when the dialog opened. */
 function useExists(client: ViewProps["client"], name: string): boolean {
   const [names, setNames] = useState<ReadonlySet<string>>(new Set());
   useEffect(() => {
     client.databases({ level: "stale" }).then(
       (found) => setNames(new Set(found.map((database) => database.name))),
-      // The upload says then that the database exists, and replaces nothing.
+      // Ignoring the error is safe: the upload fails rather than replace an existing database.
       () => {},
     );
   }, [client]);

@@ -1,9 +1,12 @@
 import type { Fetch } from "../../client/calls/runtime.ts";
 
-/** @param share of what was sent, from 0 to 1 */
+/** @param share the fraction of the body sent so far, from 0 to 1 */
 export type OnProgress = (share: number) => void;
 
-/** Only `XMLHttpRequest` tells how much of a body was sent. Requests without a file go by `fetch`. */
+/**
+ * Sends files with `XMLHttpRequest`, because `fetch` does not report upload progress. Other requests use
+ * `fetch`.
+ */
 export function uploadFetch(onProgress: OnProgress): Fetch {
   return (url, init) => init.body instanceof Blob ? send(url, init, init.body, onProgress) : fetch(url, init);
 }

@@ -1,9 +1,10 @@
-/** What an uploaded file is called. Pure. */
-
-/** As nodes take names. */
+/** Matches the database names that the server accepts. */
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/;
 
-/** `Kunden 2026.sqlite3` gives `Kunden-2026`; empty where nothing is left. */
+/**
+ * Derives a database name from a file name: `Kunden 2026.sqlite3` becomes `Kunden-2026`. Returns "" if no
+ * valid name remains.
+ */
 export function nameOfFile(fileName: string): string {
   const name = fileName.replace(/\.(db|sqlite3?|db3)$/i, "")
     .replace(/[^A-Za-z0-9_.-]+/g, "-").replace(/^[-.]+|[-.]+$/g, "").slice(0, 64);

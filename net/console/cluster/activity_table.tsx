@@ -18,11 +18,11 @@ const KINDS: Readonly<Record<ActivityEntry["kind"], string>> = {
 };
 
 interface ActivityTableProps extends ViewProps {
-  /** Those in use now, the busiest first. */
+  /** The active databases, busiest first. */
   readonly busy: readonly string[];
 }
 
-/** What runs and waits, on all nodes. */
+/** Lists running and waiting statements on all nodes. */
 export function ActivityTable({ client, database, me, busy }: ActivityTableProps) {
   const [isWide, setIsWide] = useState(false);
   const asked = [...new Set([...(database === undefined ? [] : [database]), ...(isWide ? busy : [])])];
@@ -86,9 +86,9 @@ export function ActivityTable({ client, database, me, busy }: ActivityTableProps
 
 interface RunningRowProps {
   readonly running: Running;
-  /** Of several databases. */
+  /** Whether the table covers several databases. */
   readonly isWide: boolean;
-  /** Undefined: the token may not. */
+  /** Undefined if the token is not allowed to cancel the statement. */
   readonly onEnd: (() => void) | undefined;
 }
 

@@ -2,7 +2,7 @@ import type { ArchiveInfo } from "../../client/mod.ts";
 import { formatDuration, formatNumberOf, formatTime } from "../parts/format.ts";
 import { useWatched } from "./use_watched.ts";
 
-/** How much would be lost with all machines, and whether a restore is known to work. The headline has the reason for a trouble. */
+/** Shows the archive's lag and when it was last verified. The headline explains any failure. */
 export function ArchiveState() {
   const archive = useWatched((watched) =>
     watched.connection === "lost" ? undefined : watched.picture?.info.archive
@@ -33,7 +33,7 @@ export function ArchiveState() {
   );
 }
 
-/** In whole seconds: the figure is drawn several times a second. */
+/** Rounds the lag up to whole seconds, because it is redrawn several times per second. */
 function wordBehind({ behindMs, problem }: ArchiveInfo): string {
   const behind = behindMs === 0
     ? "all archived"

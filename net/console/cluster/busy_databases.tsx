@@ -4,7 +4,7 @@ import { toHash } from "../place.ts";
 
 const SHOWN_MAX = 8;
 
-/** Those that clients use now, the busiest first. */
+/** Lists the active databases, busiest first. */
 export function BusyDatabases({ databases }: { readonly databases: readonly DatabaseTraffic[] }) {
   return (
     <section class="busy">

@@ -1,4 +1,4 @@
-/** Asks every node several times a second how it is, as long as the page is open. */
+/** Polls the status of every node several times per second while the page is open. */
 import { findTrouble } from "../../client/cluster/health.ts";
 import { type ClusterInfo, isWalraftError, type Trouble, type WalraftError } from "../../client/mod.ts";
 import { Questions, respondsWithin } from "./questions.ts";
@@ -6,12 +6,12 @@ import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "
 import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
 const PAUSE_MS = 400;
-/** A healthy node answers in milliseconds. */
+/** A node that takes longer than this is considered late. A healthy node responds within milliseconds. */
 const LATE_MS = 700;
-/** Of the lanes. */
+/** The time span shown in each node's lane. */
 export const HISTORY_MS = 60_000;
 
-/** One member at one time. */
+/** The state of one node at one point in time. */
 export interface Sample {
   readonly atMs: number;
   readonly state: ClusterPicture["members"][number]["state"];
@@ -19,29 +19,29 @@ export interface Sample {
 }
 
 export interface Watched {
-  /** `refused`: the token does not do. `lost`: no node answers. */
+  /** `refused` means that the token was rejected, and `lost` that no node responds. */
   readonly connection: "connecting" | "connected" | "refused" | "lost";
-  /** Why it was refused. */
+  /** The error with which the token was rejected. */
   readonly refusal: WalraftError | undefined;
-  /** Undefined until the first answer. */
+  /** Undefined until the first response arrives. */
   readonly picture: ClusterPicture | undefined;
-  /** The node at the address of the page; undefined when it has never answered. */
+  /** The ID of the node that served the page, or undefined if it has never responded. */
   readonly servedBy: number | undefined;
   readonly isServedByLost: boolean;
-  /** What is wrong, each with the next step. */
+  /** Current problems, each with a suggested fix. */
   readonly trouble: readonly Trouble[];
   readonly story: Story;
   readonly samples: ReadonlyMap<number, readonly Sample[]>;
 }
 
 export interface ClusterWatchOptions {
-  /** Of the page. */
+  /** The page's origin. */
   readonly origin: string;
-  /** Asks one node, once. Rejects with `WalraftError`. */
+  /** Requests one node's status without retrying. Rejects with `WalraftError`. */
   readonly ask: (url: string) => Promise<ClusterInfo>;
-  /** Nothing that a node does keeps it from answering this. */
+  /** A liveness check, to which a node responds even while it waits for the leader. */
   readonly isAlive: (url: string) => Promise<boolean>;
-  /** Wall clock. */
+  /** Returns the wall-clock time. */
   readonly nowMs: () => number;
 }
 
@@ -50,7 +50,7 @@ export class ClusterWatch {
   readonly #listeners = new Set<() => void>();
   readonly #infos: Questions<ClusterInfo | WalraftError>;
   readonly #lives: Questions<boolean>;
-  /** Of the nodes that this browser has reached. */
+  /** The latest response from each node that this browser has reached. */
   readonly #lastInfos = new Map<number, ClusterInfo>();
   #current: Watched = {
     connection: "connecting",
@@ -73,13 +73,13 @@ export class ClusterWatch {
     return this.#current;
   }
 
-  /** @returns ends it */
+  /** @returns a function that removes the listener */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** The same path at a node that works and can be reached from here, if the one of this URL is silent or cannot. */
+  /** Rewrites the URL to point to a reachable node if this browser cannot reach the node that it names. */
   detour(url: string): string {
     const { picture, servedBy } = this.#current;
     const { origin, protocol, host } = new URL(url);
@@ -97,7 +97,7 @@ export class ClusterWatch {
     return address + url.slice(origin.length);
   }
 
-  /** @returns ends it */
+  /** @returns a function that stops polling */
   start(): () => void {
     const end = new AbortController();
     const round = async () => {
@@ -108,7 +108,7 @@ export class ClusterWatch {
     return () => end.abort();
   }
 
-  /** Asks all nodes, and goes on without those that take long. */
+  /** Polls all nodes once, without waiting for the slow ones. */
   async look(signal?: AbortSignal): Promise<void> {
     const { origin, nowMs } = this.#options;
     const { picture, servedBy } = this.#current;
@@ -122,7 +122,7 @@ export class ClusterWatch {
     const replies = new Map<number, Reply>();
     for (const { id: expectedId, info, life } of nodes) {
       const id = infoOf(info.answer)?.nodeId ?? expectedId;
-      // A proxy may pass the question on to a node that is also asked at its own address.
+      // A proxy may forward the request to a node that is also polled directly.
       if (id === undefined || typeof replies.get(id) === "object") continue;
       replies.set(id, this.#toReply(id, info.answer, life.answer === true));
     }
@@ -141,7 +141,7 @@ export class ClusterWatch {
       return info;
     }
     if (before === undefined) return "hidden";
-    // Followers ask the leader before they answer, and wait for one that is dead.
+    // Followers consult the leader before responding, so a live follower can be blocked by a dead leader.
     if (isAlive) return before;
     return isWalraftError(response, "network_error") ? "gone" : "late";
   }
@@ -162,7 +162,7 @@ interface Look {
   readonly origin: string;
 }
 
-/** Pure. */
+/** Computes the next state from one round of replies. */
 function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look): Watched {
   const { refusal, servedBy, atMs, origin } = look;
   const isServedByLost = servedBy !== undefined && typeof replies.get(servedBy) === "string";
@@ -182,17 +182,20 @@ function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look):
   return { ...same, refusal, connection, picture, trouble, story, samples };
 }
 
-/** A node that was reached and is not any more may only restart: it is the leader that says when that takes too long. */
+/**
+ * Finds problems to report. An unreachable node may only be restarting, so it counts only once the leader
+ * reports it.
+ */
 function troubleOf(
   { info, members }: ClusterPicture,
   replies: ReadonlyMap<number, Reply>,
   origin: string,
 ): Trouble[] {
-  // Addresses that only other nodes reach are no trouble.
+  // An address that only other nodes can reach is not a problem.
   const responses = new Map(
     [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
   );
-  // A new leader does not know at once how far the others are.
+  // A new leader does not yet know its followers' lag, so use the lag that this page observed.
   const known = members.map((member) => ({ ...member.info, lag: member.behind }));
   return findTrouble({ ...info, members: known }, responses, origin);
 }

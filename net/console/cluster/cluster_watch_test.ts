@@ -8,7 +8,7 @@ const rejected = (code: string) =>
 
 type Nodes = Record<number, ClusterInfo | WalraftError | "frozen" | "waits">;
 
-/** A watch on nodes that say what `nodes` has for their ports. */
+/** Creates a watch over fake nodes. `nodes` maps each port to its response. */
 function watchOn(nodes: Nodes) {
   const asked: string[] = [];
   const ask = (url: string): Promise<ClusterInfo> => {

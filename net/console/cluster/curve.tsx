@@ -7,25 +7,25 @@ import { MEMORY_MS } from "./traffic_series.ts";
 type Values = readonly (number | null)[];
 
 export interface CurveProps {
-  /** In seconds since 1970. */
+  /** Unix times in seconds. */
   readonly times: readonly number[];
-  /** One or two curves; the second one is drawn quietly behind. */
+  /** One or two series. The second is drawn in the warning color. */
   readonly curves: readonly Values[];
-  /** Equal distances for equal factors: one slow call does not hide the others. */
+  /** Whether to use a logarithmic scale, which keeps one slow call from flattening the rest. */
   readonly isLogarithmic?: boolean;
-  /** Names the values at the axis. */
+  /** Formats the y-axis labels. */
   readonly format: (value: number) => string;
-  /** The place in `times` below the pointer, of any chart; undefined when there is none. */
+  /** Receives the index in `times` that the pointer is over in any chart, or undefined when the pointer leaves. */
   readonly onPoint: (at: number | undefined) => void;
 }
 
-/** The pointer shows the same time in all charts. */
+/** Charts with the same sync key share one cursor. */
 const SYNC = "traffic";
 const HEIGHT = 120;
-/** Of a cluster that has just started. */
+/** The minimum time span of the x-axis, which matters when the cluster has just started. */
 const SPAN_S_MIN = 120;
 
-/** A chart that follows its width, and the colours of the page. */
+/** A line chart that adapts to its container's width and the page's color scheme. */
 export function Curve(props: CurveProps) {
   const place = useRef<HTMLDivElement>(null);
   const chart = useRef<uPlot | undefined>(undefined);
@@ -56,7 +56,7 @@ function dataOf({ times, curves }: CurveProps): uPlot.AlignedData {
 }
 
 function optionsFor(host: HTMLElement, latest: { readonly current: CurveProps }): uPlot.Options {
-  // A custom property is no colour yet: the browser makes one of it where it is used.
+  // A canvas cannot use CSS custom properties, so resolve the color through an element's computed style.
   const colour = (name: string) => () => {
     host.style.color = `var(${name})`;
     return getComputedStyle(host).color;
@@ -116,7 +116,7 @@ function optionsFor(host: HTMLElement, latest: { readonly current: CurveProps })
   };
 }
 
-/** The power of ten below or above it. */
+/** Rounds a value up or down to a power of ten. */
 function decade(value: number | null, round: (value: number) => number): number {
   return 10 ** round(Math.log10(Math.max(value ?? 1, 0.1)));
 }

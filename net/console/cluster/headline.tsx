@@ -1,7 +1,7 @@
 import { summaryOf } from "./picture.ts";
 import { useWatched } from "./use_watched.ts";
 
-/** Whether the cluster works, and what to do if it does not. */
+/** Summarizes the cluster's health and suggests fixes for any problems. */
 export function Headline() {
   const picture = useWatched((watched) => watched.picture);
   const isLost = useWatched((watched) => watched.connection === "lost");

@@ -7,14 +7,14 @@ const LINE = 2;
 
 export type LaneProps = Pick<LaneSize, "nowMs" | "spanMs" | "top"> & { readonly samples: readonly Sample[] };
 
-/** What one node did in the last minutes. The list of events says the same in words. */
+/** Draws one node's recent history. It is hidden from screen readers, which get the event list instead. */
 export function Lane({ samples, ...scale }: LaneProps) {
   return (
     <svg class="lane" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio="none" aria-hidden="true">
       {laneShapes(samples, { ...scale, width: WIDTH, height: HEIGHT }).map(({ state, x, width, columns }) => (
         <g key={x} class={state}>
           <rect x={x} y="0" width={width} height={HEIGHT} />
-          {/* It lives also when nothing is written. */}
+          {/* The baseline shows the node's state even when there are no writes. */}
           <path d={`M${x} ${HEIGHT - LINE}h${width}v${LINE}h${-width}Z${columns}`} />
         </g>
       ))}

@@ -1,13 +1,13 @@
-/** The shapes of one node's lane: what it did when, and how much of the log it got. Pure. */
+/** Computes the shapes in a node's lane, a chart of its state and the log entries that it received over time. */
 import type { Sample } from "./cluster_watch.ts";
 
 export interface LaneSize {
   readonly width: number;
   readonly height: number;
-  /** Of the right edge. */
+  /** The time at the right edge. */
   readonly nowMs: number;
   readonly spanMs: number;
-  /** Entries a second that reach the top. */
+  /** The rate, in entries per second, that fills the lane's height. */
   readonly top: number;
 }
 
@@ -15,17 +15,20 @@ export interface LaneShape {
   readonly state: Sample["state"];
   readonly x: number;
   readonly width: number;
-  /** Path of the columns: entries a second that came in that time. */
+  /** The SVG path of the bars, which show entries received per second. */
   readonly columns: string;
 }
 
-/** Entries a second that a node got between two samples; 0 when that is not known. */
+/** Returns the entries per second that a node received between two samples, or 0 if unknown. */
 function rateBetween(a: Sample, b: Sample): number {
   if (a.index === undefined || b.index === undefined || b.atMs <= a.atMs) return 0;
   return Math.max(0, (b.index - a.index) * 1_000 / (b.atMs - a.atMs));
 }
 
-/** Scale of all lanes: the most that came while a node followed or led. Who catches up gets far more, and reaches the top. */
+/**
+ * Returns the peak rate, which sets the scale of all lanes. Nodes that are catching up are excluded because
+ * they would dwarf the rest.
+ */
 export function topRate(lanes: Iterable<readonly Sample[]>): number {
   let top = 0;
   for (const samples of lanes) {
@@ -39,7 +42,7 @@ export function topRate(lanes: Iterable<readonly Sample[]>): number {
   return top;
 }
 
-/** One shape for each time in which the state was the same. */
+/** Returns one shape for each period in which the node's state did not change. */
 export function laneShapes(samples: readonly Sample[], size: LaneSize): LaneShape[] {
   const { width, height, nowMs, spanMs, top } = size;
   const toX = (atMs: number): number => round(Math.max(0, (1 - (nowMs - atMs) / spanMs) * width));
@@ -57,7 +60,7 @@ export function laneShapes(samples: readonly Sample[], size: LaneSize): LaneShap
     }
     const before = samples[i - 1];
     const share = before === undefined || top === 0 ? 0 : Math.min(1, rateBetween(before, sample) / top);
-    // Square roots keep a trickle visible beside a flood.
+    // A square root scale keeps low rates visible next to high ones.
     const column = round(Math.sqrt(share) * height);
     if (column > 0 && to > from) {
       current.columns += `M${from} ${height}V${round(height - column)}H${to}V${height}Z`;

@@ -40,7 +40,7 @@ interface MemberDialogProps {
 
 type Step = "lead" | "remove" | Role;
 
-/** What can be done with one node. Each step says what will happen before it does. */
+/** Offers the actions for one node. Each action explains its effect and asks for confirmation. */
 export function MemberDialog({ client, member, onClose }: MemberDialogProps) {
   const [step, setStep] = useState<Step>();
   const { id } = member.info;

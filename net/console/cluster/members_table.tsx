@@ -10,14 +10,14 @@ import { useWatched } from "./use_watched.ts";
 import "./members.css";
 
 interface MembersTableProps {
-  /** Undefined: the token may not change members. */
+  /** Undefined if the token is not allowed to change the membership. */
   readonly client: Client | undefined;
   readonly traffic: Traffic | undefined;
-  /** False: the token may not see how full they are. */
+  /** Whether the token is allowed to view disk usage. */
   readonly hasDisks: boolean;
 }
 
-/** The nodes one below the other, on one axis of time: one sees the lead go from one to the next. */
+/** Lists the nodes on a shared time axis, which makes leadership changes easy to see. */
 export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
   const { picture, samples, story } = useWatched((watched) => watched);
   const [managed, setManaged] = useState<number>();
@@ -85,7 +85,7 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
 interface MemberRowProps {
   readonly member: MemberPicture;
   readonly downSince: number | undefined;
-  /** Undefined while it is silent. */
+  /** Undefined while the node is unreachable. */
   readonly traffic: MemberTraffic | undefined;
   readonly hasDisks: boolean;
   readonly lane: LaneProps;
@@ -132,19 +132,19 @@ function DiskFigures({ traffic }: { readonly traffic: MemberTraffic | undefined 
   );
 }
 
-/** @param text undefined where nobody knows */
+/** @param text undefined if the value is unknown */
 function Figure({ name, text }: { readonly name: string; readonly text: string | undefined }) {
   return <td class="number" data-name={name}>{text ?? "–"}</td>;
 }
 
-/** What is under way from the leader. */
+/** A lag of up to this many entries is normal, because they are still in flight from the leader. */
 const BEHIND_USUALLY = 20;
 
 function wordCopy(behind: number): string {
   return behind <= BEHIND_USUALLY ? "complete" : `${formatCount(behind)} behind`;
 }
 
-/** What it does, and what that means. */
+/** Returns the label for a node's state and a short explanation. */
 function wordState(
   { state, info: { role }, isDiskFull }: MemberPicture,
   downMs: number | undefined,

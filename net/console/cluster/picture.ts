@@ -1,39 +1,42 @@
-/** What the nodes say of themselves and of each other, as one picture. Pure. */
+/** Merges the status reports of all nodes into a single view of the cluster. */
 import type { ClusterInfo, MemberInfo } from "../../client/mod.ts";
 
-/** What a node said when it was asked, or why it said nothing. */
+/** A node's status, or the reason why it is missing. */
 export type Reply =
   | ClusterInfo
-  /** `gone`: it refuses connections. `late`: nothing came. `hidden`: this browser has never reached it. */
+  /**
+   * `gone`: the connection was refused. `late`: the request timed out. `hidden`: this browser has never
+   * reached the node.
+   */
   | "gone"
   | "late"
   | "hidden";
 
-/** By the ids of members. */
+/** Replies by node ID. */
 export type Replies = ReadonlyMap<number, Reply>;
 
 export type MemberState =
   | "leads"
   | "follows"
-  /** Asks the others for their votes. */
+  /** The node is a candidate in an election. */
   | "stands"
-  /** Works, but its copy is older than it should be. */
+  /** The node is running, but its log is behind the leader's. */
   | "catches_up"
   | "silent"
-  /** It answers this page, and the leader does not hear it. */
+  /** The node responds to this page, but the leader cannot reach it. */
   | "cut_off";
 
 export interface MemberPicture {
   readonly info: MemberInfo;
   readonly state: MemberState;
-  /** The newest entry of the log that it has; undefined where nobody knows. */
+  /** The index of the node's last log entry, or undefined if unknown. */
   readonly index: number | undefined;
   readonly behind: number | undefined;
   readonly isDiskFull: boolean;
 }
 
 export interface ClusterPicture {
-  /** As the node says that knows most. */
+  /** The status reported by the most up-to-date node. */
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
   /** The node that the others report as leader, if this page gets no response from it. It may still be working. */
@@ -41,21 +44,22 @@ export interface ClusterPicture {
   readonly members: readonly MemberPicture[];
   readonly voters: number;
   readonly votersWorking: number;
-  /** Of votes. */
+  /** The number of voters that form a quorum. */
   readonly majority: number;
 }
 
-/** What was known of a node a moment ago. */
+/** A node's state in the previous polling round. */
 export type Known = Pick<MemberPicture, "state" | "index">;
 
-/** Heartbeats come ten times a second. */
+/** A node is unresponsive after this long without contact. Heartbeats are sent ten times per second. */
 const UNRESPONSIVE_MS = 900;
-/** What is under way to a healthy node when much is written. */
+/** The number of entries by which a healthy node can lag under heavy write load. */
 const BEHIND_MAX = 500;
 
 /**
- * @param before how the nodes were: a new leader does not know yet who is silent, and how far the others are
- * @returns undefined when no node has answered
+ * @param before the previous node states, needed because a new leader does not yet know which nodes are down
+ * or lagging
+ * @returns undefined if no node responded
  */
 export function toPicture(
   replies: Replies,
@@ -81,7 +85,10 @@ export function toPicture(
   };
 }
 
-/** Who is cut off knows no leader, or an earlier one. The leader itself knows best how far the others are. */
+/**
+ * Picks the response with the highest term among those that name a leader. The leader's own wins a tie,
+ * because it tracks replication.
+ */
 function newestOf(responses: readonly ClusterInfo[]): ClusterInfo | undefined {
   const rank = ({ leaderId, nodeId, term }: ClusterInfo): number =>
     leaderId === undefined ? -1 : term + (leaderId === nodeId ? 0.5 : 0);
@@ -92,7 +99,7 @@ function responsesOf(replies: Replies): ClusterInfo[] {
   return [...replies.values()].filter((reply) => typeof reply !== "string");
 }
 
-/** Others name a dead leader until they miss its heartbeats. */
+/** Ignores an unreachable leader, which followers keep reporting until they notice the missing heartbeats. */
 function leaderOf({ leaderId }: ClusterInfo, replies: Replies): number | undefined {
   const reply = leaderId === undefined ? undefined : replies.get(leaderId);
   return reply === "gone" || reply === "late" ? undefined : leaderId;
@@ -132,11 +139,11 @@ function toMember(
 export interface Summary {
   readonly mood: "good" | "warn" | "bad";
   readonly title: string;
-  /** What that means for those who use the cluster. */
+  /** The consequences for clients. */
   readonly meaning: string;
 }
 
-/** The first thing to read. */
+/** Returns the headline for the Cluster view. */
 export function summaryOf(picture: ClusterPicture): Summary {
   const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = picture;
   if (unreachableLeaderId !== undefined) {
@@ -196,7 +203,7 @@ function wordDown(picture: ClusterPicture): string {
   return down.length === 1 ? `node ${down[0]} is` : "the others are";
 }
 
-/** Whom to start. */
+/** Names the nodes that must return to restore a quorum. */
 function wordMissing(picture: ClusterPicture): string {
   const missing = picture.majority - picture.votersWorking;
   const down = downIds(picture).join(", ").replace(/, (\d+)$/, " or $1");

@@ -1,19 +1,19 @@
-/** A question that is under way, or was answered. */
+/** A pending or completed request. */
 export interface Question<T> {
-  /** Undefined as long as there is none. */
+  /** Undefined while the request is pending. */
   answer: T | undefined;
-  /** Nobody waits for it any more. */
+  /** Whether the caller has stopped waiting for the response. */
   isLate: boolean;
   readonly settled: Promise<void>;
 }
 
-/** Asks many addresses the same, none of them again while it has not answered. */
+/** Sends the same request to many URLs, with at most one request in flight per URL. */
 export class Questions<T> {
   readonly #ask: (url: string) => Promise<T>;
-  /** The last one to each address. */
+  /** The latest request to each URL. */
   readonly #last = new Map<string, Question<T>>();
 
-  /** @param ask never rejects */
+  /** @param ask must never reject */
   constructor(ask: (url: string) => Promise<T>) {
     this.#ask = ask;
   }
@@ -28,7 +28,10 @@ export class Questions<T> {
   }
 }
 
-/** Waits until all are answered, but not longer than this, and never again for those that are late. */
+/**
+ * Waits up to `ms` for all responses. Requests that were already late in an earlier call are not awaited
+ * again.
+ */
 export async function respondsWithin(questions: readonly Question<unknown>[], ms: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);

@@ -1,4 +1,4 @@
-/** What has happened in the cluster while the page was open, in sentences. Pure. */
+/** Builds the list of cluster events observed while the page is open. */
 import { formatDuration, formatNumberOf } from "../parts/format.ts";
 import type { ClusterPicture, MemberPicture } from "./picture.ts";
 
@@ -15,9 +15,9 @@ export interface Story {
   readonly leader: { readonly id: number; readonly term: number } | undefined;
   /** When this page stopped seeing a leader. The cluster may still have one. */
   readonly leaderlessSince: number | undefined;
-  /** Those that are silent, with when that began. */
+  /** Maps each unreachable node to the time when it became unreachable. */
   readonly downSince: ReadonlyMap<number, number>;
-  /** Those that catch up, with when they came back. */
+  /** Maps each node that is catching up to the time when it came back. */
   readonly returned: ReadonlyMap<number, number>;
 }
 
@@ -34,8 +34,8 @@ const LINES_MAX = 50;
 type Say = (mood: StoryLine["mood"], text: string) => void;
 
 /**
- * @param before undefined for the first picture
- * @param at wall clock
+ * @param before the previous picture, or undefined for the first one
+ * @param at the wall-clock time
  */
 export function extendStory(
   story: Story,

@@ -1,7 +1,7 @@
 import { formatClock } from "../parts/format.ts";
 import { useWatched } from "./use_watched.ts";
 
-/** What happened since the page was opened, the newest first. */
+/** Lists the events since the page was opened, newest first. */
 export function StoryList() {
   const lines = useWatched((watched) => watched.story.lines);
   return (

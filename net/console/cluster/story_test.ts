@@ -3,7 +3,7 @@ import type { ClusterPicture } from "./picture.ts";
 import { pictureOf, said } from "../../../tests/support/cluster_pictures.ts";
 import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
-/** One picture every 400 ms. */
+/** Builds a story from pictures taken 400 ms apart. */
 function report(pictures: readonly ClusterPicture[]): Story {
   return pictures.reduce<Story>(
     (story, picture, i) => extendStory(story, pictures[i - 1], picture, new Date(i * 400)),

@@ -5,13 +5,13 @@ import { type CallCurves, toSeries } from "./traffic_series.ts";
 import type { TrafficResponse } from "./use_traffic.ts";
 import "./traffic.css";
 
-/** What clients ask of all nodes together. */
+/** Charts client throughput and latency across all nodes. */
 export function TrafficCharts({ traffic, memory, problem }: TrafficResponse) {
   const [pointed, setPointed] = useState<number>();
   const series = useMemo(() => traffic === undefined ? undefined : toSeries(memory, traffic.stepMs), [
     memory,
   ]);
-  // The place is kept free, so that nothing jumps.
+  // Reserve the space so that the layout does not shift when the data arrives.
   if (series === undefined) {
     return <section class="traffic">{problem === undefined ? null : <p role="alert">{problem}</p>}</section>;
   }
@@ -42,7 +42,7 @@ interface ChartProps {
   readonly name: string;
   readonly calls: CallCurves;
   readonly times: readonly number[];
-  /** Whose values are shown in the title. */
+  /** The index of the sample whose values appear in the caption. */
   readonly at: number;
   readonly onPoint: (at: number | undefined) => void;
 }

@@ -1,7 +1,7 @@
-/** What all nodes did, as curves over one axis of time. Pure. */
+/** Combines the traffic of all nodes into time series. */
 import type { CallSeries, MemberTraffic, Traffic } from "../../client/mod.ts";
 
-/** One step of one member. */
+/** One node's traffic during one time step. */
 interface Point {
   readonly rate: number;
   readonly medianMs: number | null;
@@ -10,17 +10,20 @@ interface Point {
 
 type Kind = "reads" | "writes";
 
-/** By the number of the step, then by `member id, kind`. Nodes forget when they restart, and silent ones say nothing: the page remembers. */
+/**
+ * Points by step number, then by node ID and kind. The page keeps its own copy because a node's history is
+ * lost when it fails.
+ */
 export type TrafficMemory = ReadonlyMap<number, ReadonlyMap<string, Point>>;
 
-/** As long as nodes remember. */
+/** Matches how long nodes keep their traffic history. */
 export const MEMORY_MS = 900_000;
 
-/** @returns with what the nodes say now */
+/** Returns `memory` merged with the latest response, without expired steps. */
 export function remember(memory: TrafficMemory, { members, stepMs }: Traffic): TrafficMemory {
   const next = new Map([...memory].map(([step, points]) => [step, new Map(points)]));
   const lastOf = ({ until }: MemberTraffic): number => Math.round(until.getTime() / stepMs);
-  // The next step has begun on some nodes only.
+  // Stop at the last step that every node has completed.
   const newest = members.map(lastOf).reduce((a, b) => Math.min(a, b), Infinity);
   const add = (member: MemberTraffic, kind: Kind): void => {
     const { rates, medianMs, p99Ms }: CallSeries = member[kind];
@@ -41,20 +44,20 @@ export function remember(memory: TrafficMemory, { members, stepMs }: Traffic): T
   return new Map([...next].filter(([step]) => step > newest - MEMORY_MS / stepMs));
 }
 
-/** Columns as uPlot takes them; null where nothing is known. */
+/** Series in uPlot's column format, with null for missing values. */
 export interface TrafficSeries {
-  /** Ends of the steps, in seconds since 1970. */
+  /** The end of each step, as a Unix time in seconds. */
   readonly times: readonly number[];
   readonly reads: CallCurves;
   readonly writes: CallCurves;
 }
 
 export interface CallCurves {
-  /** Calls a second, on all nodes together. */
+  /** Calls per second, summed over all nodes. */
   readonly rates: readonly (number | null)[];
-  /** How long half of them take at most, in milliseconds. */
+  /** Median latency in milliseconds. */
   readonly medianMs: readonly (number | null)[];
-  /** How long 99 of 100 take at most, on the slowest node. */
+  /** 99th percentile latency on the slowest node. */
   readonly p99Ms: readonly (number | null)[];
 }
 
@@ -85,7 +88,7 @@ export function toSeries(memory: TrafficMemory, stepMs: number): TrafficSeries {
 
 const sum = (values: readonly number[]): number => values.reduce((all, value) => all + value, 0);
 
-/** Nodes count as much as they answer. */
+/** Averages the nodes' medians, weighted by their call rates. */
 function meanMedian(all: readonly Point[]): number | null {
   const used = all.flatMap(({ rate, medianMs }) =>
     medianMs === null || rate === 0 ? [] : [{ rate, medianMs }]

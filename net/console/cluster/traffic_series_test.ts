@@ -16,7 +16,7 @@ Deno.test("toSeries() adds rates of the same time, and weighs latencies by them"
     new Map(),
     trafficOf(
       member(1, 20_000, { rates: [50, 30, 10], medianMs: [1, 1, 2], p99Ms: [5, 5, 6] }),
-      // It has not finished the newest step yet.
+      // This node has not finished the latest step yet.
       member(2, 15_100, { rates: [null, 10], medianMs: [null, 5], p99Ms: [null, 9] }),
     ),
   );

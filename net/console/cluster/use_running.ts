@@ -3,9 +3,9 @@ import type { ActivityEntry, Client } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 
 const PAUSE_MS = 1_000;
-/** What is over before anybody can read it would only flicker. */
+/** Shorter statements are hidden because they would only flicker. */
 export const SHOWN_FROM_MS = 200;
-/** One question for each database. */
+/** Limits the number of databases polled, because each needs its own request. */
 const ASKED_MAX = 30;
 
 export interface Running {
@@ -14,13 +14,13 @@ export interface Running {
 }
 
 export interface RunningResponse {
-  /** Undefined until the first answer. */
+  /** Undefined until the first response arrives. */
   readonly running: readonly Running[] | undefined;
   readonly silentMembers: readonly number[];
   readonly problem: string | undefined;
 }
 
-/** What runs and waits in these databases, on all nodes; the longest first. */
+/** Polls the running and waiting statements of these databases on all nodes, longest first. */
 export function useRunning(client: Client, databases: readonly string[]): RunningResponse {
   const [response, setResponse] = useState<RunningResponse>({
     running: undefined,

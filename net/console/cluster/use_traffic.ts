@@ -3,15 +3,15 @@ import type { Client, Traffic } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 import { remember, type TrafficMemory } from "./traffic_series.ts";
 
-/** Nodes have a new step every 5 s. */
+/** Nodes record a new sample every 5 seconds. */
 const PAUSE_MS = 2_500;
 
 export interface TrafficResponse {
-  /** Undefined until the first answer. */
+  /** Undefined until the first response arrives. */
   readonly traffic: Traffic | undefined;
-  /** With what silent nodes said before. */
+  /** The traffic history, including earlier data from nodes that are now unreachable. */
   readonly memory: TrafficMemory;
-  /** Why the last question got none. */
+  /** The error message if the last request failed. */
   readonly problem: string | undefined;
 }
 

@@ -4,7 +4,7 @@ import type { ClusterWatch, Watched } from "./cluster_watch.ts";
 
 export const WatchContext = createContext<ClusterWatch | undefined>(undefined);
 
-/** Draws the component again when what it takes has changed: the nodes are asked several times a second. */
+/** Selects a value from the watch. The component rerenders only when that value changes, not on every poll. */
 export function useWatchedBy<T>(watch: ClusterWatch, take: (watched: Watched) => T): T {
   const [value, setValue] = useState(() => take(watch.current));
   useEffect(() => {
@@ -15,14 +15,14 @@ export function useWatchedBy<T>(watch: ClusterWatch, take: (watched: Watched) =>
   return value;
 }
 
-/** Below a `WatchContext`. */
+/** Must be called inside a `WatchContext`. */
 export function useWatch(): ClusterWatch {
   const watch = useContext(WatchContext);
   if (watch === undefined) throw new Error("There is no WatchContext above this component");
   return watch;
 }
 
-/** Below a `WatchContext`. */
+/** Must be called inside a `WatchContext`. */
 export function useWatched<T>(take: (watched: Watched) => T): T {
   return useWatchedBy(useWatch(), take);
 }

@@ -9,10 +9,10 @@ interface BeginNoteProps {
 
 const FIRST_MODULE =
   `import { procedures } from "walraft/procedures"; export default procedures({ hello: () => "Hello" });`;
-/** Where `walraft` looks by itself. */
+/** The CLI's default URL. */
 const USUAL_URL = "http://127.0.0.1:4001";
 
-/** How to get the first procedure: two lines for a shell. */
+/** Shows two shell commands that deploy a first procedure. */
 export function BeginNote({ database, mayDeploy, needsToken }: BeginNoteProps) {
   const linesId = useId();
   const url = location.origin === USUAL_URL ? "" : ` --url ${location.origin}`;

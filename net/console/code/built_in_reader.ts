@@ -1,11 +1,10 @@
-/** Asks a database what its built-in procedures list. */
 import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 import { callBuiltIn } from "../../client/jobs/built_in_call.ts";
 
-/** @returns what a procedure such as `jobs.list` lists */
+/** Calls a built-in procedure that returns a list, such as `jobs.list`. */
 export type ReadList = <Item>(procedure: string, input?: object) => Promise<readonly Item[]>;
 
-/** A database that is not there yet has nothing to list. */
+/** The returned reader yields an empty list if the database does not exist yet. */
 export function listReader(database: Database, asOf: AsOf | undefined, signal: AbortSignal): ReadList {
   const options = { signal, ...(asOf === undefined ? {} : { asOf }) };
   return async <Item>(procedure: string, input: object = {}) => {

@@ -13,10 +13,10 @@ interface CallDialogProps {
   readonly onClose: () => void;
 }
 
-/** What was typed last for each procedure, as long as the page lives. */
+/** The last input for each procedure, kept until the page is reloaded. */
 const inputs = new Map<string, string>();
 
-/** Calls one procedure, as often as somebody likes, and shows what it returns, prints and throws. */
+/** Lets the user call a procedure repeatedly, and shows its result, output and errors. */
 export function CallDialog({ database, moment, module, procedure, onClose }: CallDialogProps) {
   const { name, onlyReads } = procedure;
   const place = `${database.name} ${module}.${name}`;

@@ -1,12 +1,15 @@
-/** Inputs and results of procedures as people type and read them: JSON. Pure. */
+/** Parses procedure inputs and formats procedure results as JSON. */
 import type { TableChanges } from "../../client/mod.ts";
 import { pack, unpack } from "../../common/packed_json.ts";
 import { formatCount } from "../parts/format.ts";
 
-/** A browser gets slow with longer texts. */
+/** Longer results are truncated because they slow the browser down. */
 const SHOWN_LENGTH_MAX = 200_000;
 
-/** @returns undefined for an empty text @throws Error that says what is wrong in the text */
+/**
+ * @returns undefined if the text is blank
+ * @throws Error if the text is not valid JSON
+ */
 export function readInput(text: string): unknown {
   if (text.trim() === "") return undefined;
   try {
@@ -17,20 +20,23 @@ export function readInput(text: string): unknown {
   }
 }
 
-/** A number of JavaScript would round integers beyond 2^53. Older browsers do not say what the text had. */
+/**
+ * Parses integers beyond 2^53 as bigint to avoid rounding. Older browsers do not provide the source text and
+ * still round them.
+ */
 function keepInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
   return isRounded && /^-?\d+$/.test(context?.source ?? "") ? BigInt(context!.source!) : value;
 }
 
-/** Bytes and large integers look as `readInput` takes them. */
+/** Formats bytes and large integers in the notation that `readInput` accepts. */
 export function showValue(value: unknown): string {
   const text = JSON.stringify(pack(value), null, 2) ?? "null";
   const others = text.length - SHOWN_LENGTH_MAX;
   return others <= 0 ? text : `${text.slice(0, SHOWN_LENGTH_MAX)}\n… and ${others} more characters`;
 }
 
-/** `item: 2 added, 1 changed; log: 1 added` */
+/** Returns a summary such as `item: 2 added, 1 changed; log: 1 added`. */
 export function wordChanges(changes: readonly TableChanges[]): string {
   const words = changes.map(({ table, ...counts }) => {
     const parts = (["added", "changed", "removed"] as const).filter((kind) => counts[kind] > 0)

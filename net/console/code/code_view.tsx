@@ -8,7 +8,7 @@ import { readModules } from "./module_list.ts";
 import { ModulesPanel } from "./modules_panel.tsx";
 import "./code.css";
 
-/** The code beside the data of a database: modules, their timers, and jobs. */
+/** Shows a database's modules, timers and jobs. */
 export function CodeView(props: ViewProps) {
   const { database = "main", me } = props;
   if (database === SETTINGS_DATABASE) {
@@ -30,7 +30,7 @@ function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: 
   );
   const isNew = name === undefined && (modules.value?.length ?? 0) > 0;
   useEffect(() => {
-    // `walraft deploy` has made the first database.
+    // `walraft deploy` just created the first database.
     if (isNew) onDatabasesChanged();
   }, [isNew]);
   return (

@@ -11,14 +11,14 @@ interface FailedJobsProps {
   readonly moment: AsOf | undefined;
   readonly mayChange: boolean;
   readonly jobs: readonly FailedJob[];
-  /** Of all that have failed. */
+  /** The number of failed jobs, including those not shown. */
   readonly total: number;
   readonly onChanged: () => void;
-  /** Shows more of them; undefined: no more can be shown. */
+  /** Loads more failed jobs. Undefined once the limit is reached. */
   readonly onMore: (() => void) | undefined;
 }
 
-/** Jobs that have used up their attempts: they stay until somebody decides. */
+/** Lists jobs that have exhausted their attempts. They remain until a user retries or removes them. */
 export function FailedJobs(props: FailedJobsProps) {
   const { database, moment, mayChange, jobs, total, onChanged, onMore } = props;
   const [open, setOpen] = useState<FailedJob | "all">();
@@ -81,7 +81,7 @@ export function FailedJobs(props: FailedJobsProps) {
 interface FailedRowProps {
   readonly job: FailedJob;
   readonly onOpen: () => void;
-  /** Undefined: the token may not. */
+  /** Undefined if the token is not allowed to retry jobs. */
   readonly onRetry: (() => void) | undefined;
 }
 

@@ -12,12 +12,12 @@ interface JobDialogProps {
   readonly database: Database;
   readonly moment: AsOf | undefined;
   readonly job: FailedJob;
-  /** Undefined: the token may not. */
+  /** Undefined if the token is not allowed to remove jobs. */
   readonly onRemove: (() => Promise<void>) | undefined;
   readonly onClose: () => void;
 }
 
-/** A failed job with its data and its whole error. */
+/** Shows a failed job's data and full error message. */
 export function JobDialog({ database, moment, job, onRemove, onClose }: JobDialogProps) {
   const { id, name, error, added_ms: addedMs } = job;
   const found = useLoaded(

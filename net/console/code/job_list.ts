@@ -1,7 +1,7 @@
-/** Jobs as the page shows them. */
+/** Loads the data for the Jobs panel. */
 import type { ReadList } from "./built_in_reader.ts";
 
-/** Jobs of one name, as `jobs.count` says it. */
+/** One result of `jobs.count`, which groups jobs by name. */
 export interface JobCount {
   readonly name: string;
   readonly waiting: number;
@@ -9,7 +9,7 @@ export interface JobCount {
   readonly failed: number;
 }
 
-/** As `jobs.list` says it. */
+/** One result of `jobs.list`. */
 export interface FailedJob {
   readonly id: number;
   readonly name: string;
@@ -21,7 +21,7 @@ export interface FailedJob {
 export interface JobsShown {
   readonly counts: readonly JobCount[];
   readonly failedTotal: number;
-  /** The first ones of these. */
+  /** The first failed jobs, up to the requested limit. */
   readonly failed: readonly FailedJob[];
 }
 

@@ -13,10 +13,10 @@ interface JobsPanelProps {
   readonly mayChange: boolean;
 }
 
-/** More are shown when somebody asks. */
+/** The initial list length. The user can expand the list. */
 const NAMES_SHOWN = 10;
 const FAILED_SHOWN = 20;
-/** As many as a call lists. */
+/** The most jobs that one call to `jobs.list` returns. */
 const FAILED_SHOWN_MAX = 1_000;
 
 export function JobsPanel({ database, moment, mayChange }: JobsPanelProps) {

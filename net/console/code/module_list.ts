@@ -1,4 +1,4 @@
-/** What the modules of a database have, with their timers. Pure, but for the function that it asks. */
+/** Loads a database's modules with their procedures and timers. */
 import type { ReadList } from "./built_in_reader.ts";
 
 export interface ModuleInfo {
@@ -9,18 +9,18 @@ export interface ModuleInfo {
 
 export interface ProcedureInfo {
   readonly name: string;
-  /** It changes nothing. */
+  /** Whether the procedure is declared read-only. */
   readonly onlyReads: boolean;
-  /** Undefined: it runs when it is called. */
+  /** Undefined if the procedure has no timer. */
   readonly timer: TimerInfo | undefined;
 }
 
 export interface TimerInfo {
   readonly everyMs: number;
   readonly next: Date;
-  /** Undefined: not yet. */
+  /** Undefined if the timer has not run yet. */
   readonly last: Date | undefined;
-  /** Of the last run. */
+  /** The error message if the last run failed. */
   readonly error: string | undefined;
 }
 

@@ -12,9 +12,9 @@ import type { ModuleInfo, ProcedureInfo } from "./module_list.ts";
 interface ModulesPanelProps {
   readonly database: Database;
   readonly moment: AsOf | undefined;
-  /** And remove. */
+  /** Whether the token can deploy and remove modules. */
   readonly mayDeploy: boolean;
-  /** Procedures that write. Others may be called by whoever sees them. */
+  /** Whether the token can call the module's write procedures. Read-only procedures need only read permission. */
   readonly mayCall: (module: string) => boolean;
   readonly needsToken: boolean;
   readonly modules: Loaded<readonly ModuleInfo[]>;
@@ -58,7 +58,7 @@ interface ModuleTableProps {
   readonly module: ModuleInfo;
   readonly mayCall: boolean;
   readonly onCall: (procedure: ProcedureInfo) => void;
-  /** Undefined: the token may not. */
+  /** Undefined if the token is not allowed to remove modules. */
   readonly onRemove: (() => void) | undefined;
 }
 

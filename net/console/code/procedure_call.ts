@@ -1,4 +1,4 @@
-/** Calls a procedure for somebody who reads what comes of it. */
+/** Calls a procedure and formats the outcome for display. */
 import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 
 import { pack, unpack } from "../../common/packed_json.ts";
@@ -10,26 +10,26 @@ export interface ProcedureCall {
   readonly asOf: AsOf | undefined;
   readonly module: string;
   readonly procedure: string;
-  /** JSON; empty: none. */
+  /** JSON text, or empty for no input. */
   readonly input: string;
-  /** Changes nothing. */
+  /** Whether this is a dry run, which commits nothing. */
   readonly isDry: boolean;
 }
 
-/** Texts to show. */
+/** The outcome of a call, formatted for display. */
 export interface CallOutcome {
   readonly tookMs: number;
-  /** Undefined: it has failed. */
+  /** Undefined if the call failed. */
   readonly result?: string;
   readonly error?: string;
-  /** Where it has failed, in the files of its author. */
+  /** The stack trace, mapped to the module's source files. */
   readonly stack?: string | undefined;
   readonly printed?: string | undefined;
-  /** What a dry run would have changed. */
+  /** The changes that a dry run found. */
   readonly changes?: string | undefined;
 }
 
-/** Never rejects. */
+/** Never rejects. A failure is reported in the outcome. */
 export async function callProcedure(call: ProcedureCall): Promise<CallOutcome> {
   const beganMs = performance.now();
   try {

@@ -1,4 +1,4 @@
-/** Checks typed text against a column's declared type, which SQLite enforces only in STRICT tables. Pure. */
+/** Checks typed text against a column's declared type, which SQLite enforces only in STRICT tables. */
 import type { SqlValue } from "../../client/mod.ts";
 import { realText } from "../grid/cell.ts";
 import { parseNumber } from "./row_filter.ts";
@@ -7,7 +7,7 @@ import { affinityOf } from "./table_schema.ts";
 export interface Mismatch {
   /** What the column expects, such as `an integer`. */
   readonly expected: string;
-  /** What SQLite makes of the text, such as `text`. */
+  /** How SQLite would store the input, such as `text`. */
   readonly storedAs: string;
   /** How to write a value that fits. */
   readonly hint: string;

@@ -1,17 +1,21 @@
 /**
- * A page of rows may hold a hundred texts of a megabyte. So SQLite cuts long values itself: a blob of more than `WHOLE_BYTES_MAX`
- * bytes in an answer is never a value of the table, but a header and the beginning of a longer value.
+ * Truncates long values in SQL, because a page of rows could otherwise hold hundreds of megabytes. A
+ * truncated value is returned as a blob that consists of a header and a prefix of the value. Any result blob
+ * longer than `WHOLE_BYTES_MAX` has this format.
  */
 import { type Cell, CutValue } from "../grid/cell.ts";
 import type { SqlValue } from "../../client/mod.ts";
 
-/** Longer blobs are cut. Not more than the header has. */
+/**
+ * Longer blobs are truncated. This must be less than `HEADER_LENGTH`, so that truncated values are
+ * recognizable by their length.
+ */
 const WHOLE_BYTES_MAX = 64;
 const TEXT_CHARACTERS_MAX = 400;
-/** One character for the kind and the number of bytes. */
+/** The header holds one character for the type, followed by the zero-padded size in bytes. */
 const HEADER_LENGTH = 80;
 
-/** An expression that gives the value of `column`, which is quoted, or its beginning. */
+/** Returns a SQL expression for the column's value, truncated if it is long. `column` must already be quoted. */
 export function cutColumn(column: string): string {
   const header = (kind: string) => `format('${kind}%0${HEADER_LENGTH - 1}d', octet_length(${column}))`;
   return `CASE typeof(${column}) ` +
@@ -22,7 +26,7 @@ export function cutColumn(column: string): string {
     `ELSE ${column} END`;
 }
 
-/** What an answer has for such an expression. */
+/** Decodes the result of a `cutColumn` expression. */
 export function fromCutColumn(value: SqlValue): Cell {
   if (!(value instanceof Uint8Array) || value.length <= WHOLE_BYTES_MAX) return value;
   const text = new TextDecoder(encodingOf(value)).decode(value);
@@ -32,7 +36,7 @@ export function fromCutColumn(value: SqlValue): Cell {
   return new CutValue(kind, byteCount, kind === "text" ? beginning : fromHex(beginning), value);
 }
 
-/** CAST gives a text in the encoding of its database. */
+/** Detects the database's text encoding, which CAST preserves, from the header's first character. */
 function encodingOf(header: Uint8Array): string {
   if (header[0] === 0) return "utf-16be";
   return header[1] === 0 ? "utf-16le" : "utf-8";

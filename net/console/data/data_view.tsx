@@ -15,7 +15,7 @@ export function DataView({ client, database: name, moment, me }: ViewProps) {
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
   const names = useLoaded(
     (signal) => name === undefined ? Promise.resolve([]) : readTableNames(readerOf(database, moment, signal)),
-    // A table may be new, or gone.
+    // Reload when another table is selected, since tables may have been created or dropped.
     [database, moment, place.table],
   );
   const table = useLoaded(

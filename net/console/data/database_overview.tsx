@@ -15,10 +15,10 @@ interface DatabaseOverviewProps {
   readonly mayCreate: boolean;
 }
 
-/** More rows would make the page slow, and nobody reads them. */
+/** Listing more databases would slow the page down. */
 const SHOWN_MAX = 1_000;
 
-/** What can be opened: the tables of the chosen database, and the other databases. */
+/** Lists the selected database's tables and all databases. */
 export function DatabaseOverview({ client, database, tables, mayCreate }: DatabaseOverviewProps) {
   const target = database ?? "main";
   const [isImporting, setIsImporting] = useState(false);
@@ -86,7 +86,7 @@ export function DatabaseOverview({ client, database, tables, mayCreate }: Databa
 
 const TRAFFIC_MS = 5_000;
 
-/** By the name of the database; unused ones are missing. Undefined until it is known. */
+/** Returns traffic by database name, omitting idle databases. Undefined until it has loaded. */
 function useTraffic(client: Client): ReadonlyMap<string, DatabaseTraffic> | undefined {
   const { value, reload } = useLoaded((signal) => client.traffic({ signal }), [client]);
   useEffect(() => {

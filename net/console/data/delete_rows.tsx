@@ -15,7 +15,7 @@ interface DeleteRowsProps {
   readonly onClose: () => void;
 }
 
-/** So many are named before they go. */
+/** The number of rows previewed in the confirmation dialog. */
 const ROWS_NAMED = 5;
 
 export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRowsProps) {

@@ -8,7 +8,7 @@ interface FilterBarProps {
   readonly onFilters: (filters: readonly RowFilter[]) => void;
 }
 
-/** The filters that hold, and a form for the next one. */
+/** Shows the active filters and a form for adding one. */
 export function FilterBar({ table, filters, onFilters }: FilterBarProps) {
   const [draft, setDraft] = useState<RowFilter>(() => emptyFilter(table));
   const change = (change: Partial<RowFilter>) => setDraft((before) => ({ ...before, ...change }));

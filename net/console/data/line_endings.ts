@@ -1,4 +1,4 @@
-/** A textarea converts every line ending to LF. This restores the original ones. Pure. */
+/** A textarea converts every line ending to LF. This module restores the original ones. */
 
 const LINE_ENDING = /\r\n|\r|\n/g;
 

@@ -15,7 +15,7 @@ interface NewRowProps {
   readonly onClose: () => void;
 }
 
-/** A field for each column. Fields that nobody has touched are left to SQLite. */
+/** A form with one field per column. Untouched fields get the column's default. */
 export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
   const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table);
   const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
@@ -141,7 +141,7 @@ function RowField({ column: { name, type }, text, placeholder, warning, isWrong,
   );
 }
 
-/** What the column gets when its field is left alone. */
+/** Describes the value that the column gets if its field is untouched. */
 function placeholderOf(table: Table, { type, defaultValue, isNotNull, keyPosition }: TableColumn): string {
   const isRowid = keyPosition === 1 && table.hasRowid && /^integer$/i.test(type) &&
     rowKeyOf(table)?.length === 1;
@@ -150,7 +150,7 @@ function placeholderOf(table: Table, { type, defaultValue, isNotNull, keyPositio
   return isNotNull ? "needed" : "NULL";
 }
 
-/** `constraint` of an error names columns as `table.column`. */
+/** Returns the columns named in a constraint error, without their `table.` prefix. */
 function wrongColumns(error: unknown): string[] {
   if (!isWalraftError(error, "constraint_failed")) return [];
   const { columns = [] } = (error.details.constraint ?? {}) as { readonly columns?: readonly string[] };

@@ -1,8 +1,8 @@
-/** Where the buttons below a table lead. Pure. */
+/** Computes the targets of the pagination buttons. */
 import { FIRST_PAGE, type PagePosition, type RowCount, type RowPage } from "./table_reader.ts";
 import { formatCount } from "../parts/format.ts";
 
-/** What has no key is paged by OFFSET, which reads all rows before the page. */
+/** Tables without a key are paged with OFFSET, which is capped because it scans all preceding rows. */
 const OFFSET_MAX = 10_000;
 
 export interface PageSteps {
@@ -20,7 +20,7 @@ interface PageFacts {
   readonly pageRows: number;
 }
 
-/** Undefined: there is nothing in that direction. */
+/** A step is undefined if there is no page in that direction. */
 export function pageSteps({ page, position, count, hasKey, pageRows }: PageFacts): PageSteps {
   const { rows, hasMore } = page;
   const { direction, row, offset } = position;
@@ -53,7 +53,7 @@ export function pageSteps({ page, position, count, hasKey, pageRows }: PageFacts
   };
 }
 
-/** `Rows 101 to 200 of about 1,000,000` */
+/** Returns a label such as `Rows 101 to 200 of about 1,000,000`. */
 export function pageText({ page: { rows }, position, count }: PageFacts): string {
   const total = count === undefined ? "" : countWords(count);
   if (rows.length === 0) return count?.count === 0 ? "" : total;

@@ -22,7 +22,7 @@ const NAMES = {
 } as const;
 const SIGNS = { first: "⇤", previous: "←", next: "→", last: "⇥" } as const;
 
-/** Below the rows: which they are, the way to others, and what can be done with them. */
+/** The grid's footer, with pagination buttons, the row range and row actions. */
 export function Pager({ onReload, children, ...props }: PagerProps) {
   const { page, position, count, hasKey, pageRows } = props;
   const facts = page.value && { page: page.value, position, count, hasKey, pageRows };

@@ -18,14 +18,14 @@ interface RowCellBoxProps {
   readonly row: Row;
   readonly column: TableColumn;
   readonly anchor: Element;
-  /** Undefined when rows can be changed. */
+  /** Undefined if rows are editable. */
   readonly readOnlyReason: string | undefined;
-  /** The row as it is now, changed here or by somebody else. */
+  /** Receives the current row after a save or a conflicting change. */
   readonly onRow: (now: Row) => void;
   readonly onClose: () => void;
 }
 
-/** A value of a table, in full, to be read or changed. */
+/** Displays or edits the full value of a table cell. */
 export function RowCellBox(props: RowCellBoxProps) {
   const { database, moment, table, row, column, anchor, onRow, onClose } = props;
   const reason = props.readOnlyReason ??
@@ -72,7 +72,10 @@ export function RowCellBox(props: RowCellBoxProps) {
   );
 }
 
-/** Filters that leave the row that a foreign key names; undefined when it names none. */
+/**
+ * Returns filters that select the row referenced by a foreign key, or undefined if a key value is NULL or
+ * truncated.
+ */
 function referredRow(table: Table, row: Row, key: ForeignKey): RowFilter[] | undefined {
   const values = key.columns.map((name) => row.cells[table.columns.findIndex((each) => each.name === name)]);
   if (values.some((value) => value === null || value === undefined || value instanceof CutValue)) {

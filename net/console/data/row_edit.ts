@@ -1,4 +1,7 @@
-/** Statements that change rows. A row is changed only while it is as the person saw it. */
+/**
+ * Builds statements that edit rows. An update or delete matches a row only if it still has the values that
+ * the user saw.
+ */
 import type { SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { type Cell, CutValue } from "../grid/cell.ts";
 import { cutColumn } from "./cut_columns.ts";
@@ -6,9 +9,9 @@ import type { Condition } from "./row_filter.ts";
 import { quoteName, rowKeyOf, type Table } from "./table_schema.ts";
 
 export interface Row {
-  /** Values of `rowKeyOf`. */
+  /** The values of the columns returned by `rowKeyOf`. */
   readonly key: readonly SqlValue[];
-  /** In the order of the table's columns. */
+  /** The values in column order. */
   readonly cells: readonly Cell[];
   /** The stored bytes of lossy text in hexadecimal, by quoted column name. */
   readonly storedHex: ReadonlyMap<string, string>;
@@ -33,12 +36,12 @@ export function toParameter(cell: Cell): SqlParameter {
 
 export interface CellUpdate {
   readonly column: string;
-  /** The value in full, where the row has only its beginning. */
+  /** The full previous value, if the row holds only a truncated one. */
   readonly before: SqlValue | undefined;
   readonly after: SqlParameter;
 }
 
-/** Gives the row as it is afterwards; no row when the old one has changed or is gone. */
+/** Builds an UPDATE that returns the new row, or no row if the original was changed or deleted. */
 export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
   const same = asSeen(table, row);
   const name = quoteName(column);
@@ -53,7 +56,7 @@ export function updateRow(table: Table, row: Row, { column, before, after }: Cel
   };
 }
 
-/** Columns that are left out get their defaults. */
+/** Omitted columns get their defaults. */
 export function insertRow(table: Table, values: ReadonlyMap<string, SqlParameter>): SqlStatement {
   const marks = Array.from(values, () => "?").join(", ");
   const what = values.size === 0
@@ -70,12 +73,12 @@ export function deleteRow(table: Table, before: Row): SqlStatement {
   return { sql: `DELETE FROM ${quoteName(table.name)} WHERE ${same.sql}`, params: same.params };
 }
 
-/** The row as it is now. */
+/** Builds a query that rereads the row. */
 export function selectRow(table: Table, row: Row): SqlStatement {
   return selectFromRow(table, row, rowColumns(table));
 }
 
-/** One value in full. */
+/** Builds a query for one untruncated value. */
 export function selectValue(table: Table, row: Row, column: string): SqlStatement {
   return selectFromRow(table, row, [quoteName(column)]);
 }
@@ -112,7 +115,7 @@ function joined(conditions: readonly Condition[]): Condition {
   };
 }
 
-/** Names of the columns that have other values than before. */
+/** Returns the names of the columns that differ between two versions of a row. */
 export function changedColumns(table: Table, before: Row, now: Row): string[] {
   return table.columns.filter((_, i) => !isSame(before.cells[i], now.cells[i])).map(({ name }) => name);
 }

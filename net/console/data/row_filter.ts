@@ -2,7 +2,7 @@ import type { SqlParameter } from "../../client/mod.ts";
 import { type Affinity, affinityOf, quoteName, type Table } from "./table_schema.ts";
 import { fromHex } from "./cut_columns.ts";
 
-/** What people choose, and how the address says it. */
+/** Maps each operator's name in the URL to its label. */
 export const FILTER_OPERATORS = {
   equals: "=",
   not: "≠",
@@ -21,7 +21,7 @@ export type FilterOperator = keyof typeof FILTER_OPERATORS;
 export interface RowFilter {
   readonly column: string;
   readonly operator: FilterOperator;
-  /** As typed; ignored by `null` and `value`. */
+  /** The operand as typed. The `null` and `value` operators ignore it. */
   readonly text: string;
 }
 
@@ -41,7 +41,7 @@ export function takesText(operator: FilterOperator): boolean {
   return operator !== "null" && operator !== "value";
 }
 
-/** Conditions for WHERE; columns that the table does not have any more are left out. */
+/** Converts filters to WHERE conditions, skipping columns that no longer exist. */
 export function filterConditions(table: Table, filters: readonly RowFilter[]): Condition[] {
   return filters.flatMap((filter) => {
     const column = table.columns.find(({ name }) => name === filter.column);
@@ -72,8 +72,8 @@ function toCondition({ column, operator, text }: RowFilter, affinity: Affinity):
 }
 
 /**
- * SQLite converts a text to what the column holds. Where the column converts nothing, `5` may mean the text or the number,
- * which comes last.
+ * Returns the values that the text could stand for. SQLite normally converts text to the column's type, but
+ * in a column without affinity `5` could be text or a number. The text comes first.
  */
 function toOperands(text: string, affinity: Affinity): SqlParameter[] {
   const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text)?.[1];
@@ -82,7 +82,7 @@ function toOperands(text: string, affinity: Affinity): SqlParameter[] {
   return number === undefined ? [text] : [text, number];
 }
 
-/** An INTEGER or a REAL as SQL writes it; undefined for everything else. */
+/** Parses a SQL INTEGER or REAL literal. Returns undefined for anything else. */
 export function parseNumber(text: string): SqlParameter | undefined {
   const trimmed = text.trim();
   if (/^[+-]?\d+$/.test(trimmed)) {

@@ -1,40 +1,43 @@
 /**
- * Statements for one page of a table. A page begins behind a row, never at an OFFSET: the last page of a million rows costs what
- * the first one does, when an index has the order.
+ * Builds queries for keyset pagination. With an index on the sort order, the last page of a large table is as
+ * cheap as the first.
  */
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import type { Condition } from "./row_filter.ts";
 
 export interface RowOrder {
-  /** Quoted columns that name a row: `rowKeyOf`. */
+  /** The quoted columns that identify a row, from `rowKeyOf`. */
   readonly key: readonly string[];
-  /** The quoted column that was chosen to sort by. */
+  /** The quoted name of the sort column, if any. */
   readonly column: string | undefined;
   readonly isDescending: boolean;
 }
 
-/** A row that was read, by what it is sorted by. */
+/** The sort value and key of the row at a page boundary. */
 export interface Anchor {
-  /** Undefined when nothing but the key sorts. */
+  /** Undefined when sorting by the key alone. */
   readonly value: SqlParameter | undefined;
   readonly key: readonly SqlParameter[];
 }
 
 export interface PageRequest {
   readonly table: string;
-  /** Behind SELECT. */
+  /** The expressions in the SELECT list. */
   readonly columns: readonly string[];
   readonly order: RowOrder;
   readonly conditions: readonly Condition[];
   readonly limit: number;
-  /** `backward` gives the rows before the anchor, nearest first; without an anchor the last ones. */
+  /**
+   * `backward` returns the rows before the anchor, nearest first. Without an anchor, it starts from the end
+   * of the table.
+   */
   readonly direction: "forward" | "backward";
   readonly anchor: Anchor | undefined;
 }
 
 /**
- * To be run in order until there are `limit` rows. The rest of the rows that are equal to the anchor, those behind them, and those that
- * are NULL are read by statements of their own, so that each is a range of an index.
+ * Returns statements to run in order until they have produced `limit` rows. Rows that tie with the anchor,
+ * rows after it and NULLs are read separately, so that each statement scans a single index range.
  */
 export function pageStatements(request: PageRequest): SqlStatement[] {
   const { order, anchor } = request;
@@ -83,10 +86,10 @@ function toStatement(
   const sorted = ` ORDER BY ${orderBy.map((column) => column + sort).join(", ")}`;
   const params = all.flatMap(({ params }) => params);
   if (orderBy === order.key) return { sql: `${select}${where}${sorted} LIMIT ${limit}`, params };
-  // Without an index SQLite sorts all rows: their keys alone are sorted several times faster.
+  // Without an index, SQLite must sort every row, and sorting only the keys is several times faster.
   const key = order.key.join(", ");
   const keys = `SELECT ${key} FROM ${table}${where}${sorted} LIMIT ${limit}`;
-  // The "+" keeps SQLite from going through an index of all rows once more.
+  // The unary "+" prevents SQLite from scanning a whole index to order the outer query.
   const again = orderBy.map((column) => `+${column}${sort}`).join(", ");
   return { sql: `${select} WHERE (${key}) IN (${keys}) ORDER BY ${again}`, params };
 }

@@ -19,7 +19,7 @@ function run({ sql, params }: SqlStatement): SqlValue[][] {
   return rows.map((row) => Object.values(row) as SqlValue[]);
 }
 
-/** All rows, page by page, as the page reads them. */
+/** Reads all rows page by page, as the console does. */
 function walk(table: string, order: RowOrder, direction: PageRequest["direction"]): SqlValue[][] {
   const columns = [...order.key, order.column ?? "NULL"];
   const rows: SqlValue[][] = [];

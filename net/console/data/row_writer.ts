@@ -1,4 +1,4 @@
-/** Sends changes of rows, and says what happened when a row was not as the person saw it. */
+/** Sends row edits and reports conflicts with concurrent changes. */
 import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue, toCellText } from "../grid/cell.ts";
 import { changedColumns, deleteRow, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
@@ -12,17 +12,17 @@ export interface CellChange {
   readonly table: Table;
   readonly row: Row;
   readonly column: TableColumn;
-  /** The whole value, as the person saw it. */
+  /** The full value that the user saw. */
   readonly before: SqlValue;
-  /** The row has changed since the value was read, and the person knows it. */
+  /** Whether the user is knowingly overwriting a concurrent change. */
   readonly isOverwriting: boolean;
   readonly after: SqlParameter;
 }
 
 /**
- * Gives the row as it is afterwards.
- *
- * @param onConflict is given the row as others have made it; the error says what they have changed
+ * Saves one value and returns the updated row.
+ * @param onConflict receives the current row if another client changed it; the thrown error describes the
+ * changes
  */
 export async function saveCell(change: CellChange, onConflict: (now: Row) => void): Promise<Row> {
   const { database, table, row, column, before, isOverwriting, after } = change;
@@ -43,7 +43,7 @@ export async function saveCell(change: CellChange, onConflict: (now: Row) => voi
   );
 }
 
-/** So many are named. */
+/** The maximum number of changed columns listed in a conflict message. */
 const CHANGES_MAX = 5;
 
 function wordChanges(table: Table, before: Row, now: Row): string {
@@ -64,7 +64,7 @@ export async function addRow(
   await write(database, insertRow(table, values));
 }
 
-/** Deletes the rows that are as the person saw them, and gives the number of the others. */
+/** Deletes the rows that are unchanged since the user saw them. Returns the number of rows skipped. */
 export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<number> {
   const read = readerOf(database, undefined);
   const statements: SqlStatement[] = [];

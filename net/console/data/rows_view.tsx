@@ -13,11 +13,11 @@ import type { TableViewProps } from "./table_view.tsx";
 import { PAGE_ROWS, useRows } from "./use_rows.ts";
 
 export interface RowsViewProps extends TableViewProps {
-  /** Undefined when rows can be changed. */
+  /** Undefined if rows are editable. */
   readonly readOnlyReason: string | undefined;
 }
 
-/** Rows of one table: sorted, filtered, page by page, and changed in place. */
+/** Shows a table's rows with sorting, filtering, pagination and in-place editing. */
 export function RowsView(props: RowsViewProps) {
   const { table, place, onPlace, readOnlyReason } = props;
   const { page, rows, count, position, begins, turnTo, keep, reload } = useRows(props);
@@ -77,13 +77,13 @@ function toGridColumns(table: Table, sort: RowSort | undefined): GridColumn[] {
   }));
 }
 
-/** The other way round than before. */
+/** Toggles the selection of one row or all rows. */
 function withChoice(chosen: ReadonlySet<number>, row: number | "all", count: number): ReadonlySet<number> {
   if (row === "all") return new Set(chosen.size === count ? [] : Array.from({ length: count }, (_, i) => i));
   return new Set(chosen.has(row) ? [...chosen].filter((each) => each !== row) : [...chosen, row]);
 }
 
-/** Up, down, and as the table has it. */
+/** Cycles through ascending, descending and unsorted. */
 function nextSort(sort: RowSort | undefined, column: string): RowSort | undefined {
   if (sort?.column !== column) return { column, isDescending: false };
   return sort.isDescending ? undefined : { column, isDescending: true };

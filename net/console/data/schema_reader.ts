@@ -1,4 +1,4 @@
-/** What else belongs to a table: its indexes, what it refers to, what refers to it, triggers, and how it was created. */
+/** Reads a table's indexes, incoming foreign keys, triggers and CREATE statements. */
 import type { SqlValue } from "../../client/mod.ts";
 import { groupBy, type ReadRows } from "./table_reader.ts";
 
@@ -6,16 +6,16 @@ export interface TableIndex {
   readonly name: string;
   readonly isUnique: boolean;
   readonly isPartial: boolean;
-  /** An expression has no name. */
+  /** The indexed column names, with null for an expression. */
   readonly columns: readonly (string | null)[];
 }
 
 export interface TableParts {
   readonly indexes: readonly TableIndex[];
-  /** Tables that refer to this one. */
+  /** Tables with a foreign key to this table. */
   readonly referrers: readonly string[];
   readonly triggers: readonly string[];
-  /** The statements that made the table, its indexes and its triggers. */
+  /** The CREATE statements for the table, its indexes and its triggers. */
   readonly statements: readonly string[];
 }
 

@@ -8,12 +8,12 @@ interface TableListProps {
   readonly current: string | undefined;
 }
 
-/** With more tables one has to search. */
+/** The search field appears once there are this many tables. */
 const SEARCHED_FROM = 15;
 
 const KINDS = { table: "", view: "view", virtual: "virtual", shadow: "" } as const;
 
-/** The tables and views of a database; what belongs to a virtual table is left out. */
+/** Lists a database's tables and views, except shadow tables. */
 export function TableList({ database, tables, current }: TableListProps) {
   const { found, field } = useTableSearch(tables, current);
   return (
@@ -38,7 +38,7 @@ export function TableList({ database, tables, current }: TableListProps) {
   );
 }
 
-/** The tables whose names fit what is typed in the field; without it there are so few that all are shown. */
+/** Returns a search field and the tables that match it. The field is null if there are only a few tables. */
 export function useTableSearch(tables: readonly TableName[], current?: string) {
   const [search, setSearch] = useState("");
   const offered = tables.filter(({ kind, name }) => kind !== "shadow" || name === current);

@@ -1,14 +1,14 @@
-/** What the address says behind the database: `city/sort/name/up/where/country/equals/NO`. */
+/** The part of the URL after the database name, such as `city/sort/name/up/where/country/equals/NO`. */
 import { FILTER_OPERATORS, type FilterOperator, type RowFilter } from "./row_filter.ts";
 import type { RowChoice } from "./table_reader.ts";
 
 export interface TablePlace extends RowChoice {
-  /** Undefined: an overview of all tables. */
+  /** Undefined for the overview of all tables. */
   readonly table: string | undefined;
   readonly part: "rows" | "schema";
 }
 
-/** What it does not know is ignored: addresses are kept for years. */
+/** Ignores unknown segments, so that bookmarks from other versions keep working. */
 export function toTablePlace([table, ...settings]: readonly string[]): TablePlace {
   const filters: RowFilter[] = [];
   let sort: RowChoice["sort"];

@@ -1,4 +1,4 @@
-/** Reads tables through one function, so that it needs neither a client nor a page. */
+/** Runs a query. All table reads go through this function, so tests need neither a client nor a browser. */
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
 import { cutColumn, fromCutColumn } from "./cut_columns.ts";
@@ -9,10 +9,10 @@ import { quoteName, rowKeyOf, type Table, type TableColumn, type TableName } fro
 
 export type ReadRows = (statement: SqlStatement) => Promise<readonly (readonly SqlValue[])[]>;
 
-/** To sort a large table takes a while; who does not want to wait leaves, which ends it. */
+/** The timeout is generous because sorting a large table is slow. Navigating away cancels the query. */
 const READ_MS_MAX = 120_000;
 
-/** Integers come as bigint, so that every number is a REAL. */
+/** The reader returns INTEGER values as bigint, so every `number` is a REAL. */
 export function readerOf(database: Database, asOf: AsOf | undefined, signal?: AbortSignal): ReadRows {
   const options = {
     rows: "arrays",
@@ -24,7 +24,7 @@ export function readerOf(database: Database, asOf: AsOf | undefined, signal?: Ab
   return async ({ sql, params }) => (await database.query(sql, params, options)).rows;
 }
 
-/** Tables of SQLite itself are left out. */
+/** Omits SQLite's internal tables. */
 export async function readTableNames(read: ReadRows): Promise<TableName[]> {
   const rows = await read({
     sql:
@@ -34,7 +34,7 @@ export async function readTableNames(read: ReadRows): Promise<TableName[]> {
   return rows.map(([name, kind]) => ({ name, kind }) as TableName);
 }
 
-/** Undefined when there is no such table. */
+/** Returns undefined if the table does not exist. */
 export async function readTable(read: ReadRows, name: string): Promise<Table | undefined> {
   const [[found], columns, foreignKeys] = await Promise.all([
     read({
@@ -45,7 +45,7 @@ export async function readTable(read: ReadRows, name: string): Promise<Table | u
       sql: `SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)`,
       params: [name],
     }),
-    // Without names it refers to the primary key.
+    // A foreign key without target columns references the primary key.
     read({
       sql: `SELECT f.id, f."from", f."table", f.on_delete, f.on_update, coalesce(f."to",
           (SELECT t.name FROM pragma_table_info(f."table") t WHERE t.pk = f.seq + 1))
@@ -60,7 +60,7 @@ export async function readTable(read: ReadRows, name: string): Promise<Table | u
     kind,
     hasRowid: kind !== "view" && Number(found[2]) === 0,
     isStrict: Number(found[3]) === 1,
-    // 1 is what a virtual table keeps to itself.
+    // The value 1 marks a hidden column of a virtual table.
     columns: columns.filter((column) => Number(column[5]) !== 1).map(toColumn),
     foreignKeys: groupBy(foreignKeys, 0).map((rows) => ({
       columns: rows.map((row) => String(row[1])),
@@ -74,7 +74,7 @@ export async function readTable(read: ReadRows, name: string): Promise<Table | u
 
 type Values = readonly SqlValue[];
 
-/** Rows that follow each other with the same value in a column. */
+/** Groups consecutive rows that have the same value in a column. */
 export function groupBy(rows: readonly Values[], column: number): Values[][] {
   const groups: Values[][] = [];
   for (const row of rows) {
@@ -101,7 +101,7 @@ export interface RowSort {
   readonly isDescending: boolean;
 }
 
-/** Which rows of a table are shown. */
+/** The sort order and filters applied to a table. */
 export interface RowChoice {
   readonly sort: RowSort | undefined;
   readonly filters: readonly RowFilter[];
@@ -109,9 +109,9 @@ export interface RowChoice {
 
 export interface PagePosition {
   readonly direction: PageRequest["direction"];
-  /** The page begins behind this row, or ends before it. */
+  /** The page starts after this row, or ends before it when paging backward. */
   readonly row: Row | undefined;
-  /** Rows before the page, as far as known. What has no key is paged by it. */
+  /** The number of rows before the page, if known. Tables without a key use it as the OFFSET. */
   readonly offset: number | undefined;
 }
 
@@ -119,7 +119,7 @@ export const FIRST_PAGE: PagePosition = { direction: "forward", row: undefined, 
 
 export interface RowPage {
   readonly rows: readonly Row[];
-  /** In the direction in which the page was read. */
+  /** Whether more rows follow in the direction of reading. */
   readonly hasMore: boolean;
 }
 
@@ -216,7 +216,7 @@ function toWhere(conditions: readonly Condition[]): string {
   return conditions.length === 0 ? "" : ` WHERE ${conditions.map(({ sql }) => sql).join(" AND ")}`;
 }
 
-/** All rows of the choice, with their values in full. */
+/** Builds a query for all matching rows, without truncating values. */
 export function toStatement(table: Table, { sort, filters }: RowChoice): Required<SqlStatement> & {
   readonly params: readonly SqlParameter[];
 } {
@@ -233,13 +233,13 @@ export function toStatement(table: Table, { sort, filters }: RowChoice): Require
 
 export interface RowCount {
   readonly count: number;
-  /** `least`: there are more. */
+  /** `least` means that the actual count is higher. */
   readonly precision: "exact" | "about" | "least";
 }
 
-/** Rows that fit a filter are counted up to here: each has to be read. */
+/** Counting filtered rows requires reading them, so it stops at this limit. */
 const FITTING_MAX = 100_000;
-/** SQLite counts all rows of a table much faster. */
+/** An unfiltered count is much faster, so it is exact up to this limit and estimated above it. */
 const COUNTED_MAX = 2_000_000;
 const PROBES = 1_000;
 
@@ -268,7 +268,7 @@ export async function countRows(
     : { count: Number(count), precision: "exact" };
 }
 
-/** Looks at places between the first and the last rowid, and asks how many are taken. 0 when that tells nothing. */
+/** Estimates the row count by probing evenly spaced rowids. Returns 0 if no estimate is possible. */
 async function estimateRows(read: ReadRows, name: string, rowid: string | undefined): Promise<number> {
   if (rowid === undefined) return 0;
   const [[first, last] = []] = await read({

@@ -118,7 +118,7 @@ Deno.test("countRows() counts what is cheap, and says when it has not", async ()
   deepEqual(await countRows(read, table, []), { count: 1200, precision: "exact" });
   const view = await readTable(read, "sums") as Table;
   deepEqual(await countRows(read, view, []), { count: 5, precision: "exact" });
-  // As many rows as nobody would insert here.
+  // Simulate a table that is too large to create in a test.
   const pretend: ReadRows = (statement) => {
     if (/min\(rowid\)/.test(statement.sql)) return Promise.resolve([[1n, 9_000_000_000n]]);
     return /IN \(/.test(statement.sql) ? Promise.resolve([[500n]]) : Promise.reject(new Error("counted"));

@@ -1,19 +1,19 @@
-/** Tables as SQLite describes them, and how a row of each is named. */
+/** Types and helpers for table schemas and row keys. */
 
 export interface TableName {
   readonly name: string;
-  /** A shadow table holds what belongs to a virtual one. */
+  /** A shadow table stores a virtual table's data. */
   readonly kind: "table" | "view" | "virtual" | "shadow";
 }
 
 export interface TableColumn {
   readonly name: string;
-  /** As declared; may be empty. */
+  /** The declared type, which may be empty. */
   readonly type: string;
   readonly isNotNull: boolean;
-  /** As SQL; null without one. */
+  /** The default as a SQL expression, or null if there is none. */
   readonly defaultValue: string | null;
-  /** From 1 within the primary key; 0 outside of it. */
+  /** The column's 1-based position in the primary key, or 0 if it is not part of the key. */
   readonly keyPosition: number;
   readonly isGenerated: boolean;
 }
@@ -21,7 +21,7 @@ export interface TableColumn {
 export interface ForeignKey {
   readonly columns: readonly string[];
   readonly table: string;
-  /** In the order of `columns`. */
+  /** The referenced columns, in the same order as `columns`. */
   readonly toColumns: readonly string[];
   readonly onDelete: string;
   readonly onUpdate: string;
@@ -36,7 +36,7 @@ export interface Table extends TableName {
 
 export type Affinity = "integer" | "real" | "numeric" | "text" | "none";
 
-/** The rules of https://www.sqlite.org/datatype3.html#determination_of_column_affinity. */
+/** Implements https://www.sqlite.org/datatype3.html#determination_of_column_affinity. */
 export function affinityOf(type: string, isStrict = false): Affinity {
   if (isStrict && /^any$/i.test(type)) return "none";
   if (/int/i.test(type)) return "integer";
@@ -49,9 +49,7 @@ export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-/**
- * Quoted columns whose values name one row; undefined when nothing does, as in a view.
- */
+/** Returns the quoted columns that identify a row, or undefined if there are none, as in a view. */
 export function rowKeyOf(table: Table): readonly string[] | undefined {
   if (table.kind === "view") return undefined;
   if (!table.hasRowid) {
@@ -63,7 +61,7 @@ export function rowKeyOf(table: Table): readonly string[] | undefined {
   return free === undefined ? undefined : [free];
 }
 
-/** Why the rows of a table cannot be changed here; undefined when they can. */
+/** Explains why a table cannot be edited in the grid. Returns undefined if it can. */
 export function readOnlyReason(table: Table): string | undefined {
   switch (table.kind) {
     case "view":

@@ -11,7 +11,7 @@ import { readOnlyReason, type Table } from "./table_schema.ts";
 export interface TableViewProps {
   readonly database: Database;
   readonly moment: AsOf | undefined;
-  /** What the token has the right to. */
+  /** Whether the token has write permission. */
   readonly mayWrite: boolean;
   readonly mayCreate: boolean;
   readonly table: Table;
@@ -54,12 +54,12 @@ export function TableView(props: TableViewProps) {
 }
 
 interface FileButtonsProps extends TableViewProps {
-  /** Rows are gathered in a table of their own first. */
+  /** Importing needs schema permission, because rows are staged in a separate table. */
   readonly mayImport: boolean;
   readonly onImported: () => void;
 }
 
-/** Rows of the table as a file, and of a file into the table. */
+/** The Import and Export buttons with their dialogs. */
 function FileButtons(
   { database, moment, table, place, mayImport, onImported }: FileButtonsProps,
 ) {
@@ -87,7 +87,7 @@ function FileButtons(
   );
 }
 
-/** Why rows cannot be changed; undefined when they can. */
+/** Explains why rows cannot be edited. Returns undefined if they can. */
 function reasonOf({ moment, mayWrite, table }: TableViewProps): string | undefined {
   if (moment !== undefined) return "The past is read only";
   return mayWrite ? readOnlyReason(table) : "Read only: this token may not write here";

@@ -1,4 +1,4 @@
-/** Converts the text of a form field to the value to store. Pure. */
+/** Converts the text of a form field to the value to store. */
 import type { SqlParameter, SqlValue } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { findMismatch } from "./column_fit.ts";

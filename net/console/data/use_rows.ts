@@ -5,14 +5,14 @@ import { countRows, FIRST_PAGE, type PagePosition, readerOf, readPage } from "./
 import type { TableViewProps } from "./table_view.tsx";
 
 export const PAGE_ROWS = 100;
-/** The number of rows is worth no more of the node's time. */
+/** Counting is abandoned after this long to limit the load on the node. */
 const COUNT_MS_MAX = 10_000;
 
-/** The page that is shown, as it was read and as it was changed here since. */
+/** Loads the current page of rows and overlays the edits made since it was loaded. */
 export function useRows({ database, moment, table, place }: TableViewProps) {
   const choice = JSON.stringify([place.sort, place.filters]);
   const [turned, setTurned] = useState({ choice, position: FIRST_PAGE });
-  // Another order or filter begins at the first page.
+  // Changing the sort order or filters returns to the first page.
   const position = turned.choice === choice ? turned.position : FIRST_PAGE;
   const [edited, setEdited] = useState<ReadonlyMap<Row, Row>>(new Map());
   const page = useLoaded(
@@ -32,11 +32,11 @@ export function useRows({ database, moment, table, place }: TableViewProps) {
     page,
     count: count.value?.filters === filters ? count.value.found : undefined,
     position,
-    /** Something of it changes with each page. */
+    /** These inputs change whenever a different page is shown. */
     begins: [choice, position],
     rows: (page.value?.rows ?? []).map((row) => edited.get(row) ?? row),
     turnTo: (position: PagePosition) => setTurned({ choice, position }),
-    /** Shows the row at this place as it is now. */
+    /** Replaces the displayed row at this index with its current version. */
     keep: (at: number, now: Row) => {
       const original = page.value?.rows[at];
       if (original !== undefined) setEdited((before) => new Map(before).set(original, now));

@@ -10,9 +10,9 @@ import { saveFile } from "./save_file.ts";
 interface ExportDialogProps {
   readonly database: Database;
   readonly asOf: AsOf | undefined;
-  /** Of the file, without its ending. */
+  /** The file name without its extension. */
   readonly name: string;
-  /** The first one is proposed. */
+  /** The row sets to choose from. The first is the default. */
   readonly subjects: readonly { readonly label: string; readonly subject: ExportSubject }[];
   readonly onClose: () => void;
 }
@@ -20,11 +20,11 @@ interface ExportDialogProps {
 interface FileKind {
   readonly label: string;
   readonly format: ExportFormat;
-  /** Puts a `'` before texts that a spreadsheet would run. */
+  /** Whether to prefix `'` to text that a spreadsheet would run as a formula. */
   readonly guardsFormulas?: boolean;
 }
 
-/** Somebody waits for it, and can cancel it. */
+/** The timeout is generous because the user can cancel the export. */
 const EXPORT_MS_MAX = 600_000;
 
 const KINDS: readonly FileKind[] = [

@@ -15,13 +15,13 @@ import "./files.css";
 
 interface ImportDialogProps {
   readonly database: Database;
-  /** The rows are added to it; undefined: to a new table. */
+  /** The table to append to, or undefined to create one. */
   readonly table: string | undefined;
   readonly onDone: (table: string) => void;
   readonly onClose: () => void;
 }
 
-/** Asks for a file, says what is in it, and puts its rows into a table. */
+/** Asks for a file, previews its contents and imports its rows. */
 export function ImportDialog({ database, table, onDone, onClose }: ImportDialogProps) {
   const [file, setFile] = useState<File>();
   const [name, setName] = useState(table ?? "");
@@ -85,7 +85,7 @@ function sourceOf(file: File): FileSource {
   return { name: file.name, bytes: file.size, open: () => file.stream() };
 }
 
-/** What is in the file, read again with each answer to what it leaves open. */
+/** Inspects the file, and inspects it again whenever the user changes a read option. */
 function useInspection(file: File | undefined, database: Database, table: string | undefined) {
   const [options, setOptions] = useState<ReadOptions>({});
   const [plan, setPlan] = useState<Inspection>();

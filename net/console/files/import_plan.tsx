@@ -12,7 +12,7 @@ import { withoutFlags } from "./without_flags.ts";
 
 interface ImportPlanProps {
   readonly plan: Inspection;
-  /** Names and types of a new table can be changed. */
+  /** Whether the table is new, in which case its columns can be renamed. */
   readonly isNew: boolean;
   readonly onResponse: (response: ReadOptions) => void;
   readonly onPlan: (plan: Inspection) => void;
@@ -20,7 +20,7 @@ interface ImportPlanProps {
 
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
 
-/** What was found in a file, and what somebody has to decide. */
+/** Shows the detected columns and asks the user to resolve any ambiguities. */
 export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps) {
   const change = (column: ColumnPlan, change: Partial<ColumnPlan>) =>
     onPlan({ ...plan, columns: plan.columns.map((each) => each === column ? { ...each, ...change } : each) });
@@ -89,7 +89,7 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
   );
 }
 
-/** Nothing for a file in Unicode, whose letters are sure. */
+/** Renders nothing for a Unicode file, whose encoding is unambiguous. */
 function EncodingChoice(
   { encoding, onResponse }: { encoding: string } & Pick<ImportPlanProps, "onResponse">,
 ) {

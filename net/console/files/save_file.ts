@@ -1,10 +1,10 @@
-/** Gives a file to the person, as a download. */
+/** Saves a blob as a browser download. */
 export function saveFile(name: string, content: Blob): void {
   const url = URL.createObjectURL(content);
   const link = document.createElement("a");
   link.href = url;
   link.download = name;
   link.click();
-  // The browser has begun to read it by then.
+  // The download will have started within a minute.
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }

@@ -11,7 +11,7 @@ interface DatabasePickerProps {
   readonly chosen: string | undefined;
   readonly onOpen: () => void;
   readonly onChoose: (name: string) => void;
-  /** Undefined: the token may not. */
+  /** Undefined if the token is not allowed to create databases. */
   readonly onCreate: (() => void) | undefined;
 }
 

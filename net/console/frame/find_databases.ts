@@ -1,15 +1,15 @@
-/** Finds databases by a part of their names. Pure. */
+/** Searches databases by name. */
 import type { DatabaseInfo } from "../../client/mod.ts";
 
 export interface Found {
   readonly shown: readonly DatabaseInfo[];
-  /** Further ones, which a longer text would find. */
+  /** The number of matches that are not shown. */
   readonly more: number;
 }
 
 /**
- * @param text names that begin with it come first; upper and lower case do not matter
- * @param chosen comes first as long as there is no text
+ * @param text a case-insensitive substring; prefix matches come first
+ * @param chosen the database to list first while `text` is empty
  */
 export function findDatabases(
   databases: readonly DatabaseInfo[],

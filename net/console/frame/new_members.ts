@@ -1,11 +1,15 @@
-/** Origins for which the page was loaded again, so that one that can never be allowed does not do it for ever. */
+/**
+ * The storage key for origins that have already caused a reload. It prevents a reload loop if an origin is
+ * never allowed.
+ */
 const KEY = "walraft-blocked";
-/** A page that is as young was opened while the cluster was being founded: nothing is lost with it. */
+/** A page younger than this was probably opened during cluster bootstrap and has no state worth keeping. */
 const YOUNG_MS = 60_000;
 
 /**
- * The security policy names the members there were when the page was loaded, and the browser blocks calls to others. Then the page is
- * loaded again: at once while it is young and nobody types, else when somebody goes to another view.
+ * Reloads the page when a new node joins, because the Content Security Policy allows only the nodes that
+ * existed at load time. A new, idle page reloads immediately. Otherwise the reload waits for the next
+ * navigation.
  */
 export function followNewMembers(): void {
   let isOutdated = false;

@@ -1,12 +1,15 @@
-/** Times of the past as the page's fields have them. Pure. */
+/** Parses and formats points in time for form fields. */
 import { formatDay, formatTime } from "../parts/format.ts";
 
-/** For `<input type="datetime-local">`. */
+/** Formats a time for `<input type="datetime-local">`. */
 export function toLocalInput(time: Date): string {
   return formatTime(time).replace(" ", "T");
 }
 
-/** What the field has before somebody chooses: a minute ago, or the oldest time that can be shown. */
+/**
+ * Returns the field's initial value: the time being shown, or else one minute ago, limited to the available
+ * history.
+ */
 export function proposePointInTime(
   shown: string | number | undefined,
   oldest: Date | undefined,
@@ -17,12 +20,12 @@ export function proposePointInTime(
   return toLocalInput(oldest !== undefined && oldest > minuteAgo ? secondAfter(oldest) : minuteAgo);
 }
 
-/** Fields have no parts of seconds. */
+/** Adds a second so that the time does not move earlier when a field drops its milliseconds. */
 export function secondAfter(time: Date): Date {
   return new Date(time.getTime() + 1_000);
 }
 
-/** @returns the time in UTC, or why it cannot be shown */
+/** @returns the time in UTC, or a message if the input is invalid or in the future */
 export function readPointInTime(
   input: string,
   now: Date,
@@ -33,7 +36,7 @@ export function readPointInTime(
   return { moment: time.toISOString() };
 }
 
-/** Without the day when it is today. */
+/** Omits the date if it is today. */
 export function describePointInTime(pointInTime: string | number, now: Date): string {
   if (typeof pointInTime === "number") return `log entry ${pointInTime}`;
   const text = formatTime(new Date(pointInTime));

@@ -29,7 +29,7 @@ interface PointInTimeFieldProps {
   readonly onChange: (moment: string | undefined) => void;
 }
 
-/** Chooses between now and a time of the past. */
+/** Switches between the present and an earlier point in time. */
 export function PointInTimeField({ client, database, moment, onChange }: PointInTimeFieldProps) {
   return (
     <Popover
@@ -127,7 +127,7 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
 }
 
 interface ChoicesProps {
-  /** What cannot be shown any more is not proposed. */
+  /** The start of the available history. Earlier shortcuts are hidden. */
   readonly oldest: Date | undefined;
   readonly onChoose: (input: string) => void;
 }

@@ -7,7 +7,7 @@ interface TopBarProps {
   readonly titles: Readonly<Record<ViewName, string>>;
   readonly place: Place;
   readonly database: string | undefined;
-  /** Undefined: nobody needs a token here. */
+  /** Signs out. Undefined if the cluster does not require a token. */
   readonly onLeave: (() => void) | undefined;
   readonly children: ComponentChildren;
 }
@@ -15,7 +15,7 @@ interface TopBarProps {
 export function TopBar({ views, titles, place, database, onLeave, children }: TopBarProps) {
   const links = useRef<HTMLElement>(null);
   useEffect(() => {
-    // In a narrow window there is no room for all of them.
+    // In a narrow window, the current view's link may be scrolled out of sight.
     links.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [place.view]);
   return (

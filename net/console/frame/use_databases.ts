@@ -2,7 +2,7 @@ import { useCallback, useEffect, useState } from "preact/hooks";
 import type { Client, DatabaseInfo } from "../../client/mod.ts";
 import { showError } from "../parts/messages.ts";
 
-/** @param isConnected they are asked for again when a node answers again */
+/** Loads the list of databases, and reloads it after a reconnect. */
 export function useDatabases(
   client: Client,
   isConnected: boolean,
@@ -20,7 +20,7 @@ export function useDatabases(
   return [databases, reload];
 }
 
-/** The cluster's own database, which holds tokens and quotas, comes last. */
+/** Sorts the system database, which holds tokens and quotas, last. */
 function rank({ name }: DatabaseInfo): string {
   return name.startsWith("_") ? `~${name}` : name;
 }

@@ -1,15 +1,15 @@
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
 
-/** A long text or blob of which only the beginning was fetched. */
+/** A long text or blob value of which only a prefix was fetched. */
 export class CutValue {
   constructor(
     readonly kind: "text" | "blob",
-    /** Of the whole value. */
+    /** The size of the full value. */
     readonly byteCount: number,
-    /** The first characters of a text; the first bytes of a blob. */
+    /** The first characters of the text, or the first bytes of the blob. */
     readonly beginning: string | Uint8Array,
-    /** What stands for the value in the answer, to be compared with later ones. */
+    /** The raw truncated value from the query, used to detect later changes. */
     readonly mark: Uint8Array,
   ) {}
 }
@@ -29,11 +29,11 @@ export interface InputWarning {
   readonly canOverride: boolean;
 }
 
-/** What fits into a column of a grid; the rest would only slow the page down. */
+/** The maximum number of characters rendered in a cell. More would not fit and would slow the page down. */
 const SHOWN_MAX = 200;
 const BLOB_BYTES_SHOWN = 8;
 
-/** One line for a grid: line ends and the like become signs. */
+/** Formats a cell as a single line, replacing control characters with visible symbols. */
 export function toCellText(cell: Cell): CellText {
   if (cell === null) return { text: "NULL", kind: "null" };
   if (typeof cell === "bigint") return { text: String(cell), kind: "number" };
@@ -44,21 +44,21 @@ export function toCellText(cell: Cell): CellText {
   return { text: blobText(cell.beginning, cell.byteCount), kind: "blob" };
 }
 
-/** The whole value, as a person copies it. */
+/** Formats the full value for the clipboard. */
 export function toCopyText(cell: SqlValue): string {
   if (cell === null) return "";
   if (typeof cell === "number") return realText(cell);
   return cell instanceof Uint8Array ? toHex(cell) : String(cell);
 }
 
-/** What a field shows while its value is changed. A blob is written as SQL does: `x'00ff'`. */
+/** Formats a value for editing. Blobs use SQL notation, such as `x'00ff'`. */
 export function toTypedText(value: SqlValue): string {
   if (value === null) return "";
   if (value instanceof Uint8Array) return `x'${toHex(value)}'`;
   return typeof value === "number" ? realText(value) : String(value);
 }
 
-/** Always with a point or an exponent, as SQLite prints a REAL. */
+/** Always includes a decimal point or an exponent, as SQLite does for a REAL. */
 export function realText(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? "Infinity" : "-Infinity";
   const text = Object.is(value, -0) ? "-0" : String(value);
@@ -77,7 +77,7 @@ function blobText(beginning: Uint8Array, byteCount: number): string {
 
 const SIGNS: Readonly<Record<string, string>> = { "\n": "⏎", "\r": "␍", "\t": "⇥" };
 
-/** Characters that a browser would leave out or break the line at. */
+/** Control characters, which a browser would hide or render as line breaks. */
 // deno-lint-ignore no-control-regex
 const CONTROLS = /[\x00-\x1f]/g;
 

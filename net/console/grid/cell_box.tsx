@@ -19,29 +19,29 @@ export interface CellBoxProps {
   readonly anchor: Element;
   readonly name: string;
   readonly type: string;
-  /** The whole value. */
+  /** Loads the full value. */
   readonly load: () => Promise<SqlValue>;
-  /** The box shows its error. Undefined if the value is read-only. */
+  /** Saves the value. The box displays any error. Undefined if the value is read-only. */
   readonly onSave: ((input: CellInput, before: SqlValue) => Promise<void>) | undefined;
   /** Typed text with a warning is saved only after the user confirms it. */
   readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
   /** Whether clearing the field stores NULL. */
   readonly isEmptyNull?: (before: SqlValue) => boolean;
   readonly canBeNull?: boolean;
-  /** Whether an empty text is something else than NULL here. */
+  /** Whether the column can hold an empty string, as distinct from NULL. */
   readonly canBeEmpty?: boolean;
-  /** Why it cannot be changed. */
+  /** Explains why the value cannot be edited. */
   readonly readOnlyReason?: string | undefined;
   readonly onClose: () => void;
-  /** Below the value. */
+  /** Extra content shown below the value. */
   readonly children?: ComponentChildren;
 }
 
-/** A field is slow with more; a file can have it all. */
+/** Longer text makes a textarea slow, so it is offered as a download instead. */
 const FIELD_CHARACTERS_MAX = 500_000;
 const HEX_BYTES_TYPED_MAX = 256;
 
-/** Shows one value in full, and changes it. */
+/** A popover that displays and edits one full value. */
 export function CellBox(props: CellBoxProps) {
   const { anchor, name, type, load, readOnlyReason, onClose } = props;
   const [value, setValue] = useState<SqlValue>();
@@ -207,10 +207,10 @@ function ValueField({ name, placeholder, text, setText, saveText, isReadOnly }: 
   );
 }
 
-/** A larger picture would hold the page up. */
+/** Previewing a larger image would freeze the page. */
 const PICTURE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** What can be seen of a value that is too large for a field. */
+/** Previews a value that is too large to edit. */
 function Beginning({ value, name }: { readonly value: SqlValue; readonly name: string }) {
   if (!(value instanceof Uint8Array)) {
     return <pre tabIndex={0}>{String(value).slice(0, FIELD_CHARACTERS_MAX)}</pre>;
@@ -239,7 +239,7 @@ function FileButton({ onFile }: { readonly onFile: (bytes: Uint8Array) => void }
 function CopyButton({ text }: { readonly text: string }) {
   const [isCopied, setIsCopied] = useState(false);
   const copy = () => {
-    // Pages without TLS have no `navigator.clipboard`.
+    // `navigator.clipboard` is unavailable on pages served without TLS.
     const give = (event: ClipboardEvent) => {
       event.clipboardData?.setData("text/plain", text);
       event.preventDefault();
@@ -256,13 +256,13 @@ function sizeOf(value: SqlValue): string {
   return typeof value === "string" && value.length > 60 ? `${value.length} characters` : "";
 }
 
-/** Covers the cell, and stays within the window, also when it grows. */
+/** Positions the box over its cell, and keeps it inside the window as it grows. */
 function usePosition(box: { readonly current: HTMLDivElement | null }, anchor: Element): void {
   useLayoutEffect(() => {
     const element = box.current;
     if (element === null) return;
     element.showPopover();
-    // Keys belong to the box from now on; a field in it takes them.
+    // Take the focus now, so that keystrokes do not reach the grid while the value loads.
     element.focus({ preventScroll: true });
     const place = () => {
       const { left, top } = anchor.getBoundingClientRect();

@@ -7,7 +7,7 @@ import "./grid.css";
 
 export interface GridColumn {
   readonly name: string;
-  /** Below the name, such as its type. */
+  /** Secondary text below the name, such as the column's type. */
   readonly note?: string;
   readonly sorted?: "ascending" | "descending" | undefined;
 }
@@ -16,13 +16,13 @@ export interface GridProps {
   readonly label: string;
   readonly columns: readonly GridColumn[];
   readonly rows: readonly (readonly Cell[])[];
-  /** When something of it changes, other rows are shown, from the first one. */
+  /** The grid scrolls back to the top when any of these inputs changes. */
   readonly begins?: Inputs;
   readonly onSort?: (column: number) => void;
-  /** Rows that are chosen, to do something with them. */
+  /** The indexes of the selected rows. */
   readonly chosen?: ReadonlySet<number>;
   readonly onChoose?: (row: number | "all") => void;
-  /** What opens above a cell at Enter or a double click. `cell` is its element. */
+  /** Renders the popover that opens on Enter or a double-click. `cell` is the element to anchor it to. */
   readonly renderBox: (place: GridPlace, cell: Element, close: () => void) => ComponentChildren;
 }
 
@@ -31,7 +31,7 @@ interface Opened {
   readonly cell: Element;
 }
 
-/** Rows of any number and values of any length: only what is seen is in the document. */
+/** A virtualized grid that renders only the visible rows. */
 export function Grid(props: GridProps) {
   const { label, columns, rows, begins = [], onSort, onChoose, renderBox } = props;
   const id = useId();
@@ -108,7 +108,7 @@ function placeOf(event: Event): GridPlace | undefined {
   return row === undefined || column === undefined ? undefined : { row, column };
 }
 
-/** A text that somebody has marked goes before the cell. */
+/** Copies the active cell, unless the user has selected text. */
 function copyCell(event: ClipboardEvent, cell: Cell | undefined): void {
   const isMarked = !(document.getSelection()?.isCollapsed ?? true);
   if (cell === undefined || cell instanceof CutValue || isMarked) return;
@@ -230,7 +230,7 @@ interface GridRowProps {
   readonly onChoose: ((row: number) => void) | undefined;
 }
 
-/** Is drawn again only when something of it changes: a step by key would otherwise draw thousands of cells. */
+/** Rerenders only when its props change. Otherwise, each arrow key would rerender thousands of cells. */
 class GridRow extends Component<GridRowProps> {
   override shouldComponentUpdate(next: GridRowProps): boolean {
     const names = Object.keys(next) as (keyof GridRowProps)[];
@@ -289,7 +289,7 @@ function useVisibleRows(scroller: { readonly current: HTMLDivElement | null }, c
   return { ...visibleRows(range.top, range.height, count), onScroll: measure };
 }
 
-/** Brings the active cell into sight when it moves; the names of the columns and the choice cover a part of the grid. */
+/** Scrolls the active cell into view, allowing for the sticky header and checkbox column. */
 function useScrollTo(
   scroller: { readonly current: HTMLDivElement | null },
   { row, column }: GridPlace,

@@ -1,36 +1,36 @@
-/** Where the cells of a grid are: all rows are equally high, and columns as wide as their values. Pure. */
+/** Computes the grid's layout. Rows have a fixed height, and columns are sized to their contents. */
 import { type Cell, toCellText } from "./cell.ts";
 
 export const ROW_HEIGHT = 29;
 const PADDING = 22;
-/** Names of columns are bold, and notes below them small. */
+/** Width factors for bold column names and the small notes below them. */
 const BOLD = 1.12;
 const SMALL = 0.8;
-/** Of the sign of a sorted column. */
+/** The width of the sort arrow. */
 const SIGN_WIDTH = 18;
-/** The longest text is not always the widest one. */
+/** A safety margin, because the longest string is not always the widest. */
 const SPARE = 1.06;
 const WIDTH_MIN = 40;
 const WIDTH_MAX = 340;
-/** Rows that are looked at for the width of a column. */
+/** The number of rows sampled to size a column. */
 const ROWS_MEASURED = 100;
-/** Rows above and below of what is seen, so that a short move shows no gap. */
+/** Extra rows rendered above and below the viewport, so that scrolling a little shows no gap. */
 const ROWS_AROUND = 12;
 
 export interface Visible {
   readonly first: number;
-  /** Not included. */
+  /** The exclusive end index. */
   readonly end: number;
 }
 
-/** The rows that have to be in the document. */
+/** Returns the range of rows to render. */
 export function visibleRows(scrollTop: number, height: number, count: number): Visible {
   const first = Math.max(0, Math.floor(scrollTop / ROW_HEIGHT) - ROWS_AROUND);
   const end = Math.min(count, Math.ceil((scrollTop + height) / ROW_HEIGHT) + ROWS_AROUND);
   return { first: Math.min(first, end), end };
 }
 
-/** @param widthOf a text in the font of the cells, in pixels */
+/** @param widthOf measures text in the cell font, in pixels */
 export function columnWidths(
   columns: readonly { readonly name: string; readonly note?: string }[],
   rows: readonly (readonly Cell[])[],
@@ -48,7 +48,7 @@ export function columnWidths(
 }
 
 export interface GridPlace {
-  /** -1 for the names of the columns. */
+  /** The row index, or -1 for the header. */
   readonly row: number;
   readonly column: number;
 }
@@ -56,11 +56,11 @@ export interface GridPlace {
 interface GridSize {
   readonly rows: number;
   readonly columns: number;
-  /** Rows that PageDown passes over. */
+  /** The number of rows that PageUp and PageDown move by. */
   readonly pageRows: number;
 }
 
-/** Where a key leads; undefined when it is not for moving. */
+/** Returns the cell that a key moves to, or undefined if it is not a navigation key. */
 export function moveBy(
   { key, isControl }: { readonly key: string; readonly isControl: boolean },
   { row, column }: GridPlace,

@@ -3,7 +3,7 @@ import { toHex } from "./cell.ts";
 const BYTES_SHOWN_MAX = 4_096;
 const BYTES_PER_LINE = 16;
 
-/** The beginning of a blob: place, bytes, and what they are as ASCII. */
+/** Formats the start of a blob as lines of offset, hexadecimal bytes and ASCII. */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   const shown = Math.min(bytes.length, BYTES_SHOWN_MAX);

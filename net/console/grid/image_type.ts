@@ -6,7 +6,7 @@ const BEGINNINGS: readonly (readonly [RegExp, string])[] = [
 ];
 const BYTES_READ = 12;
 
-/** The media type of a picture that browsers show; undefined for everything else. */
+/** Returns the media type if the bytes are an image that browsers can display, and undefined otherwise. */
 export function imageType(bytes: Uint8Array): string | undefined {
   const beginning = String.fromCharCode(...bytes.subarray(0, BYTES_READ));
   return BEGINNINGS.find(([pattern]) => pattern.test(beginning))?.[1];

@@ -4,7 +4,7 @@ import { columnWidths } from "./grid_layout.ts";
 
 const WIDTH_MIN = 30;
 
-/** Widths of columns by their values, until somebody draws the edge of one. */
+/** Sizes each column to its contents unless the user has resized it. */
 export function useWidths(
   columns: readonly { readonly name: string; readonly note?: string }[],
   rows: readonly (readonly Cell[])[],
@@ -26,7 +26,7 @@ export function useWidths(
   return { widths, resize };
 }
 
-/** Measures texts in the font of the page. */
+/** Returns a function that measures text in the page's font. */
 function textMeasure(): (text: string) => number {
   const context = document.createElement("canvas").getContext("2d");
   if (context === null) return (text) => text.length * 8;

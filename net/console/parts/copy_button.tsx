@@ -1,12 +1,15 @@
 import { useState } from "preact/hooks";
 import { showError } from "./messages.ts";
 
-/** @param fieldId of the field or element that shows the text: it is selected where the browser has no clipboard for this page */
+/**
+ * @param fieldId the ID of the element that shows the text, which is selected and copied if the Clipboard API
+ * is unavailable
+ */
 export function CopyButton({ text, fieldId }: { readonly text: string; readonly fieldId: string }) {
   const [isCopied, setIsCopied] = useState(false);
   const copy = async () => {
     try {
-      // Browsers have none for pages that came over plain HTTP from another machine.
+      // The Clipboard API is unavailable on pages served over plain HTTP from another machine.
       const { clipboard }: { readonly clipboard?: Clipboard } = navigator;
       if (clipboard === undefined) copySelected(fieldId);
       else await clipboard.writeText(text).catch(() => copySelected(fieldId));

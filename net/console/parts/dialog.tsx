@@ -9,7 +9,7 @@ interface DialogProps {
   readonly children: ComponentChildren;
 }
 
-/** A window above the page. The browser keeps the focus in it and closes it with Escape. */
+/** A modal dialog. The browser traps the focus inside it and closes it on Escape. */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const titleId = useId();
@@ -21,7 +21,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
     dialog?.addEventListener("close", close);
     dialog?.showModal();
     return () => {
-      // The event comes later: it would close what is shown instead.
+      // Remove the listener first. The close event is asynchronous and would close the dialog that replaces
+      // this one.
       dialog?.removeEventListener("close", close);
       dialog?.close();
     };
@@ -35,18 +36,18 @@ export function Dialog({ title, onClose, children }: DialogProps) {
 }
 
 interface ConfirmDialogProps extends DialogProps {
-  /** What the button says: a verb and its object. */
+  /** The confirmation button's label, such as "Drop database". */
   readonly action: string;
   readonly isDangerous?: boolean;
-  /** Has to be typed first, for what cannot be undone. */
+  /** A name that the user must type to confirm an irreversible action. */
   readonly nameToType?: string;
-  /** What follows is shown by the caller, in another dialog. */
+  /** Whether to skip `onClose` after success, because the caller replaces the dialog. */
   readonly staysOpen?: boolean;
-  /** While it runs the button waits; its error is shown here. */
+  /** The button is disabled while this runs, and any error appears in the dialog. */
   readonly onConfirm: () => Promise<unknown>;
 }
 
-/** Says in `children` what will happen, and does it when the button is pressed. Closes itself when that is done. */
+/** Asks the user to confirm the action described in `children`, runs it, and closes on success. */
 export function ConfirmDialog(
   { title, action, isDangerous = false, nameToType, staysOpen = false, onConfirm, onClose, children }:
     ConfirmDialogProps,

@@ -1,24 +1,24 @@
-/** Figures as people read them. Pure. */
+/** Formats numbers, sizes, durations and times for display. */
 
 const COUNT = new Intl.NumberFormat("en");
 
-/** `12,345` */
+/** Example: `12,345`. */
 export function formatCount(value: number | bigint): string {
   return COUNT.format(value);
 }
 
-/** `1 row`, `12,345 rows` */
+/** Examples: `1 row`, `12,345 rows`. */
 export function formatNumberOf(value: number, noun: string, plural = `${noun}s`): string {
   return `${formatCount(value)} ${value === 1 ? noun : plural}`;
 }
 
-/** `0`, `0.4`, `12.3`, `4,200`: what changes every second needs no more digits. */
+/** Examples: `0`, `0.4`, `12.3`, `4,200`. Rates change too quickly for more digits to be useful. */
 export function formatRate(value: number): string {
   if (value === 0) return "0";
   return value < 100 ? String(Number(value.toFixed(1))) : formatCount(Math.round(value));
 }
 
-/** `512 B`, `4.0 KiB`, `120 MiB` */
+/** Examples: `512 B`, `4.0 KiB`, `120 MiB`. */
 export function formatBytes(bytes: number): string {
   if (bytes < 1024) return `${Math.round(bytes)} B`;
   let value = bytes;
@@ -35,7 +35,7 @@ const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
-/** `0.4 ms`, `85 ms`, `1.2 s`, `42 s`, `3 min 5 s`, `2 h 10 min`, `30 d` */
+/** Examples: `0.4 ms`, `85 ms`, `1.2 s`, `42 s`, `3 min 5 s`, `2 h 10 min`, `30 d`. */
 export function formatDuration(ms: number): string {
   if (ms < 9.95) return `${Number(ms.toFixed(1))} ms`;
   if (ms < SECOND - 0.5) return `${Math.round(ms)} ms`;
@@ -55,17 +55,17 @@ function inTwo(ms: number, large: number, largeUnit: string, small: number, smal
 
 const pad = (value: number): string => String(value).padStart(2, "0");
 
-/** `14:03:05`, in the time of this computer. */
+/** Formats in local time, such as `14:03:05`. */
 export function formatClock(time: Date): string {
   return [time.getHours(), time.getMinutes(), time.getSeconds()].map(pad).join(":");
 }
 
-/** `2026-11-21 14:03:05`, in the time of this computer. */
+/** Formats in local time, such as `2026-11-21 14:03:05`. */
 export function formatTime(time: Date): string {
   return `${formatDay(time)} ${formatClock(time)}`;
 }
 
-/** `2026-11-21` */
+/** Formats the local date, such as `2026-11-21`. */
 export function formatDay(time: Date): string {
   return [time.getFullYear(), pad(time.getMonth() + 1), pad(time.getDate())].join("-");
 }

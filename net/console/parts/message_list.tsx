@@ -1,7 +1,7 @@
 import { closeMessage, useMessages } from "./messages.ts";
 import "./messages.css";
 
-/** Belongs into the page once. */
+/** Displays notifications. Render it only once per page. */
 export function MessageList() {
   return (
     <ul class="messages" role="log" aria-label="Messages">

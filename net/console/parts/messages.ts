@@ -1,15 +1,15 @@
-/** What the page has to tell, in one place for all views: nothing fails silently. */
+/** The notification list shared by all views. */
 import { useEffect, useState } from "preact/hooks";
 
 export interface Message {
   readonly id: number;
   readonly kind: "error" | "done";
   readonly text: string;
-  /** How often it came in a row. */
+  /** The number of consecutive times that the message occurred. */
   readonly times: number;
 }
 
-/** What went well is read in passing; an error stays until somebody closes it. */
+/** Success messages disappear after this long. Errors stay until the user closes them. */
 const DONE_MS = 6_000;
 const MESSAGES_MAX = 5;
 
@@ -22,7 +22,7 @@ function set(next: readonly Message[]): void {
   for (const listener of listeners) listener(messages);
 }
 
-/** @returns with `text` as the newest one; the same text twice in a row is counted */
+/** Appends a message. A repeat of the last message increments its count instead. */
 export function withMessage(
   before: readonly Message[],
   message: Omit<Message, "times">,
@@ -37,7 +37,7 @@ export function closeMessage(id: number): void {
   set(messages.filter((message) => message.id !== id));
 }
 
-/** Something was done: `Created database shop`. */
+/** Shows a success message, such as `Created database shop`. */
 export function report(text: string): void {
   const id = ++lastId;
   set(withMessage(messages, { id, kind: "done", text }));
@@ -45,9 +45,9 @@ export function report(text: string): void {
 }
 
 /**
- * Something failed. Errors that belong to a field or a statement are better shown there.
- *
- * @param attempt what was tried: `Cannot create database shop`
+ * Shows an error notification. Prefer an inline message if the error concerns a particular field or
+ * statement.
+ * @param attempt the start of the message, such as `Cannot create database shop`
  */
 export function showError(attempt: string, error: unknown): void {
   set(withMessage(messages, { id: ++lastId, kind: "error", text: `${attempt}: ${messageOf(error)}` }));

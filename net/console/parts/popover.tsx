@@ -3,16 +3,16 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import "./popover.css";
 
 interface PopoverProps {
-  /** What the button shows. */
+  /** The button's content. */
   readonly label: ComponentChildren;
-  /** What the panel is called, and the button with it. */
+  /** The panel's accessible name, also used as the button's tooltip. */
   readonly name: string;
   readonly class?: string;
   readonly onOpen?: () => void;
   readonly children: (close: () => void) => ComponentChildren;
 }
 
-/** A button with a panel below it. Escape, and a click elsewhere, close it. */
+/** A button that opens a dropdown panel. Pressing Escape or clicking outside closes the panel. */
 export function Popover({ label, name, class: className = "", onOpen, children }: PopoverProps) {
   const [isOpen, setIsOpen] = useState(false);
   const place = useRef<HTMLDivElement>(null);

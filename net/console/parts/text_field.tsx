@@ -10,7 +10,7 @@ interface TextFieldProps extends
   readonly onChange: (value: string) => void;
 }
 
-/** A label with a field below it. The browser proposes nothing: names of databases are no addresses. */
+/** A labeled text input. Autocomplete is off so that the browser does not suggest personal details for names. */
 export function TextField({ label, value, onChange, ...rest }: TextFieldProps) {
   return (
     <label class="field">

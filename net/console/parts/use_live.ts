@@ -2,10 +2,10 @@ import type { Inputs } from "preact/hooks";
 import { useEffect, useRef } from "preact/hooks";
 import { type Loaded, useLoaded } from "./use_loaded.ts";
 
-/** What changes is seen within a second. */
+/** This interval makes changes appear within a second. */
 const PAUSE_MS = 700;
 
-/** Loads as `useLoaded` does, and again and again as long as somebody can see the page. @param isLive else it is loaded once */
+/** Like `useLoaded`, but keeps polling while the page is visible. @param isLive false to load only once */
 export function useLive<T>(
   load: (signal: AbortSignal) => Promise<T>,
   inputs: Inputs,
@@ -25,7 +25,7 @@ export function useLive<T>(
         reload();
       }
     };
-    // What takes long keeps a node busy half of the time at most.
+    // Wait at least as long as the load took, so that polling keeps the node busy at most half the time.
     const tookMs = performance.now() - beganMs.current;
     const timer = setTimeout(next, Math.max(PAUSE_MS, tookMs));
     return () => {

@@ -1,7 +1,7 @@
 import { type Inputs, useCallback, useEffect, useState } from "preact/hooks";
 
 export interface Loaded<T> {
-  /** The last one that arrived: it stays while the next one is on its way. */
+  /** The most recently loaded value, which is kept while the next one loads. */
   readonly value: T | undefined;
   readonly error: unknown;
   readonly isLoading: boolean;
@@ -9,11 +9,11 @@ export interface Loaded<T> {
 }
 
 interface State<T> extends Pick<Loaded<T>, "value" | "error"> {
-  /** Those that it was loaded for. */
+  /** The inputs for which the value was loaded. */
   readonly inputs: Inputs | undefined;
 }
 
-/** Loads again when an input changes. An answer that nobody waits for any more is dropped, and its statement ended. */
+/** Runs `load` whenever an input changes. A superseded load is aborted and its result is discarded. */
 export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: Inputs): Loaded<T> {
   const [state, setState] = useState<State<T>>({ value: undefined, error: undefined, inputs: undefined });
   const [turn, setTurn] = useState(0);
@@ -27,7 +27,8 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
     return () => abort.abort();
   }, wanted);
   const reload = useCallback(() => setTurn((before) => before + 1), []);
-  // Known at once, so that nobody sees old rows under a new heading, or uses a button that is about to be disabled.
+  // Computed during rendering, so that stale rows never appear as current and buttons are disabled without
+  // delay.
   const isLoading = state.inputs === undefined || wanted.some((input, at) => input !== state.inputs?.[at]);
   return { value: state.value, error: state.error, isLoading, reload };
 }

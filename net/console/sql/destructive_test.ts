@@ -13,7 +13,7 @@ interface Responses {
   readonly declines?: boolean;
 }
 
-/** Records each request and question in `steps`. */
+/** Records each request and confirmation prompt in `steps`. */
 async function stepsOf(sql: string, { guard, dryRun = {}, declines }: Responses, steps: string[] = []) {
   await sendConfirmed(statementsIn(sql), (options) => {
     steps.push(Object.keys(options)[0] ?? "write");

@@ -23,7 +23,7 @@ import { editorStyle } from "./editor_style.ts";
 import { statementAt, statementsIn } from "./script.ts";
 import { SQLITE_DIALECT } from "./sqlite_dialect.ts";
 
-/** Names of columns by table and view. */
+/** Column names by table or view name. */
 export type SqlNames = Readonly<Record<string, readonly string[]>>;
 
 export interface EditorCalls {
@@ -62,7 +62,7 @@ export function editorExtensions({ onChange, onRun }: EditorCalls): Extension {
       ...completionKeymap,
       ...historyKeymap,
       ...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"),
-      // Else it leaves the editor, so that nobody is caught in it who has no mouse.
+      // Without an open completion, Tab leaves the editor, so keyboard users are not trapped.
       { key: "Tab", run: acceptCompletion },
     ]),
     EditorView.updateListener.of((update) => {
@@ -75,11 +75,11 @@ export function completeNames(view: EditorView, names: SqlNames): void {
   view.dispatch({ effects: language.reconfigure(languageFor(names)) });
 }
 
-/** To cut a longer text at each key would be felt. */
+/** Longer scripts are not highlighted, because splitting them on every keystroke would cause lag. */
 const MARKED_MAX = 100_000;
 const mark = Decoration.line({ class: "cm-at-cursor" });
 
-/** Marks the lines of the statement at the cursor, where there are several. */
+/** Highlights the statement at the cursor if the script has more than one. */
 const currentStatement = ViewPlugin.fromClass(
   class {
     decorations: DecorationSet;

@@ -1,11 +1,11 @@
-/** How the editor looks: in the colours of the page, which follow the system. */
+/** The editor's theme, which uses the page's light or dark colors. */
 import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import type { Extension } from "@codemirror/state";
 import { EditorView } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 
 const theme = EditorView.theme({
-  // As high as its text, within limits.
+  // The editor grows with its text, up to a limit.
   "&": { maxHeight: "45dvh", backgroundColor: "var(--ground)", color: "var(--text)" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { overflow: "auto", fontFamily: "var(--mono)", fontSize: "13px", lineHeight: "1.55" },
@@ -26,7 +26,7 @@ const theme = EditorView.theme({
     color: "var(--text)",
     boxShadow: "var(--shadow)",
   },
-  // Low enough to leave the buttons below the editor free.
+  // Keep the list short enough not to cover the buttons below the editor.
   ".cm-tooltip.cm-tooltip-autocomplete > ul": {
     maxHeight: "128px",
     fontFamily: "var(--mono)",
@@ -54,7 +54,7 @@ const colours = HighlightStyle.define([
   { tag: [tags.typeName, tags.standard(tags.name)], color: "var(--accent)" },
 ]);
 
-/** @param nonce of the page, whose security policy takes no other styles */
+/** @param nonce the page's CSP nonce, without which the browser blocks the editor's styles */
 export function editorStyle(nonce: string): Extension {
   return [EditorView.cspNonce.of(nonce), theme, syntaxHighlighting(colours)];
 }

@@ -1,16 +1,16 @@
-/** What ran in this browser, for each database of each cluster. It never leaves the browser. */
+/** The query history, kept per cluster and database. It never leaves the browser. */
 
 export interface HistoryEntry {
   readonly sql: string;
-  /** In milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly atMs: number;
 }
 
 const ENTRIES_MAX = 200;
-/** A browser keeps some MB for all pages of a node. */
+/** Browsers allow only a few megabytes of storage per origin. */
 const CHARACTERS_MAX = 200_000;
 
-/** The newest first. What runs again moves to the top. */
+/** Adds an entry at the front of the history, removing any earlier entry with the same SQL. */
 export function withEntry(history: readonly HistoryEntry[], entry: HistoryEntry): HistoryEntry[] {
   let characters = 0;
   return [entry, ...history.filter(({ sql }) => sql !== entry.sql)].slice(0, ENTRIES_MAX).filter(
@@ -21,7 +21,7 @@ export function withEntry(history: readonly HistoryEntry[], entry: HistoryEntry)
   );
 }
 
-/** One place of the browser's storage, with a value in JSON. */
+/** A JSON value stored under one `localStorage` key. */
 export class Kept<T> {
   constructor(readonly key: string, readonly otherwise: T) {}
 
@@ -34,7 +34,7 @@ export class Kept<T> {
     }
   }
 
-  /** Where the browser keeps nothing, such as in a private window, the page works all the same. */
+  /** Ignores errors, so that the page still works when storage is unavailable, as in a private window. */
   write(value: T): void {
     try {
       localStorage.setItem(this.key, JSON.stringify(value));

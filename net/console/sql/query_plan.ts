@@ -1,14 +1,14 @@
 import type { SqlRowArray } from "../../client/mod.ts";
 
-/** A step of EXPLAIN QUERY PLAN, and those that it needs. */
+/** A step of EXPLAIN QUERY PLAN with its child steps. */
 export interface PlanStep {
   readonly text: string;
-  /** Reads a whole table or index: slow when that is large. */
+  /** Whether the step scans a whole table or index, which can be slow. */
   readonly isScan: boolean;
   readonly steps: readonly PlanStep[];
 }
 
-/** @param rows of EXPLAIN QUERY PLAN: id, parent, unused, detail */
+/** @param rows the output of EXPLAIN QUERY PLAN, with the columns id, parent, notused and detail */
 export function toPlanSteps(rows: readonly SqlRowArray[], parent: unknown = 0n): PlanStep[] {
   return rows.filter((row) => row[1] === parent).map(([id, , , detail]) => ({
     text: String(detail),
@@ -17,7 +17,7 @@ export function toPlanSteps(rows: readonly SqlRowArray[], parent: unknown = 0n):
   }));
 }
 
-/** Whether a result is such a plan, which somebody asked for by hand. */
+/** Whether a result has the columns of EXPLAIN QUERY PLAN. */
 export function isPlan(columns: readonly string[]): boolean {
   return columns.join() === "id,parent,notused,detail";
 }

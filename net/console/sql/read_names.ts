@@ -1,10 +1,10 @@
 import type { ReadRows } from "../data/table_reader.ts";
 import type { SqlNames } from "./editor_extensions.ts";
 
-/** More names help nobody who types. */
+/** Limits the size of the completion list. */
 const NAMES_MAX = 20_000;
 
-/** What the editor completes: the columns of all tables and views. */
+/** Reads the column names of all tables and views for autocompletion. */
 export async function readNames(read: ReadRows): Promise<SqlNames> {
   const rows = await read({
     sql: `SELECT t.name, c.name FROM pragma_table_list t, pragma_table_xinfo(t.name) c

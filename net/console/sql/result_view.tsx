@@ -14,7 +14,7 @@ interface ResultViewProps {
   readonly asOf: AsOf | undefined;
 }
 
-/** What became of one statement. */
+/** Shows the result of one statement. */
 export function ResultView({ outcome, database, asOf }: ResultViewProps) {
   const [isSaving, setIsSaving] = useState(false);
   const { statement, columns, rows, hasMore, note, timeMs } = outcome;

@@ -6,7 +6,7 @@ export type RunWhat = "current" | "all" | "plan";
 interface RunBarProps {
   readonly hasSeveral: boolean;
   readonly onRun: (what: RunWhat) => void;
-  /** Undefined when nothing runs. */
+  /** Undefined when nothing is running. */
   readonly elapsedMs: number | undefined;
   readonly onCancel: () => void;
   readonly children: ComponentChildren;

@@ -12,16 +12,16 @@ export interface StatementOutcome {
   readonly statement: ScriptStatement;
   readonly columns: readonly string[];
   readonly rows: readonly SqlRowArray[];
-  /** Rows beyond `RESULT_ROWS_MAX` were not fetched. */
+  /** Whether the result was truncated at `RESULT_ROWS_MAX` rows. */
   readonly hasMore: boolean;
-  /** What happened, for a statement without rows. */
+  /** A status message for a statement that returns no result set. */
   readonly note: string | undefined;
   readonly timeMs: number | undefined;
 }
 
 export class ScriptError extends Error {
   override readonly name = "ScriptError";
-  /** @param position in the whole text, where that is known */
+  /** @param position the error's offset in the script, if known */
   constructor(message: string, readonly statement: ScriptStatement, readonly position: number | undefined) {
     super(message);
   }
@@ -31,16 +31,16 @@ export interface ScriptOptions {
   readonly database: Database;
   readonly asOf: AsOf | undefined;
   readonly signal: AbortSignal;
-  /** For `last_insert_rowid()` and `changes()` in later statements, also of later runs. */
+  /** Supplies `last_insert_rowid()` and `changes()` to later statements, even across runs. */
   readonly lastWrite: LastWrite;
   readonly confirm: Confirm;
 }
 
-/** Somebody waits for it, and can end it. */
+/** The timeout is generous because the user can cancel the statement. */
 const TIMEOUT_MS = 600_000;
 const EXACT = { rows: "arrays", integers: "bigint", timeoutMs: TIMEOUT_MS } as const;
 
-/** Gives what became of each statement as soon as it is known. Throws ScriptError at the first one that fails. */
+/** Yields each statement's outcome as soon as it is available. Throws `ScriptError` at the first failure. */
 export async function* runScript(
   statements: readonly ScriptStatement[],
   options: ScriptOptions,
@@ -99,13 +99,13 @@ async function runAlone(
       const result = await database.query(capped, [], options);
       return toOutcome(statement, { ...result, changes: 0 }, result.timeMs);
     } catch (error) {
-      // Its own text has the error at its own place.
+      // After a SQL error, run the unwrapped statement so that the error offset matches the user's text.
       if (!isWalraftError(error, "sql_error")) throw toScriptError(error, statement);
     }
   }
   try {
     if (foreignKeys === "off" && statement.kind !== "read" && statement.keyword !== "VACUUM") {
-      // It may be a step of something larger, such as the DROP of a table that is rebuilt.
+      // Skip the foreign key check, because this may be one step of a larger change, such as a table rebuild.
       const batch = await sendConfirmed(
         [statement],
         (checks) => database.batch<SqlRowArray>([text], { ...options, ...checks, foreignKeys: "unchecked" }),

@@ -1,27 +1,27 @@
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 
 export interface ScriptStatement extends StatementText {
-  /** Position of its first character in the whole text. */
+  /** The offset of the statement's first character in the script. */
   readonly start: number;
 }
 
-/** The statements of a text, and where each of them begins. */
+/** Splits a script into statements with their offsets. */
 export function statementsIn(text: string): ScriptStatement[] {
   return Array.from(statementsOf(text), (statement) => {
-    // Behind a statement there are only spaces and its semicolon.
+    // Only whitespace and a semicolon lie between the statement's text and `end`.
     const start = text.lastIndexOf(statement.text, statement.end - statement.text.length);
     return { ...statement, start };
   });
 }
 
-/** Looks at no more than it must: the text may be long, and changes with each key. */
+/** Stops at the second statement, because the script may be long and this runs on every keystroke. */
 export function hasSeveral(text: string): boolean {
   const statements = statementsOf(text);
   statements.next();
   return statements.next().done !== true;
 }
 
-/** The one that the position is in, or else the last one before it, or else the first one. */
+/** Returns the last statement that starts at or before the position, or the first statement if there is none. */
 export function statementAt(
   statements: readonly ScriptStatement[],
   position: number,
@@ -29,7 +29,7 @@ export function statementAt(
   return statements.findLast(({ start }) => start <= position) ?? statements[0];
 }
 
-/** What is to run: the statements that are marked, else the one at the cursor. */
+/** Returns the statements in the selection, or the statement at the cursor if the selection has none. */
 export function selectedStatements(
   text: string,
   { from, to }: { readonly from: number; readonly to: number },

@@ -11,17 +11,17 @@ export interface TextMark {
 interface SqlEditorProps {
   readonly text: string;
   readonly names: SqlNames | undefined;
-  /** Where something is wrong. */
+  /** The error to underline, if any. */
   readonly mark: TextMark | undefined;
   readonly onChange: (text: string) => void;
   readonly onRun: (what: "current" | "all") => void;
-  /** Gives the editor to those who change its text or ask for the cursor. */
+  /** Receives the editor instance, so that the parent can set its text and read its selection. */
   readonly editor: { current: EditorView | null };
 }
 
 export function SqlEditor({ text, names, mark, editor, ...calls }: SqlEditorProps) {
   const place = useRef<HTMLDivElement>(null);
-  // The editor is made once and calls what was given last.
+  // The editor is created only once, so it reads the latest callbacks from a ref.
   const latest = useRef(calls);
   latest.current = calls;
   useEffect(() => {
@@ -49,7 +49,7 @@ export function SqlEditor({ text, names, mark, editor, ...calls }: SqlEditorProp
   return <div class="sql-editor" ref={place} />;
 }
 
-/** Underlines the word at the position, and brings it into sight. */
+/** Underlines the word at the error position and scrolls it into view. */
 function showMark(view: EditorView, mark: TextMark | undefined): void {
   if (mark === undefined) {
     view.dispatch(setDiagnostics(view.state, []));

@@ -16,7 +16,7 @@ import { useKeptTexts } from "./use_saved_scripts.ts";
 import { useScriptRun } from "./use_script_run.ts";
 import "./sql.css";
 
-/** Needs to know which cluster this is: what was typed and what ran is kept for each of its databases. */
+/** Loads the cluster ID first, because drafts and history are stored per cluster and database. */
 export function SqlView(props: ViewProps) {
   const cluster = useLoaded((signal) => props.client.cluster({ signal }), [props.client]);
   if (cluster.value === undefined && cluster.error === undefined) return <p class="quiet">One moment…</p>;

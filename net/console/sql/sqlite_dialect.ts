@@ -1,6 +1,9 @@
 import { SQLDialect } from "@codemirror/lang-sql";
 
-/** https://www.sqlite.org/lang_keywords.html, without what the nodes refuse. */
+/**
+ * The keywords from https://www.sqlite.org/lang_keywords.html, except those of statements that walraft
+ * rejects.
+ */
 const KEYWORDS =
   `abort action add after all alter always analyze and as asc autoincrement before begin between by
 cascade case cast check collate column commit conflict constraint create cross current current_date current_time
@@ -20,7 +23,7 @@ last_insert_rowid last_value lead length ln log lower ltrim max min mod nth_valu
 percent_rank pow printf quote random randomblob rank replace round row_number rtrim sign sqrt strftime string_agg
 substr sum time timediff total trim typeof unhex unicode unixepoch upper zeroblob`;
 
-/** Names are completed in double quotes, as the standard has it. */
+/** Completion quotes identifiers with standard double quotes. */
 export const SQLITE_DIALECT: SQLDialect = SQLDialect.define({
   keywords: KEYWORDS.replace(/\n/g, " "),
   builtin: FUNCTIONS.replace(/\n/g, " "),

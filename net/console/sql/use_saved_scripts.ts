@@ -2,9 +2,8 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { type HistoryEntry, Kept, withEntry } from "./query_history.ts";
 
 /**
- * The text that is being written, and those that ran: they outlive the page.
- *
- * @param place of this database among all that the browser has seen
+ * Persists the current draft and the query history across page loads.
+ * @param place a key that identifies the cluster and database
  */
 export function useKeptTexts(place: string) {
   const draft = useMemo(() => new Kept(`walraft-draft/${place}`, ""), [place]);

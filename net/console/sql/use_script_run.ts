@@ -11,7 +11,7 @@ import type { TextMark } from "./sql_editor.tsx";
 export interface ScriptRun {
   readonly id: number;
   readonly outcomes: readonly StatementOutcome[];
-  /** Statements whose outcomes are left out, because nobody reads so many. */
+  /** The number of outcomes omitted because they exceed `OUTCOMES_MAX`. */
   readonly others: number;
   readonly error: string | undefined;
   readonly mark: TextMark | undefined;
@@ -25,7 +25,7 @@ function withOutcome(run: ScriptRun, outcome: StatementOutcome): ScriptRun {
   return { ...run, outcomes: [...run.outcomes, outcome] };
 }
 
-/** The run that is under way or was the last one. */
+/** Runs scripts and holds the state of the current or most recent run. */
 export function useScriptRun(database: Database, asOf: AsOf | undefined) {
   const [run, setRun] = useState<ScriptRun>({ ...NOTHING, id: 0 });
   const [isRunning, setIsRunning] = useState(false);

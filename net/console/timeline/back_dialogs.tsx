@@ -1,4 +1,4 @@
-/** The two ways back to a moment. */
+/** Dialogs for the two ways to return to an earlier state: rollback and restore. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { AsOf, Database, RollbackTarget } from "../../client/mod.ts";
@@ -18,7 +18,7 @@ export interface DialogWording {
 interface RollbackDialogProps extends DialogWording {
   readonly database: Database;
   readonly target: RollbackTarget;
-  /** The target in words. */
+  /** A description of the target state. */
   readonly becomes: string;
   readonly keepAs: string;
   readonly onDone: (keptAs: string) => void;

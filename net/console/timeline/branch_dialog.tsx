@@ -8,7 +8,7 @@ import { reportCorruption } from "./back_dialogs.tsx";
 
 interface BranchDialogProps {
   readonly database: Database;
-  /** Both undefined: now. */
+  /** `asOf` and `when` are both undefined when branching from the current state. */
   readonly asOf: AsOf | undefined;
   readonly when: string | undefined;
   readonly proposed: string;

@@ -6,16 +6,16 @@ import { isSamePointInTime, type PointInTime } from "./selected_time.ts";
 import type { SummaryProgress } from "./use_summaries.ts";
 
 interface ChangeListProps {
-  /** The newest first. */
+  /** The entries, newest first. */
   readonly entries: readonly TimelineEntry[];
   readonly progress: SummaryProgress;
-  /** Undefined: now. */
+  /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;
   /** True while nothing is selected yet. */
   readonly isSearching: boolean;
   readonly exists: boolean;
   readonly onChoose: (moment: PointInTime | undefined) => void;
-  /** Undefined: the list has the newest changes. */
+  /** Reloads the list. Undefined if it already has the newest changes. */
   readonly onNewest: (() => void) | undefined;
 }
 
@@ -45,7 +45,7 @@ export function ChangeList(
             Now
           </button>
         )}
-        {/* It keeps its room: the list does not move under the pointer when somebody writes. */}
+        {/* This button always takes up space, so that a new write does not shift the list under the pointer. */}
         <button type="button" class="link newest" disabled={onNewest === undefined} onClick={onNewest}>
           Show the newest changes
         </button>

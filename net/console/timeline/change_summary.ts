@@ -1,4 +1,4 @@
-/** Summarizes timeline entries by the rows that they changed. Pure, apart from the comparison that the caller supplies. */
+/** Summarizes timeline entries by the rows that they changed. */
 import type { AsOf, Diff, PastChange } from "../../client/mod.ts";
 import { formatCount } from "../parts/format.ts";
 import { toAsOf } from "./selected_time.ts";
@@ -19,7 +19,7 @@ export interface TimelineEntry {
 
 export type Summaries = ReadonlyMap<string, Summary>;
 
-/** Returns the newest entry first. @param changes the oldest first */
+/** Returns the entries newest first. @param changes sorted oldest first */
 export function toEntries(changes: readonly PastChange[]): TimelineEntry[] {
   return changes.map((change, i) => {
     const before = changes[i - 1];
@@ -75,7 +75,7 @@ export function openingChange(
   return entry === entries[0] || Array.isArray(summaries.get(entry.key)) ? entry.change : undefined;
 }
 
-/** Limits of one pass. The history has about 100 entries for a day of constant writes. */
+/** The request limit for one pass. A day of constant writes produces about 100 history entries. */
 const REQUESTS_MAX = 100;
 /** Bounds how much the node reads, and how much it downloads from the archive. */
 const READ_BYTES_MAX = 512 * 1024 * 1024;

@@ -17,20 +17,20 @@ type Way = keyof typeof TITLES;
 
 interface ComparisonProps {
   readonly database: Database;
-  /** Undefined: it was dropped. */
+  /** Undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
-  /** Undefined: now. */
+  /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;
   readonly before: PastChange | undefined;
 }
 
 interface Sides {
   readonly options: DiffOptions;
-  /** From what to what. */
+  /** A description of the two states being compared. */
   readonly words: string;
 }
 
-/** The chosen moment against the one before it, the present, or another database. */
+/** Compares the selected state with the previous state, the current state or another database. */
 export function Comparison(props: ComparisonProps) {
   const { database, info, moment, before } = props;
   const [tokenRequest, setRequest] = useState<Way>("then");

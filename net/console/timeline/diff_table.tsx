@@ -4,14 +4,14 @@ import { type Cell, CutValue, toCellText } from "../grid/cell.ts";
 import { formatCount, formatNumberOf } from "../parts/format.ts";
 import { showError } from "../parts/messages.ts";
 
-/** Rows that "Show more" leads to, one after the other. Every row is an element of the page. */
+/** The row limits for successive clicks on "Show more". They are low because this table is not virtualized. */
 const LIMITS = [200, 1_000];
 const SIGNS = { added: "+", changed: "~", removed: "−" } as const;
 const CHANGES = ["added", "changed", "removed"] as const;
 
 interface DiffTableProps {
   readonly first: TableDiff;
-  /** Undefined: the table does not differ any more. */
+  /** Reloads the diff with a higher limit. Resolves to undefined if the table no longer differs. */
   readonly load: (limit: number) => Promise<TableDiff | undefined>;
 }
 

@@ -6,13 +6,13 @@ import { useLoaded } from "../parts/use_loaded.ts";
 import { DiffTable } from "./diff_table.tsx";
 import "./diff.css";
 
-/** Of tables, and of entries of the schema: more would slow the page down. */
+/** The maximum number of tables, and of schema changes, to display. More would slow the page down. */
 const SHOWN_MAX = 50;
 const LINE_CLASSES = { " ": undefined, "-": "removed", "+": "added" } as const;
 
 interface DiffViewProps {
   readonly database: Database;
-  /** They stay the same: other ones get another view. */
+  /** The options must not change. To compare other states, render the view with a new key. */
   readonly options: DiffOptions;
 }
 

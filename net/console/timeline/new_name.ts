@@ -2,10 +2,13 @@ import type { Me } from "../../client/mod.ts";
 import { formatTime } from "../parts/format.ts";
 import { hasRight } from "../session.ts";
 
-/** Of the name of a database. */
+/** The maximum length of a database name. */
 const LENGTH_MAX = 64;
 
-/** A name for a further database that the token may create, such as `shop-undone-20261220-101500`; undefined: it may create none. */
+/**
+ * Proposes a database name that the token can create, such as `shop-undone-20261220-101500`. Returns
+ * undefined if there is none.
+ */
 export function proposeName(me: Me, database: string, word: string, time: Date): string | undefined {
   const ending = `${word}-${formatTime(time).replace(/[-:]/g, "").replace(" ", "-")}`;
   const tokenRequest = (space: number): string =>

@@ -14,14 +14,14 @@ import { RollbackEffects } from "./rollback_effects.tsx";
 interface PointInTimePanelProps
   extends Pick<ViewProps, "me" | "onDatabasesChanged" | "onPointInTimeChanged"> {
   readonly database: Database;
-  /** Undefined: it was dropped. */
+  /** Undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
-  /** Undefined: now. */
+  /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;
   readonly before: PastChange | undefined;
   /** True until the view has found the change to open on. */
   readonly isSearching: boolean;
-  /** Another database has the name now. */
+  /** Called after a rollback or restore has replaced the database. */
   readonly onReplaced: () => void;
 }
 
@@ -153,7 +153,7 @@ function Actions(
 ) {
   const index = moment?.index;
   const isPresent = info !== undefined && (moment === undefined || (index ?? 0) >= info.index);
-  // Queries read the log only.
+  // Point-in-time queries can read from the Raft log, but not from the archive.
   const isInLog = index !== undefined && index >= (info?.historyIndex ?? Infinity);
   const isOfUser = name !== SETTINGS_DATABASE;
   const mayReturn = isOfUser && moment !== undefined && hasRight(me, "schema", name);

@@ -1,9 +1,12 @@
-/** A moment of the timeline. The address has all of it, because the list takes changes together as they get older. Pure. */
+/**
+ * A point on the timeline. The URL holds both its time and its index, because the list merges changes as they
+ * age.
+ */
 import type { AsOf, PastChange } from "../../client/mod.ts";
 
 export type PointInTime = Pick<PastChange, "time" | "index">;
 
-/** Several changes may have one time, but an index is one state. */
+/** Prefers the log index, because several changes can share a timestamp. */
 export function toAsOf({ time, index }: PointInTime): AsOf {
   return index ?? time;
 }
@@ -12,7 +15,7 @@ export function isSamePointInTime(a: PointInTime | undefined, b: PointInTime | u
   return a?.index === b?.index && (a?.index !== undefined || a?.time.getTime() === b?.time.getTime());
 }
 
-/** @param moment undefined: now */
+/** Encodes a point in time as URL segments. Undefined stands for the present. */
 export function toRest(pointInTime: PointInTime | undefined): string[] {
   if (pointInTime === undefined) return ["now"];
   return [
@@ -21,7 +24,10 @@ export function toRest(pointInTime: PointInTime | undefined): string[] {
   ];
 }
 
-/** Undefined: now. @param otherwise where the address names no moment */
+/**
+ * Decodes URL segments, returning undefined for the present. @param otherwise the result if the URL has no
+ * valid time
+ */
 export function fromRest(
   [text = "", index = ""]: readonly string[],
   otherwise: PointInTime | undefined,
@@ -33,7 +39,7 @@ export function fromRest(
     : { time, index: /^\d{1,15}$/.test(index) ? Number(index) : undefined };
 }
 
-/** The last change before a moment. @param changes the oldest first */
+/** Returns the last change before a point in time. @param changes sorted oldest first */
 export function changeBefore(
   changes: readonly PastChange[],
   pointInTime: PointInTime,

@@ -12,7 +12,7 @@ import { PointInTimePanel } from "./point_in_time_panel.tsx";
 import { useSummaries } from "./use_summaries.ts";
 import "./timeline.css";
 
-/** When a database has changed, beside one moment of it. */
+/** Shows a database's change history next to the details of the selected change. */
 export function TimelineView(props: ViewProps) {
   const { database, me } = props;
   if (database === undefined) return <p class="quiet">There is no database yet.</p>;
@@ -24,7 +24,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   const { client, name } = props;
   const database = useMemo(() => client.database(name), [client, name]);
   const [until, setUntil] = useState<string>();
-  // Null: it was dropped, and only the archive has it.
+  // Resolves to null if the database was dropped and exists only in the archive.
   const describe = (signal: AbortSignal): Promise<DatabaseInfo | null> =>
     client.describeDatabase(name, { signal })
       .catch((error) => isWalraftError(error, "database_not_found") ? null : Promise.reject(error));
@@ -37,7 +37,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   const entries = useMemo(() => toEntries(changes), [history.value]);
   const progress = useSummaries(database, entries, seen?.bytes);
   const { rest } = usePlace();
-  // A dropped database has no present to open on.
+  // A dropped database has no current state, so open on its last change.
   const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
   const moment = fromRest(rest, opening);
   const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));

@@ -65,7 +65,7 @@ async function call(page: ConsolePage, input: string, button = "Call"): Promise<
 }
 
 Deno.test({
-  name: "the console shows how to begin, and calls what two lines have deployed",
+  name: "the console's example commands deploy a procedure that it can then call",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN]);
@@ -107,7 +107,7 @@ Deno.test({
     const page = await browser.open(`${url}/console/#/code/shop`);
     await enter(page, TOKEN);
 
-    await test.step("a dry run says what would change", async () => {
+    await test.step("a dry run reports what would change", async () => {
       await page.see(/check\s+Runs every 1 h, next at/);
       await page.click("Call shop.buy");
       await call(page, "{item: 7}");
@@ -117,7 +117,7 @@ Deno.test({
       equal(await stock(), 1);
     });
 
-    await test.step("texts with markup are shown as they are, and large integers are exact", async () => {
+    await test.step("markup is escaped and large integers are exact", async () => {
       await call(page, `{"item": 7}`);
       await page.see(`"note": "<img src=x>"`);
       await page.see(`"int64": "9007199254740993"`);
@@ -125,7 +125,7 @@ Deno.test({
       equal(await stock(), 0);
     });
 
-    await test.step("an error names the line of the author's file", async () => {
+    await test.step("an error shows the line in the source file", async () => {
       await call(page, `{"item": 7}`);
       await page.see("Sold <b>out</b>");
       await page.see(/at buy \(shop\.ts:6:\d+\)/);
@@ -133,7 +133,7 @@ Deno.test({
       await page.page.keyboard.press("Escape");
     });
 
-    await test.step("a token sees the buttons that it may use", async () => {
+    await test.step("only buttons that the token can use are shown", async () => {
       await database.jobs.add("mail", null, { retries: 0 });
       for await (const job of database.jobs("mail")) {
         await job.fail("no server");
@@ -171,7 +171,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the console shows jobs as they come, and what to do with those that have failed",
+  name: "the console shows jobs live and manages failed jobs",
   ignore: !hasBrowser,
   fn: async (test) => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
@@ -188,7 +188,7 @@ Deno.test({
     const page = await browser.open(`${url}/console/#/code/shop`);
     await page.see(/mail\.receipt\s+1\s+0\s+0/);
 
-    await test.step("a failed one is tried again, or removed", async () => {
+    await test.step("a failed job can be retried or removed", async () => {
       await failAll("mail.*", 1);
       await page.see(/mail\.receipt\s+0\s+0\s+1/);
       await page.see("no <b>server</b>");
@@ -203,7 +203,7 @@ Deno.test({
       deepEqual(await jobs.list(), []);
     });
 
-    await test.step("nothing is asked while nobody can see the page", async () => {
+    await test.step("jobs are not polled while the page is hidden", async () => {
       const asked = { jobs: 0, cluster: 0 };
       await page.page.evaluate(
         `Object.defineProperty(document, "hidden", { value: true, configurable: true })`,
@@ -222,7 +222,7 @@ Deno.test({
       await page.see(/sms\s+1\s+0\s+0/);
     });
 
-    await test.step("many are shown in parts, and changed at once", async () => {
+    await test.step("long lists expand on request, and bulk actions apply to all failed jobs", async () => {
       await jobs.add(Array.from({ length: 1_000 }, (_, i) => ({ name: `import.${i % 40}`, data: i })));
       await page.see("Show 31 more names");
       await failAll("import.*", 25);

@@ -38,7 +38,7 @@ async function readSaved(path: string): Promise<string> {
 }
 
 Deno.test({
-  name: "the console shows and changes the rows of a table",
+  name: "the console displays and edits table rows",
   ignore: !hasBrowser,
   fn: async (test) => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
@@ -56,7 +56,7 @@ Deno.test({
     const ageOf = async (id: number) =>
       (await database.first("SELECT age FROM person WHERE id = ?", [id]))?.age;
 
-    await test.step("pages, sorting and filters, which the address keeps", async () => {
+    await test.step("rows can be paged, sorted and filtered, and the URL tracks the sort and filters", async () => {
       await page.click("person");
       await page.see("Rows 1 to 100 of 250");
       await page.click("Last page");
@@ -77,7 +77,7 @@ Deno.test({
       await page.see("Rows 1 to 13 of 13");
     });
 
-    await test.step("a value is changed in place, by keys", async () => {
+    await test.step("a value can be edited in place with the keyboard", async () => {
       await openCell(page, "person 125");
       await page.fill("name", "Ada");
       await page.page.keyboard.press("Enter");
@@ -86,7 +86,7 @@ Deno.test({
       equal((await database.first("SELECT name FROM person WHERE id = 125"))?.name, "Ada");
     });
 
-    await test.step("NULL and an empty text are two values", async () => {
+    await test.step("NULL and the empty string are distinct", async () => {
       await database.execute("CREATE TABLE note (id INTEGER PRIMARY KEY, text TEXT)");
       await database.execute("INSERT INTO note VALUES (1, NULL)");
       const other = await browser.open(`${url}/console/#/data/shop/note`);
@@ -155,7 +155,7 @@ Deno.test({
       deepEqual(other.faults, []);
     });
 
-    await test.step("a value that breaks a rule is refused where it was typed", async () => {
+    await test.step("a constraint violation is shown next to the field", async () => {
       await openCell(page, "person 124");
       await page.fill("name", "Ada");
       await page.click("Save");
@@ -164,7 +164,7 @@ Deno.test({
       await page.miss("Save");
     });
 
-    await test.step("a row that somebody else has changed is not overwritten unseen", async () => {
+    await test.step("a concurrent change is not silently overwritten", async () => {
       await page.click("person 122", `${GRID} tbody`);
       await page.page.keyboard.press("ArrowRight");
       await database.execute("UPDATE person SET age = 77 WHERE id = 122");
@@ -193,7 +193,7 @@ Deno.test({
       await page.see("Rows 1 to 12 of 12");
     });
 
-    await test.step("what fits the filters becomes a file", async () => {
+    await test.step("filtered rows can be exported", async () => {
       const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });
       try {
         const session = await page.page.createCDPSession();
@@ -209,7 +209,7 @@ Deno.test({
       }
     });
 
-    await test.step("a file becomes a table, and a row leads to the one that it refers to", async () => {
+    await test.step("a file can be imported, and a foreign key links to the referenced row", async () => {
       const file = await Deno.makeTempFile({ suffix: " visits 2024.csv" });
       try {
         await Deno.writeTextFile(file, "day;person\n31.12.2024;122\n01.01.2025;121\n");
@@ -236,7 +236,7 @@ Deno.test({
       await page.see("Rows 1 to 1 of 1");
     });
 
-    await test.step("letters that a file shows wrongly are corrected before its rows are written", async () => {
+    await test.step("a file's encoding can be corrected before the import", async () => {
       const file = await Deno.makeTempFile({ suffix: ".csv" });
       try {
         const bytes = Array.from("name;count\nPlze\xf2;1\n", (letter) => letter.charCodeAt(0));
@@ -256,7 +256,7 @@ Deno.test({
       }
     });
 
-    await test.step("names and texts are shown as they are", async () => {
+    await test.step("markup and quotes in names and values are shown literally", async () => {
       await showAllTables(page);
       await page.click(`or"der; 'x`);
       await page.see("<b>it's</b>");

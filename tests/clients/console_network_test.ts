@@ -39,7 +39,7 @@ const FOLLOW = (url: string) => {
 };
 
 Deno.test({
-  name: "the console's page calls, uploads and downloads at the other members, and nowhere else",
+  name: "the console can call, upload to and download from other nodes, but no other origin",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await ProcessCluster.start(3, ["--exit-with-parent", "--token", TOKEN]);
@@ -85,7 +85,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "a page that was opened before the other members joined may call them, too",
+  name: "the console can reach nodes that joined after it was opened",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);

@@ -38,7 +38,7 @@ Deno.test({
     await using browser = await ConsoleBrowser.start();
     const page = await browser.open(`${url}/console/#/sql/shop`);
 
-    await test.step("a script with a transaction, and results below each other", async () => {
+    await test.step("a script with a transaction shows each result", async () => {
       await write(
         page,
         `BEGIN; INSERT INTO item VALUES (1, 'it''s; one'), (2, 'two'); SELECT count(*) AS "so many" FROM item; COMMIT;
@@ -51,20 +51,20 @@ Deno.test({
       equal((await database.first("SELECT name FROM item"))?.name, "it's; one");
     });
 
-    await test.step("the statement at the cursor, by keys", async () => {
+    await test.step("Ctrl-Enter runs the statement at the cursor", async () => {
       await write(page, "SELECT 'first' AS a;\nSELECT 'sec' || 'ond' AS b");
       await pressWithControl(page, "Enter");
       await page.see("second");
       await page.miss(/^first$/m);
     });
 
-    await test.step("a statement that asks what the one before has inserted", async () => {
+    await test.step("last_insert_rowid() sees the previous statement's insert", async () => {
       await write(page, "INSERT INTO item (id) VALUES (77);\nSELECT last_insert_rowid() + 1000");
       await page.click("Run all");
       await page.see("1077");
     });
 
-    await test.step("an error is marked where it is", async () => {
+    await test.step("an error is underlined at its position", async () => {
       await write(page, "SELECT 'ä';\nSELECT nme FROM item");
       await page.click("Run all");
       await page.see("no such column: nme");
@@ -81,7 +81,7 @@ Deno.test({
       await page.see("the first 1,000 rows");
     });
 
-    await test.step("a long statement is cancelled, and ends on the node", async () => {
+    await test.step("canceling a long statement stops it on the node", async () => {
       await write(
         page,
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n",
@@ -133,7 +133,7 @@ Deno.test({
       equal(await count(), 0);
     });
 
-    await test.step("a plan, and what ran before, also after the page was closed", async () => {
+    await test.step("the plan is shown, and the draft and history survive a reload", async () => {
       await write(page, "SELECT * FROM item WHERE name = 'two'");
       await page.click("Plan");
       await page.see("SCAN item");
@@ -148,7 +148,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "a new cluster takes the console's first statement or file, and the page shows what came of it",
+  name: "the first statement on an empty cluster creates a database and keeps its result on screen",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);

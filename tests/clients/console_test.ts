@@ -33,7 +33,7 @@ async function leaderOf(cluster: ProcessCluster): Promise<NodeProcess> {
 const leads = (id: number) => new RegExp(`Node ${id}\\s+\\S+\\s+Leads`);
 
 Deno.test({
-  name: "the console shows how a leader dies, another one follows, and it comes back",
+  name: "the console shows a leader failure, the election and the old leader's return",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await startCluster();
@@ -82,7 +82,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the console gives a customer a token, who sees one database and nothing else",
+  name: "a token created in the console sees only the database that it was granted",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await startCluster();
@@ -129,7 +129,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the console shows and downloads a database as it was, and replaces one when its name is typed",
+  name: "the console downloads an earlier state and replaces a database after confirmation",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await startCluster();

@@ -15,7 +15,7 @@ async function change(database: Database, sql: string): Promise<void> {
 }
 
 Deno.test({
-  name: "the console shows when and how a database has changed, branches it, and takes it back",
+  name: "the timeline shows changes, creates branches and rolls back",
   ignore: !hasBrowser,
   fn: async (test) => {
     const archive = await Deno.makeTempDir({ prefix: "walraft-console-" });
@@ -46,7 +46,7 @@ Deno.test({
     /** A URL still identifies its state after the list has merged changes. */
     let beforeDelete = "";
 
-    await test.step("each change has its rows, as text", async () => {
+    await test.step("each change shows its rows, with markup escaped", async () => {
       await page.see("Browse the rows");
       // Pin the end time, because the live list merges these changes as they age.
       await eventually("that time", () => Promise.resolve(Date.now() > endMs));
@@ -68,7 +68,7 @@ Deno.test({
       await page.see("No differences");
     });
 
-    await test.step("a token sees no button that would be refused", async () => {
+    await test.step("actions that the token cannot perform are hidden", async () => {
       const reader = await openWith({ database: "shop", right: "read" });
       await reader.see("Browse the rows");
       await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
@@ -82,7 +82,7 @@ Deno.test({
       await (await openWith({ database: "blog", right: "read" })).see("may not see the past of shop");
     });
 
-    await test.step("a branch has the chosen moment, and can be compared", async () => {
+    await test.step("a branch has the selected state and can be compared", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
       await page.see("Keep this, undo later changes…");
       await page.click("Branch…");
@@ -97,7 +97,7 @@ Deno.test({
       await page.see("28 added");
     });
 
-    await test.step("a rollback keeps what it undoes, and is undone itself", async () => {
+    await test.step("a rollback keeps the previous state and can be undone", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
       await page.click("Keep this, undo later changes…");
       await page.fill("Keep the present state as", "mistake", "dialog");
@@ -110,7 +110,7 @@ Deno.test({
       equal(await count(), 2);
     });
 
-    await test.step("a token that may make no second database restores, once it has typed the name", async () => {
+    await test.step("a token that cannot create databases restores in place after confirmation", async () => {
       const owner = await openWith({ database: "shop", right: "schema" });
       await owner.see("Changes before");
       await owner.page.evaluate(`location.hash = "${beforeDelete}"`);
@@ -123,7 +123,7 @@ Deno.test({
       deepEqual(owner.faults, []);
     });
 
-    await test.step("a database that was dropped comes back from the archive", async () => {
+    await test.step("a dropped database can be restored from the archive", async () => {
       await client.dropDatabase("try");
       const dropped = await open(TOKEN, "try");
       await dropped.see("This database was dropped");
@@ -133,7 +133,7 @@ Deno.test({
       equal(await count("try"), 30);
     });
 
-    await test.step("the cluster's page says how far the archive is, and when it cannot be written", async () => {
+    await test.step("the Cluster view shows archive lag and upload failures", async () => {
       await page.click("Cluster");
       await page.see(/Changes\s+all archived/);
       // A file blocks the path of the new database's archive directory.

@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { LIMIT_NAMES, toChange, toField, wordLimit } from "./quota_text.ts";
 
-Deno.test("toField() and toChange() are each other's opposite", () => {
+Deno.test("toChange() is the inverse of toField()", () => {
   const quota = { sizeBytes: 1.5 * 2 ** 20, writesPerSecond: 0, executorPercent: null };
   const fields = {
     sizeBytes: toField("sizeBytes", quota.sizeBytes),
@@ -12,7 +12,7 @@ Deno.test("toField() and toChange() are each other's opposite", () => {
   deepEqual(toChange(fields), quota);
 });
 
-Deno.test("wordLimit() says what holds", () => {
+Deno.test("formatLimit() shows the effective limit", () => {
   const all = { sizeBytes: 2 ** 30, writesPerSecond: 100, executorPercent: 25 };
   deepEqual(LIMIT_NAMES.map((limit) => wordLimit(limit, null, all[limit])), [
     "1.0 GiB",

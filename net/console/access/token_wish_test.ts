@@ -9,7 +9,7 @@ const form: TokenForm = {
   note: " Anna ",
 };
 
-Deno.test("toTokenRequest() grants the same right in each database that is named", () => {
+Deno.test("toTokenRequest() grants the same permission on each listed database", () => {
   deepEqual(toTokenRequest(form), {
     role: "client",
     note: "Anna",
@@ -23,7 +23,7 @@ Deno.test("toTokenRequest() grants the same right in each database that is named
   });
 });
 
-Deno.test("describePermissions() says what a token may do", () => {
+Deno.test("describePermissions() groups databases by permission", () => {
   equal(describePermissions({ role: "admin", grants: [] }), "everything");
   const grants = [
     { database: "shop", right: "write" },

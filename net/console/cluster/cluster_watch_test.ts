@@ -31,7 +31,7 @@ function watchOn(nodes: Nodes) {
   return { watch, asked, nodes };
 }
 
-Deno.test("ClusterWatch goes on at the other nodes when the one that served the page dies, and comes back", async () => {
+Deno.test("ClusterWatch fails over when the node that served the page dies, and recovers when it returns", async () => {
   const all = { 4001: said(1, { leader: 1 }), 4002: said(2, { leader: 1 }), 4003: said(3, { leader: 1 }) };
   const nodes: Nodes = { ...all };
   const { watch, asked } = watchOn(nodes);
@@ -59,7 +59,7 @@ Deno.test("ClusterWatch goes on at the other nodes when the one that served the 
   deepEqual([watch.current.connection, watch.current.isServedByLost], ["connected", false]);
 });
 
-Deno.test("ClusterWatch tells when the token does not do", async () => {
+Deno.test("ClusterWatch reports a rejected token", async () => {
   const { watch } = watchOn({ 4001: rejected("unauthorized") });
   let changes = 0;
   watch.listen(() => changes++);
@@ -67,7 +67,7 @@ Deno.test("ClusterWatch tells when the token does not do", async () => {
   deepEqual([watch.current.connection, watch.current.refusal?.code, changes], ["refused", "unauthorized", 1]);
 });
 
-Deno.test("ClusterWatch does not wait for a node that says nothing, and asks it once only", async () => {
+Deno.test("ClusterWatch neither waits for a frozen node nor sends it a second request", async () => {
   const { watch, asked, nodes } = watchOn({
     4001: said(1, { leader: 1 }),
     4002: said(2, { leader: 1 }),
@@ -83,7 +83,7 @@ Deno.test("ClusterWatch does not wait for a node that says nothing, and asks it 
   equal(asked.filter((url) => url.endsWith(":4003")).length, 2);
 });
 
-Deno.test("ClusterWatch finds the frozen leader for whose answer the followers wait", async () => {
+Deno.test("ClusterWatch detects a frozen leader that blocks its followers", async () => {
   const { watch, nodes } = watchOn({
     4001: said(1, { leader: 1 }),
     4002: said(2, { leader: 1 }),
@@ -98,7 +98,7 @@ Deno.test("ClusterWatch finds the frozen leader for whose answer the followers w
   deepEqual(picture?.members.map(({ state }) => state), ["silent", "follows", "follows"]);
 });
 
-Deno.test("ClusterWatch.detour() leads past addresses that only other nodes reach", async () => {
+Deno.test("ClusterWatch.detour() avoids addresses that only other nodes can reach", async () => {
   const { watch } = watchOn({ 4001: said(1, { leader: 2, term: 2 }) });
   await watch.look();
   await watch.look();

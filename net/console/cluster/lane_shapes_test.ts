@@ -11,7 +11,7 @@ const samples: readonly Sample[] = [
 ];
 const size = { width: 400, height: 10, nowMs: 4_000, spanMs: 4_000, top: 100 };
 
-Deno.test("laneShapes() makes one shape for each state, with a column for what came", () => {
+Deno.test("laneShapes() returns one shape per state, with bars for received entries", () => {
   deepEqual(laneShapes(samples, size), [
     { state: "follows", x: 0, width: 100, columns: "M0 10V0H100V10Z" },
     { state: "leads", x: 100, width: 100, columns: "M100 10V5H200V10Z" },
@@ -20,7 +20,7 @@ Deno.test("laneShapes() makes one shape for each state, with a column for what c
   ]);
 });
 
-Deno.test("laneShapes() cuts what is too old, and topRate() leaves out what a node catches up with", () => {
+Deno.test("laneShapes() drops old samples, and topRate() ignores catch-up traffic", () => {
   deepEqual(laneShapes(samples, { ...size, spanMs: 2_000 }).map(({ x, width }) => [x, width]), [[0, 200], [
     200,
     200,

@@ -4,7 +4,7 @@ import { type ClusterPicture, type Reply, summaryOf, toPicture } from "./picture
 
 const states = ({ members }: ClusterPicture): string[] => members.map(({ state }) => state);
 
-Deno.test("toPicture() believes that a node is dead when it refuses connections, before its followers notice", () => {
+Deno.test("toPicture() treats a leader that refuses connections as down before its followers notice", () => {
   const follower = { leader: 3 };
   const picture = pictureOf(said(1, follower), said(2, follower), "gone");
   deepEqual(states(picture), ["follows", "follows", "silent"]);
@@ -18,7 +18,7 @@ Deno.test("summaryOf() reports an election only when the nodes know no leader", 
   deepEqual([titleWith(3), titleWith(undefined)], ["No response from the leader", "Choosing a new leader"]);
 });
 
-Deno.test("toPicture() believes the leader about nodes that this browser does not reach", () => {
+Deno.test("toPicture() trusts the leader about nodes that this browser cannot reach", () => {
   const leader = said(1, { leader: 1, silence: { 3: 5_000 } });
   deepEqual(states(pictureOf(leader, "hidden", "hidden")), ["leads", "follows", "silent"]);
   deepEqual(states(pictureOf(leader, "late", said(3, { leader: undefined }))), [
@@ -28,12 +28,12 @@ Deno.test("toPicture() believes the leader about nodes that this browser does no
   ]);
 });
 
-Deno.test("toPicture() takes the word of the leader, not of a follower, about who is silent", () => {
+Deno.test("toPicture() trusts the leader over a follower about which nodes are unreachable", () => {
   const leader = said(2, { leader: 2, silence: { 3: 5_000 } });
   deepEqual(states(pictureOf(said(1, { leader: 2 }), leader, "hidden")), ["follows", "leads", "silent"]);
 });
 
-Deno.test("toPicture() takes the word of the newest term, and remembers how far a silent node was", () => {
+Deno.test("toPicture() uses the highest term and remembers an unreachable node's log index", () => {
   const picture = pictureOf(said(1, { leader: 1 }), said(2, { leader: 2, term: 3, tip: 5_000 }), "gone");
   deepEqual(states(picture), ["catches_up", "leads", "silent"]);
   deepEqual(picture.members.map(({ behind }) => behind), [4_900, 0, 0]);
@@ -45,14 +45,14 @@ Deno.test("toPicture() takes the word of the newest term, and remembers how far 
   equal(toPicture(new Map([[1, "gone" as const]]), new Map()), undefined);
 });
 
-Deno.test("toPicture() does not take a silent node for one that works because a new leader has just begun to count", () => {
+Deno.test("toPicture() keeps a node unreachable when a new leader has just reset its contact times", () => {
   const replies = new Map<number, Reply>([[1, said(1, { leader: 1, term: 3 })], [3, "late"]]);
   const stateAfter = (state: "silent" | "follows") =>
     toPicture(replies, new Map([[3, { state, index: 90 }]]))?.members[2]?.state;
   deepEqual([stateAfter("silent"), stateAfter("follows")], ["silent", "follows"]);
 });
 
-Deno.test("summaryOf() says what may still fail", () => {
+Deno.test("summaryOf() reports how many more nodes can fail", () => {
   const five = said(1, { leader: 1, size: 5 });
   const summaries = [
     pictureOf(said(1, { leader: 1 }), "late", "late"),

@@ -11,7 +11,7 @@ function report(pictures: readonly ClusterPicture[]): Story {
   );
 }
 
-Deno.test("extendStory() tells how a leader dies, another one follows, and it comes back", () => {
+Deno.test("extendStory() reports a leader failure, the election and the old leader's return", () => {
   const old = { leader: 3 };
   const next = { leader: 1, term: 3, tip: 900 };
   const story = report([
@@ -31,7 +31,7 @@ Deno.test("extendStory() tells how a leader dies, another one follows, and it co
   equal(story.downSince.size, 0);
 });
 
-Deno.test("extendStory() says nothing of what was so when the page was opened, and tells a handover", () => {
+Deno.test("extendStory() reports a leadership transfer, but not the initial state", () => {
   const story = report([
     pictureOf(said(1, { leader: 1 }), said(2, { leader: 1 }), "gone"),
     pictureOf(said(1, { leader: 2, term: 3 }), said(2, { leader: 2, term: 3 }), "gone"),

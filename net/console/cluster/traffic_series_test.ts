@@ -11,7 +11,7 @@ function trafficOf(...members: MemberTraffic[]): Traffic {
   return { stepMs: 5_000, members, databases: [], silentMembers: [] };
 }
 
-Deno.test("toSeries() adds rates of the same time, and weighs latencies by them", () => {
+Deno.test("toSeries() sums rates per step and weights latencies by rate", () => {
   const memory = remember(
     new Map(),
     trafficOf(
@@ -26,7 +26,7 @@ Deno.test("toSeries() adds rates of the same time, and weighs latencies by them"
   deepEqual(toSeries(new Map(), 5_000).times, []);
 });
 
-Deno.test("remember() keeps what a node did before it died, for as long as others remember", () => {
+Deno.test("remember() keeps a dead node's traffic until it expires", () => {
   const point = (rate: number) => ({ rates: [rate], medianMs: [1], p99Ms: [1] });
   const before = remember(new Map(), trafficOf(member(1, 5_000, point(7)), member(2, 5_000, point(1))));
   const after = remember(before, trafficOf(member(2, 15_000, point(2))));

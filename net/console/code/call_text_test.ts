@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, throws } from "node:assert/strict";
 import { readInput, showValue, wordChanges } from "./call_text.ts";
 
-Deno.test("readInput() keeps what JSON cannot say, and showValue() writes it the same way", () => {
+Deno.test("readInput() and showValue() round-trip values that plain JSON cannot represent", () => {
   equal(readInput(" \n"), undefined);
   const large = 9_007_199_254_740_993n;
   deepEqual(readInput(`{"id": ${large}, "same": {"int64": "${large}"}, "share": 1e300}`), {
@@ -19,11 +19,11 @@ Deno.test("readInput() keeps what JSON cannot say, and showValue() writes it the
   throws(() => readInput("{item: 7}"), /The input is no JSON, such as \{"item": 7\}: /);
 });
 
-Deno.test("showValue() cuts what a browser could not show", () => {
+Deno.test("showValue() truncates very long values", () => {
   match(showValue("x".repeat(200_008)), /x\n… and 10 more characters$/);
 });
 
-Deno.test("wordChanges() says what a dry run would change", () => {
+Deno.test("describeChanges() summarizes a dry run", () => {
   const item = { table: "item", added: 2_000, changed: 1, removed: 0 };
   equal(
     wordChanges([item, { ...item, table: "log", changed: 0 }]),

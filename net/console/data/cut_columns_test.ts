@@ -12,14 +12,14 @@ function read(expression: string, encoding = "UTF-8"): Cell {
   return fromCutColumn(row.v);
 }
 
-Deno.test("cutColumn() leaves short values as they are", () => {
+Deno.test("cutColumn() leaves short values unchanged", () => {
   equal(read("'ä'"), "ä");
   equal(read("7"), 7);
   equal(read("NULL"), null);
   deepEqual(read("zeroblob(64)"), new Uint8Array(64));
 });
 
-Deno.test("cutColumn() gives the beginning and the size of long values, whatever is in them", () => {
+Deno.test("cutColumn() returns the prefix and size of long values in every encoding", () => {
   for (const encoding of ["UTF-8", "UTF-16le", "UTF-16be"]) {
     const text = read("'ä' || format('%.*c', 5000, 'x')", encoding);
     ok(text instanceof CutValue);

@@ -37,7 +37,7 @@ function idsOf(column: string, operator: FilterOperator, text = ""): unknown[] {
   return db.prepare(`SELECT id FROM x WHERE ${sql} ORDER BY id`).all(...values).map(({ id }) => id);
 }
 
-Deno.test("filterConditions() compares numbers in columns of numbers, and texts in columns of texts", () => {
+Deno.test("filterConditions() compares values according to the column's affinity", () => {
   deepEqual(idsOf("n", "equals", "5"), [1]);
   deepEqual(idsOf("n", "greater", "6"), [2, 4], "10 is greater than 6");
   deepEqual(idsOf("t", "greater", "49"), [1, 3, 4], "as texts, 10 is less than 49");
@@ -46,7 +46,7 @@ Deno.test("filterConditions() compares numbers in columns of numbers, and texts 
   deepEqual(idsOf("any", "greater", "6.5"), [2, 3, 4]);
 });
 
-Deno.test("filterConditions() takes what is typed as a value, whatever it looks like", () => {
+Deno.test("filterConditions() treats quotes and wildcards literally", () => {
   deepEqual(idsOf("t", "equals", "it's"), [4]);
   deepEqual(idsOf("t", "contains", "%"), [3]);
   deepEqual(idsOf("t", "contains", "0%_\\"), [3]);
@@ -54,7 +54,7 @@ Deno.test("filterConditions() takes what is typed as a value, whatever it looks 
   deepEqual(idsOf("t", "equals", "1' OR 1=1 --"), []);
 });
 
-Deno.test("filterConditions() finds what is NULL, and counts it among what is different", () => {
+Deno.test("filterConditions() matches NULL and includes it in not-equal results", () => {
   deepEqual(idsOf("n", "null"), [3]);
   deepEqual(idsOf("n", "value"), [1, 2, 4]);
   deepEqual(idsOf("n", "not", "5"), [2, 3, 4]);

@@ -38,7 +38,7 @@ function walk(table: string, order: RowOrder, direction: PageRequest["direction"
   }
 }
 
-Deno.test("pageStatements() leads through every row once, in order and back", () => {
+Deno.test("pageStatements() visits every row once in both directions", () => {
   const tables = [["plain", ["rowid"]], ["pair", [`"a"`, `"b"`]]] as const;
   for (const [table, key] of tables) {
     for (const column of [undefined, `"v"`]) {
@@ -56,7 +56,7 @@ Deno.test("pageStatements() leads through every row once, in order and back", ()
   }
 });
 
-Deno.test("pageStatements() searches an index for the row behind which a page begins", () => {
+Deno.test("pageStatements() uses an index to find the start of a page", () => {
   const order = { key: ["rowid"], column: `"v"`, isDescending: false };
   const anchor = { value: "a", key: [20] };
   const request = { table: "plain", columns: ["id"], order, conditions: [], limit: 7, anchor };

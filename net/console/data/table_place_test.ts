@@ -2,7 +2,7 @@ import { deepEqual } from "node:assert/strict";
 import { toHash, toPlace } from "../place.ts";
 import { fromTablePlace, type TablePlace, toTablePlace } from "./table_place.ts";
 
-Deno.test("toTablePlace() reads from an address what fromTablePlace() wrote, whatever tables and columns are called", () => {
+Deno.test("toTablePlace() and fromTablePlace() round-trip any table or column name", () => {
   const place: TablePlace = {
     table: `or"der/;`,
     part: "rows",
@@ -16,7 +16,7 @@ Deno.test("toTablePlace() reads from an address what fromTablePlace() wrote, wha
   deepEqual(toTablePlace(toPlace(hash).rest), place);
 });
 
-Deno.test("toTablePlace() ignores what it does not know", () => {
+Deno.test("toTablePlace() ignores unknown segments", () => {
   const place = toTablePlace(["city", "later", "schema", "where", "name", "resembles", "x"]);
   deepEqual(place, { table: "city", part: "schema", sort: undefined, filters: [] });
   deepEqual(toTablePlace([]).table, undefined);

@@ -51,7 +51,7 @@ async function open(name: string): Promise<{ readonly table: Table; readonly row
   return { table, rows };
 }
 
-Deno.test("readTable() knows what names a row, and what a foreign key without columns means", async () => {
+Deno.test("readTable() finds the row key and resolves implicit foreign key columns", async () => {
   equal(await readTable(read, "missing"), undefined);
   const { table, rows } = await open("pair");
   deepEqual([table.kind, table.hasRowid], ["table", false]);
@@ -67,7 +67,7 @@ Deno.test("readTable() knows what names a row, and what a foreign key without co
   ]);
 });
 
-Deno.test("updateRow() changes a row only while it is as it was seen", async () => {
+Deno.test("updateRow() does not overwrite a concurrent change", async () => {
   const { table, rows: [row, long] } = await open(`or"der; 'x`);
   ok(row !== undefined && long !== undefined);
   const update = { column: `a"b`, before: undefined, after: "Other" };
@@ -85,7 +85,7 @@ Deno.test("updateRow() changes a row only while it is as it was seen", async () 
   deepEqual(run(updateRow(table, long, seen)), [], "the end of a long value is compared too");
 });
 
-Deno.test("insertRow() leaves columns to their defaults, and deleteRow() deletes what was seen", async () => {
+Deno.test("insertRow() applies defaults, and deleteRow() deletes only an unchanged row", async () => {
   const { table } = await open("many");
   const [added] = run(insertRow(table, new Map([["v", "new"]])));
   const row = toRow(table, added ?? []);
@@ -98,7 +98,7 @@ Deno.test("insertRow() leaves columns to their defaults, and deleteRow() deletes
   for (const row of pair.rows) equal(run(selectRow(pair.table, row)).length, 1);
 });
 
-Deno.test("readPage() leads on from a row, sorted by a column with many equal values", async () => {
+Deno.test("readPage() pages through a sort column with many ties", async () => {
   const { table } = await open("many");
   const choice: RowChoice = { ...ALL, sort: { column: "v", isDescending: true } };
   const ids: unknown[] = [];
@@ -113,7 +113,7 @@ Deno.test("readPage() leads on from a row, sorted by a column with many equal va
   deepEqual(last.rows.map(({ key }) => key[0]), ids.slice(-3));
 });
 
-Deno.test("countRows() counts what is cheap, and says when it has not", async () => {
+Deno.test("countRows() counts small tables exactly and marks estimates", async () => {
   const { table } = await open("many");
   deepEqual(await countRows(read, table, []), { count: 1200, precision: "exact" });
   const view = await readTable(read, "sums") as Table;

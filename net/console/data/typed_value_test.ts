@@ -6,24 +6,24 @@ import { checkTypedText, fromTypedText } from "./typed_value.ts";
 const typed = (text: string, type: string, before: Parameters<typeof toTypedText>[0] = null) =>
   fromTypedText(text, { type }, { isStrict: false, before });
 
-Deno.test("fromTypedText() leaves it to a column with a type to convert a text", () => {
+Deno.test("fromTypedText() leaves conversion to a typed column", () => {
   equal(typed("5", "INTEGER"), "5");
   equal(typed("x'00'", "TEXT"), "x'00'");
 });
 
-Deno.test("fromTypedText() tells numbers, blobs and texts apart where the column does not", () => {
+Deno.test("fromTypedText() distinguishes numbers, blobs and text in a column without affinity", () => {
   equal(typed("5", ""), 5n);
   deepEqual(typed("5.0", "BLOB"), { real: 5 });
   equal(typed("5", "", "a text"), "5");
   deepEqual(typed("x'00FF'", "BLOB"), new Uint8Array([0, 255]));
 });
 
-Deno.test("fromTypedText() keeps the line ends of a text", () => {
+Deno.test("fromTypedText() preserves line endings", () => {
   equal(typed("a\nb", "TEXT", "x\r\ny"), "a\r\nb");
   equal(typed("a\nb", "TEXT", "x\ny"), "a\nb");
 });
 
-Deno.test("toTypedText() and fromTypedText() give back the value", () => {
+Deno.test("toTypedText() and fromTypedText() round-trip values", () => {
   for (const value of [9007199254740993n, "a text", new Uint8Array([1, 2])]) {
     deepEqual(typed(toTypedText(value), "", value), value);
   }

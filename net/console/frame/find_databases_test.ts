@@ -2,7 +2,7 @@ import { deepEqual } from "node:assert/strict";
 import { toDatabaseInfo } from "../../client/cluster/cluster_types.ts";
 import { findDatabases } from "./find_databases.ts";
 
-Deno.test("findDatabases() puts names that begin so first, and counts those that it leaves out", () => {
+Deno.test("findDatabases() lists prefix matches first and counts omitted matches", () => {
   const databases = ["eu-shop", "shop", "Shop-2", "bank"].map((name) => toDatabaseInfo({ name }));
   const names = (text: string, most: number) => {
     const { shown, more } = findDatabases(databases, text, most);

@@ -3,7 +3,7 @@ import { imageType } from "./image_type.ts";
 
 const toBytes = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
-Deno.test("imageType() knows pictures by their first bytes", () => {
+Deno.test("imageType() recognizes images by their magic bytes", () => {
   const blobs = [
     "\x89PNG\r\n\x1a\n",
     "\xff\xd8\xff\xe0",

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { formatBytes, formatDuration, formatNumberOf, formatRate, formatTime } from "./format.ts";
 
-Deno.test("formatBytes() goes to the next unit before a figure has four digits", () => {
+Deno.test("formatBytes() switches to the next unit at 1,024", () => {
   const sizes = [0, 1023, 1024, 100 * 1024, 1023.4 * 1024, 1023.6 * 1024, 3 * 1024 ** 4];
   deepEqual(sizes.map(formatBytes), [
     "0 B",
@@ -14,7 +14,7 @@ Deno.test("formatBytes() goes to the next unit before a figure has four digits",
   ]);
 });
 
-Deno.test("formatDuration() says as much as matters, and never 60 seconds", () => {
+Deno.test("formatDuration() rounds to a useful precision and never shows 60 seconds", () => {
   const times = [0, 0.42, 85.4, 999.7, 1_234, 41_960, 59_600, 185_000, 7_200_000, 30 * 86_400_000];
   deepEqual(times.map(formatDuration), [
     "0 ms",
@@ -30,7 +30,7 @@ Deno.test("formatDuration() says as much as matters, and never 60 seconds", () =
   ]);
 });
 
-Deno.test("formatRate(), formatNumberOf() and formatTime() word figures", () => {
+Deno.test("rates, counts and times are formatted for display", () => {
   deepEqual([0, 0.04, 12.34, 4_200.4].map(formatRate), ["0", "0", "12.3", "4,200"]);
   equal(formatNumberOf(1, "row"), "1 row");
   equal(formatNumberOf(2_000, "entry", "entries"), "2,000 entries");

@@ -1,12 +1,12 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { withEntry } from "./query_history.ts";
 
-Deno.test("withEntry() moves a text to the top when it runs again", () => {
+Deno.test("withEntry() moves a repeated query to the top", () => {
   const history = [{ sql: "b", atMs: 2 }, { sql: "a", atMs: 1 }];
   deepEqual(withEntry(history, { sql: "a", atMs: 3 }), [{ sql: "a", atMs: 3 }, { sql: "b", atMs: 2 }]);
 });
 
-Deno.test("withEntry() forgets the oldest ones when there are too many or too long ones", () => {
+Deno.test("withEntry() drops the oldest entries when the count or size limit is exceeded", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ sql: String(i), atMs: i }));
   equal(withEntry(many, { sql: "new", atMs: 0 }).length, 200);
   const long = [{ sql: "x".repeat(150_000), atMs: 2 }, { sql: "old", atMs: 1 }];

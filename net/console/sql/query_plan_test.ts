@@ -2,7 +2,7 @@ import { deepEqual, ok } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { isPlan, toPlanSteps } from "./query_plan.ts";
 
-Deno.test("toPlanSteps() makes a tree of a real plan, and names what is read as a whole", () => {
+Deno.test("toPlanSteps() builds a tree from a real plan and flags full scans", () => {
   const db = new DatabaseSync(":memory:");
   db.exec("CREATE TABLE a (id INTEGER PRIMARY KEY, b)");
   const plan = db.prepare("EXPLAIN QUERY PLAN SELECT * FROM a WHERE id = 1 UNION SELECT * FROM a");

@@ -3,7 +3,7 @@ import { hasSeveral, selectedStatements, statementAt, statementsIn } from "./scr
 
 const TEXT = "SELECT 1;\n-- a comment\nSELECT 1 ;;  SELECT ';' -- end";
 
-Deno.test("statementsIn() knows where each statement begins, also where two are the same", () => {
+Deno.test("statementsIn() finds the offset of each statement, including duplicates", () => {
   deepEqual(statementsIn(TEXT).map(({ start, text }) => [start, text]), [
     [0, "SELECT 1"],
     [23, "SELECT 1"],
@@ -11,11 +11,11 @@ Deno.test("statementsIn() knows where each statement begins, also where two are 
   ]);
 });
 
-Deno.test("hasSeveral() does not count what is empty", () => {
+Deno.test("hasSeveral() ignores empty statements", () => {
   deepEqual(["", "SELECT 1;;", TEXT].map(hasSeveral), [false, false, true]);
 });
 
-Deno.test("statementAt() gives the statement at the cursor, or the one before it", () => {
+Deno.test("statementAt() returns the statement at or before the cursor", () => {
   const statements = statementsIn(TEXT);
   equal(statementAt(statements, 3)?.start, 0);
   equal(statementAt(statements, 12)?.start, 0);
@@ -24,7 +24,7 @@ Deno.test("statementAt() gives the statement at the cursor, or the one before it
   equal(statementAt([], 0), undefined);
 });
 
-Deno.test("selectedStatements() runs what is marked, else what is at the cursor", () => {
+Deno.test("selectedStatements() returns the selection, or else the statement at the cursor", () => {
   deepEqual(selectedStatements(TEXT, { from: 0, to: 33 }).map(({ start }) => start), [0, 23]);
   deepEqual(selectedStatements(TEXT, { from: 30, to: 30 }).map(({ start }) => start), [23]);
   deepEqual(

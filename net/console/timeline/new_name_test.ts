@@ -11,7 +11,7 @@ const propose = (database: string, ...grants: Grant[]) =>
     TIME,
   );
 
-Deno.test("proposeName() finds a name that the token may create, of 64 characters at most", () => {
+Deno.test("proposeName() returns a permitted name of at most 64 characters", () => {
   equal(propose("shop"), "shop-undone-20261220-101500");
   equal(propose("s".repeat(64))?.length, 64);
   equal(propose("shop", { database: "shop*", right: "schema" }), "shop-undone-20261220-101500");

@@ -188,7 +188,7 @@ export class ConsolePage {
         cause,
       });
     }
-    throw new Error(`"${name}" is no element`);
+    throw new Error(`"${name}" is not an element`);
   }
 }
 

@@ -213,7 +213,7 @@ Deno.test({
         if (request.url().endsWith("/cluster")) asked.cluster++;
       });
       await jobs.add("sms");
-      await eventually("the page has asked how the nodes are", () => Promise.resolve(asked.cluster >= 12));
+      await eventually("the page has polled the cluster status", () => Promise.resolve(asked.cluster >= 12));
       // One last poll each for modules, timers and jobs may already have been scheduled.
       ok(asked.jobs <= 3, `${asked.jobs} questions`);
       await page.page.evaluate(

@@ -72,11 +72,11 @@ Deno.test({
       downloadPath: directory,
     });
     await page.evaluate(FOLLOW, second!.url + path);
-    await eventually("the file is there", async () => {
+    await eventually("the download has finished", async () => {
       deepEqual(await Deno.readFile(`${directory}/main.db`), file);
       return true;
     });
-    match(page.url(), /\/console\//, "the page stays");
+    match(page.url(), /\/console\//, "the download does not navigate away");
     await Deno.remove(directory, { recursive: true });
 
     await first!.kill();
@@ -95,7 +95,7 @@ Deno.test({
     const second = cluster.addNode();
     second.start();
     await cluster.ready();
-    await eventually("the page calls it", async () => {
+    await eventually("the page can reach the new node", async () => {
       return /"cluster_id"/.test(await page.page.evaluate(ASK, `${second.url}/v1/cluster`, ""));
     });
   },

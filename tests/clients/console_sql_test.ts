@@ -93,7 +93,7 @@ Deno.test({
       for (let left = 300;; left--) {
         const { entries } = await database.activity();
         if (entries.length === 0) break;
-        if (left === 0) throw new Error(`It still runs: ${JSON.stringify(entries)}`);
+        if (left === 0) throw new Error(`The statement is still running: ${JSON.stringify(entries)}`);
         await new Promise((resolve) => setTimeout(resolve, 50));
       }
     });

@@ -25,7 +25,7 @@ function localTime(time: Date): string {
 async function leaderOf(cluster: ProcessCluster): Promise<NodeProcess> {
   const { leaderHttpAddress } = await clientOf(cluster).cluster();
   const leader = cluster.nodes.find(({ url }) => url === `http://${leaderHttpAddress}`);
-  ok(leader !== undefined, "a node leads");
+  ok(leader !== undefined, "the cluster has a leader");
   return leader;
 }
 
@@ -144,7 +144,7 @@ Deno.test({
       await page.saveInto(directory);
       // The time field has a resolution of one second.
       const second = Math.ceil(Date.now() / 1_000) * 1_000;
-      await eventually("the second is over", () => Promise.resolve(Date.now() > second));
+      await eventually("the next second has started", () => Promise.resolve(Date.now() > second));
       await database.execute("UPDATE item SET name = 'new'");
       await page.click("As of");
       await page.fill("Time, in the zone of this computer", localTime(new Date(second)));
@@ -153,7 +153,7 @@ Deno.test({
       await page.miss("Upload a SQLite file");
       await page.click("Download shop.db");
       const path = `${directory}/shop.db`;
-      await eventually("the file is there", () => Deno.stat(path).then(({ size }) => size > 0, () => false));
+      await eventually("the download has finished", () => Deno.stat(path).then(({ size }) => size > 0, () => false));
 
       await page.click("Back to now");
       await page.click("Upload a SQLite file");

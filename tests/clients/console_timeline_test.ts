@@ -49,7 +49,7 @@ Deno.test({
     await test.step("each change shows its rows, with markup escaped", async () => {
       await page.see("Browse the rows");
       // Pin the end time, because the live list merges these changes as they age.
-      await eventually("that time", () => Promise.resolve(Date.now() > endMs));
+      await eventually("the end time has passed", () => Promise.resolve(Date.now() > endMs));
       await page.fill("Changes before", toLocalInput(new Date(endMs)));
       await page.click("Look");
       await page.see("Show the newest changes");

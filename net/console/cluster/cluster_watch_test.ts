@@ -38,7 +38,7 @@ Deno.test("ClusterWatch fails over when the node that served the page dies, and 
   await watch.look();
   deepEqual(asked, ["http://127.0.0.1:4001"]);
   await watch.look();
-  equal(asked.length, 4, "then every node is asked, each once");
+  equal(asked.length, 4, "each node is polled once in the second round");
 
   delete nodes[4001];
   nodes[4002] = said(2, { leader: 2, term: 3 });

@@ -40,8 +40,8 @@ function idsOf(column: string, operator: FilterOperator, text = ""): unknown[] {
 Deno.test("filterConditions() compares values according to the column's affinity", () => {
   deepEqual(idsOf("n", "equals", "5"), [1]);
   deepEqual(idsOf("n", "greater", "6"), [2, 4], "10 is greater than 6");
-  deepEqual(idsOf("t", "greater", "49"), [1, 3, 4], "as texts, 10 is less than 49");
-  deepEqual(idsOf("any", "equals", "5"), [1, 2], "the number and the text");
+  deepEqual(idsOf("t", "greater", "49"), [1, 3, 4], "as text, 10 sorts before 49");
+  deepEqual(idsOf("any", "equals", "5"), [1, 2], "matches both the number and the text");
   deepEqual(idsOf("any", "equals", "x'05'"), [3]);
   deepEqual(idsOf("any", "greater", "6.5"), [2, 3, 4]);
 });

@@ -72,7 +72,7 @@ Deno.test("updateRow() does not overwrite a concurrent change", async () => {
   ok(row !== undefined && long !== undefined);
   const update = { column: `a"b`, before: undefined, after: "Other" };
   db.exec(`UPDATE "or""der; 'x" SET "a""b" = 'SAME' WHERE "select" = 1`);
-  deepEqual(run(updateRow(table, row, update)), [], "another case is another value");
+  deepEqual(run(updateRow(table, row, update)), [], "a change of case is a conflict");
   const [found] = run(selectRow(table, row));
   const now = toRow(table, found ?? []);
   deepEqual(changedColumns(table, row, now), [`a"b`]);

@@ -30,6 +30,6 @@ Deno.test("selectedStatements() returns the selection, or else the statement at 
   deepEqual(
     selectedStatements(TEXT, { from: 9, to: 10 }).map(({ start }) => start),
     [0],
-    "only a space is marked",
+    "only whitespace is selected",
   );
 });

@@ -16,7 +16,7 @@ import { useDatabases } from "./frame/use_databases.ts";
 import { MessageList } from "./parts/message_list.tsx";
 import { showError } from "./parts/messages.ts";
 import { go, usePlace, type ViewName, VIEWS } from "./place.ts";
-import { clientFor, keepToken, keptToken, type ViewProps, watchFor } from "./session.ts";
+import { clientFor, storedToken, storeToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
 import { TimelineView } from "./timeline/timeline_view.tsx";
 import "./frame/frame.css";
@@ -49,13 +49,13 @@ function titlesFor(role: Me["role"]): Readonly<Record<ViewName, string>> {
 
 /** The root component. It shows the sign-in form if the cluster requires a token. */
 export function App() {
-  const [token, setToken] = useState(keptToken);
+  const [token, setToken] = useState(storedToken);
   const watch = useMemo(() => watchFor(token), [token]);
   const client = useMemo(() => clientFor(token, watch), [token, watch]);
   useEffect(() => watch.start(), [watch]);
   const rejection = useWatchedBy(watch, (watched) => watched.refusal);
   const enter = (next: string | undefined) => {
-    keepToken(next);
+    storeToken(next);
     setToken(next);
   };
   if (rejection !== undefined) {
@@ -74,7 +74,7 @@ function useMe(client: ViewProps["client"], isConnected: boolean): Me | undefine
   const [me, setMe] = useState<Me>();
   useEffect(() => {
     if (!isConnected) return;
-    client.me().then(setMe, (error) => showError("Cannot ask what this token may do", error));
+    client.me().then(setMe, (error) => showError("Cannot load this token's permissions", error));
   }, [client, isConnected]);
   return me;
 }
@@ -176,8 +176,7 @@ function mayCreate({ role, grants }: Me): boolean {
 function PastNote({ moment, onBack }: { readonly moment: string | number; readonly onBack: () => void }) {
   return (
     <div class="note" role="status">
-      Databases are shown as they were at{" "}
-      {describePointInTime(moment, new Date())}. Nothing can be changed there.{" "}
+      Showing databases as of {describePointInTime(moment, new Date())}. This view is read-only.{" "}
       <button type="button" class="link" onClick={onBack}>Back to now</button>
     </div>
   );

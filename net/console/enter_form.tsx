@@ -31,10 +31,10 @@ export function EnterForm({ refusal, onEnter }: EnterFormProps) {
         />
       </label>
       {refusal === "" ? null : <p role="alert">{refusal}</p>}
-      <button type="submit" class="primary">Enter</button>
+      <button type="submit" class="primary">Sign in</button>
       <p class="hint">
-        The token of this cluster, or one that <code>walraft token create</code>{" "}
-        made. It is kept until this tab is closed.
+        Enter the cluster's token or one from{" "}
+        <code>walraft token create</code>. It is stored until this tab is closed.
       </p>
     </form>
   );

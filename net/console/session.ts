@@ -36,11 +36,11 @@ function toPrincipal({ tokenId, role, grants }: Me): Principal {
 }
 
 /** Returns the token, which is stored until the tab closes and is sent only to cluster nodes. */
-export function keptToken(): string | undefined {
+export function storedToken(): string | undefined {
   return sessionStorage.getItem(TOKEN_KEY) ?? undefined;
 }
 
-export function keepToken(token: string | undefined): void {
+export function storeToken(token: string | undefined): void {
   if (token === undefined) sessionStorage.removeItem(TOKEN_KEY);
   else sessionStorage.setItem(TOKEN_KEY, token);
 }

@@ -24,20 +24,20 @@ export default procedures({
 });`;
 
 /** Runs shell commands in a temporary directory, with the `walraft` under test on the PATH. */
-class Desk {
+class Shell {
   readonly folder: string;
 
   constructor(directory: string) {
     this.folder = directory;
   }
 
-  static async open(): Promise<Desk> {
+  static async open(): Promise<Shell> {
     const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });
     const command = [Deno.execPath(), "run", ...PERMISSIONS, PRESENT_PROGRAM].map((word) => `'${word}'`);
     await Deno.writeTextFile(`${directory}/walraft`, `#!/bin/sh\nexec ${command.join(" ")} "$@"\n`, {
       mode: 0o755,
     });
-    return new Desk(directory);
+    return new Shell(directory);
   }
 
   async run(lines: string): Promise<void> {
@@ -56,7 +56,7 @@ class Desk {
 
 async function enter(page: ConsolePage, token: string): Promise<void> {
   await page.fill("Token", token);
-  await page.click("Enter");
+  await page.click("Sign in");
 }
 
 async function call(page: ConsolePage, input: string, button = "Call"): Promise<void> {
@@ -70,23 +70,23 @@ Deno.test({
   fn: async () => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN]);
     await using browser = await ConsoleBrowser.start();
-    await using desk = await Desk.open();
+    await using shell = await Shell.open();
     const page = await browser.open(`${cluster.nodes[0]!.url}/console/#/code`);
     await enter(page, TOKEN);
-    await page.see("These two lines make the first one");
+    await page.see("Run these commands to deploy an example");
     const lines = await page.page.$eval(
       ".lines pre",
       (pre) => (pre as unknown as { innerText: string }).innerText,
     );
     equal(lines.split("\n").length, 2);
-    await desk.run(lines);
+    await shell.run(lines);
     await page.click("Call hello.hello");
     await page.click("Call", "dialog .buttons");
     await page.see(/Result.*\s+"Hello"/);
     await page.click("Close", "dialog");
     await page.click("Remove hello");
     await page.click("Remove module", "dialog");
-    await page.see("These two lines make the first one");
+    await page.see("Run these commands to deploy an example");
     deepEqual(page.faults, []);
   },
 });
@@ -97,13 +97,13 @@ Deno.test({
   fn: async (test) => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN]);
     await using browser = await ConsoleBrowser.start();
-    await using desk = await Desk.open();
+    await using shell = await Shell.open();
     const { url } = cluster.nodes[0]!;
     const client = connect(url, { token: TOKEN });
     const database = client.database("shop");
     const stock = async () => (await database.first("SELECT stock FROM item"))?.stock;
-    await Deno.writeTextFile(`${desk.folder}/shop.ts`, SHOP);
-    await desk.run(`walraft deploy shop.ts --database shop --url ${url}`);
+    await Deno.writeTextFile(`${shell.folder}/shop.ts`, SHOP);
+    await shell.run(`walraft deploy shop.ts --database shop --url ${url}`);
     const page = await browser.open(`${url}/console/#/code/shop`);
     await enter(page, TOKEN);
 
@@ -111,7 +111,7 @@ Deno.test({
       await page.see(/check\s+Runs every 1 h, next at/);
       await page.click("Call shop.buy");
       await call(page, "{item: 7}");
-      await page.see("The input is no JSON");
+      await page.see("The input is not valid JSON");
       await call(page, `{"item": 7}`, "Dry run");
       await page.see("item: 1 changed");
       equal(await stock(), 1);
@@ -157,13 +157,13 @@ Deno.test({
       await reader.click("Call", "dialog .buttons");
       await reader.see(`"stock": 0`);
       const writer = await openAs("write");
-      deepEqual(await buttonsOf(writer), ["Call…", "Call…", "Call…", "mail", "Try again", "Remove…"]);
+      deepEqual(await buttonsOf(writer), ["Call…", "Call…", "Call…", "mail", "Retry", "Remove…"]);
       await writer.click("Call shop.buy");
       await call(writer, `{"item": 7}`, "Dry run");
       await writer.see("Sold <b>out</b>");
       await writer.page.keyboard.press("Escape");
-      await writer.click("Try job 1 again");
-      await writer.see("1 job will be tried again");
+      await writer.click("Retry job 1");
+      await writer.see("1 job will be retried");
       deepEqual([...reader.faults, ...writer.faults], []);
     });
     deepEqual(page.faults, []);
@@ -192,14 +192,14 @@ Deno.test({
       await failAll("mail.*", 1);
       await page.see(/mail\.receipt\s+0\s+0\s+1/);
       await page.see("no <b>server</b>");
-      await page.click("Try job 1 again");
+      await page.click("Retry job 1");
       await page.see(/mail\.receipt\s+1\s+0\s+0/);
       await failAll("mail.*", 1);
       await page.click("Remove job 1");
       await page.see("at line 7");
       await page.see(`"to": "<i>Anna</i>"`);
       await page.click("Remove job", "dialog");
-      await page.see("Jobs\n\nThere are none");
+      await page.see("Jobs\n\nNo jobs yet");
       deepEqual(await jobs.list(), []);
     });
 
@@ -229,8 +229,8 @@ Deno.test({
       await page.see("25 failed jobs");
       await page.click("Show 5 more failed jobs");
       await page.miss("more failed jobs");
-      await page.click("Try all again");
-      await page.see("25 jobs will be tried again");
+      await page.click("Retry all");
+      await page.see("25 jobs will be retried");
       await page.miss("failed job");
       await failAll("import.*", 2);
       await page.click("Remove all");

@@ -137,7 +137,7 @@ Deno.test({
       await other.miss("Copy");
       deepEqual([await stored("lines"), await stored("hex(latin)")], ["one\rb\r\nc\nd", "4DF86C6C6572"]);
 
-      await other.click("Choose row 1", GRID);
+      await other.click("Select row 1", GRID);
       await other.click("Delete 1 row");
       await other.click("Delete 1 row", "dialog");
       await other.see("No rows yet");
@@ -187,7 +187,7 @@ Deno.test({
       await page.click("Add row", "dialog");
       await page.see("Rows 1 to 13 of 13");
       await page.see("12 new");
-      await page.click("Choose row 1", GRID);
+      await page.click("Select row 1", GRID);
       await page.click("Delete 1 row");
       await page.click("Delete 1 row", "dialog");
       await page.see("Rows 1 to 12 of 12");
@@ -217,7 +217,7 @@ Deno.test({
         await page.click("New table from a file");
         const field = await page.page.waitForSelector("input[type=file]");
         await (field as unknown as { uploadFile(path: string): Promise<void> }).uploadFile(file);
-        await page.fill("Name of the table", "visit", "dialog");
+        await page.fill("Table name", "visit", "dialog");
         await page.click("Import 2 rows");
         await page.see("Added 2 rows to visit");
         await page.see("2024-12-31");
@@ -231,7 +231,7 @@ Deno.test({
       await showAllTables(page);
       await page.click("stay");
       await openCell(page, "122");
-      await page.click("Show the row of person");
+      await page.click("Show referenced row in person");
       await page.see("person 122");
       await page.see("Rows 1 to 1 of 1");
     });
@@ -245,8 +245,8 @@ Deno.test({
         await page.click("New table from a file");
         await page.choose(file);
         await page.see("Plzeò");
-        await page.fill("Name of the table", "town", "dialog");
-        await page.fill("Encoding: choose another if letters are wrong", "windows-1250", "dialog");
+        await page.fill("Table name", "town", "dialog");
+        await page.fill("Encoding (change it if characters look wrong)", "windows-1250", "dialog");
         await page.see("Plzeň");
         await page.click("Import 1 row");
         await page.see("Added 1 row to town");

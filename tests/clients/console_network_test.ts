@@ -91,7 +91,7 @@ Deno.test({
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
     await using browser = await ConsoleBrowser.start();
     const page = await browser.open(`${cluster.nodes[0]!.url}/console/`);
-    await page.see("One node works");
+    await page.see("1 node online");
     const second = cluster.addNode();
     second.start();
     await cluster.ready();

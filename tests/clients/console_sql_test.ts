@@ -89,7 +89,7 @@ Deno.test({
       await page.click("Run");
       await page.see("Running");
       await page.click("Cancel");
-      await page.see("Cancelled");
+      await page.see("Canceled");
       for (let left = 300;; left--) {
         const { entries } = await database.activity();
         if (entries.length === 0) break;

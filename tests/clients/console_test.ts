@@ -30,7 +30,7 @@ async function leaderOf(cluster: ProcessCluster): Promise<NodeProcess> {
 }
 
 /** Matches the node table's row for this node when it is the leader. */
-const leads = (id: number) => new RegExp(`Node ${id}\\s+\\S+\\s+Leads`);
+const leads = (id: number) => new RegExp(`Node ${id}\\s+\\S+\\s+Leader`);
 
 Deno.test({
   name: "the console shows a leader failure, the election and the old leader's return",
@@ -41,16 +41,16 @@ Deno.test({
     const leader = await leaderOf(cluster);
     const page = await browser.open(`${leader.url}/console/`);
     await page.fill("Token", "wrong");
-    await page.click("Enter");
+    await page.click("Sign in");
     await page.see(/token/i);
     await page.fill("Token", TOKEN);
-    await page.click("Enter");
-    await page.see("All 3 nodes work");
+    await page.click("Sign in");
+    await page.see("All 3 nodes online");
 
     const next = (await clientOf(cluster).cluster()).members.find(({ role }) => role === "voter")!.id;
     await page.click(`Manage node ${next}`);
-    await page.click("Let it lead", "dialog");
-    await page.click("Hand over", "dialog");
+    await page.click("Make leader", "dialog");
+    await page.click("Transfer leadership", "dialog");
     await page.see(leads(next));
     const first = Number(leader.name.slice("node-".length));
     await clientOf(cluster).transfer(first);
@@ -59,8 +59,8 @@ Deno.test({
     await leader.kill();
     await page.see(/This page got no response from node \d, the leader/);
     await page.see(/Node \d was elected leader in term \d+[^]*This page got no response from node/);
-    await page.see("from which this page came, does not answer");
-    await page.see("2 of 3 nodes work");
+    await page.see("which served this page, is unreachable");
+    await page.see("2 of 3 nodes online");
     // The console itself keeps working.
     await page.click("Database");
     await page.click("New database");
@@ -69,13 +69,13 @@ Deno.test({
     await page.see("Created database shop");
 
     leader.start();
-    await page.see(/Node \d has every entry again/, 60_000);
-    await page.see("All 3 nodes work");
+    await page.see(/Node \d caught up/, 60_000);
+    await page.see("All 3 nodes online");
 
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await page.see("No response from any node");
     for (const node of cluster.nodes) node.start();
-    await page.see("All 3 nodes work", 60_000);
+    await page.see("All 3 nodes online", 60_000);
     await page.miss("No response from any node");
     deepEqual(page.faults, []);
   },
@@ -92,17 +92,17 @@ Deno.test({
     await client.createDatabase("bank");
     const page = await browser.open(`${cluster.nodes[0]!.url}/console/#/access/shop`);
     await page.fill("Token", TOKEN);
-    await page.click("Enter");
+    await page.click("Sign in");
 
-    await page.click("Change limits of shop");
-    await page.fill("Size: which limit", "own", "dialog");
+    await page.click("Change limits for shop");
+    await page.fill("Size: limit type", "own", "dialog");
     await page.fill("Size in MiB", "20", "dialog");
     await page.click("Save limits");
     await page.see("20.0 MiB");
     equal((await client.quotas()).find(({ database }) => database === "shop")?.sizeBytes, 20 * 2 ** 20);
 
     await page.click("New token");
-    await page.fill("Who gets it", "Anna <b>", "dialog");
+    await page.fill("Description", "Anna <b>", "dialog");
     await page.click("Create token", "dialog");
     await page.see("cannot show it again");
     const token = await page.page.$eval(
@@ -112,9 +112,9 @@ Deno.test({
     await page.click("Done", "dialog");
     await page.see("Anna <b>");
 
-    await page.click("Leave");
+    await page.click("Sign out");
     await page.fill("Token", token);
-    await page.click("Enter");
+    await page.click("Sign in");
     await page.see("Download shop.db");
     const shown = await page.text();
     for (const name of ["bank", "New token", "Limits", "Drop"]) {
@@ -123,7 +123,7 @@ Deno.test({
 
     const [{ id } = { id: "" }] = await client.tokens();
     await client.revokeToken(id);
-    await page.see("Enter", 10_000);
+    await page.see("Sign in", 10_000);
     deepEqual(page.faults, []);
   },
 });
@@ -140,16 +140,16 @@ Deno.test({
       await database.batch(["CREATE TABLE item (name)", "INSERT INTO item VALUES ('old')"]);
       const page = await browser.open(`${cluster.nodes[0]!.url}/console/#/access/shop`);
       await page.fill("Token", TOKEN);
-      await page.click("Enter");
+      await page.click("Sign in");
       await page.saveInto(directory);
       // The time field has a resolution of one second.
       const second = Math.ceil(Date.now() / 1_000) * 1_000;
       await eventually("the next second has started", () => Promise.resolve(Date.now() > second));
       await database.execute("UPDATE item SET name = 'new'");
       await page.click("As of");
-      await page.fill("Time, in the zone of this computer", localTime(new Date(second)));
-      await page.click("Show this time");
-      await page.see("Databases are shown as they were");
+      await page.fill("Local time", localTime(new Date(second)));
+      await page.click("Apply");
+      await page.see("Showing databases as of");
       await page.miss("Upload a SQLite file");
       await page.click("Download shop.db");
       const path = `${directory}/shop.db`;
@@ -158,7 +158,7 @@ Deno.test({
       await page.click("Back to now");
       await page.click("Upload a SQLite file");
       await page.choose(path, "dialog");
-      await page.see("All that is in it will be replaced");
+      await page.see("All of its data will be replaced");
       await page.fill("Type shop to confirm", "shop", "dialog");
       await page.click("Replace database", "dialog");
       await page.see("Replaced database shop from shop.db");

@@ -30,7 +30,7 @@ Deno.test({
     const open = async (token: string, name = "shop"): Promise<ConsolePage> => {
       const page = await browser.open(`${url}/console/#/timeline/${name}`);
       await page.fill("Token", token);
-      await page.click("Enter");
+      await page.click("Sign in");
       return page;
     };
     const openWith = async (...grants: Grant[]) => open((await client.createToken({ role: "client", grants })).token);
@@ -47,22 +47,22 @@ Deno.test({
     let beforeDelete = "";
 
     await test.step("each change shows its rows, with markup escaped", async () => {
-      await page.see("Browse the rows");
+      await page.see("Browse rows");
       // Pin the end time, because the live list merges these changes as they age.
       await eventually("the end time has passed", () => Promise.resolve(Date.now() > endMs));
       await page.fill("Changes before", toLocalInput(new Date(endMs)));
-      await page.click("Look");
+      await page.click("Search");
       await page.see("Show the newest changes");
       await page.see(/rows of <b>item<\/b>\s+28 removed/);
-      await page.see("8 further rows");
+      await page.see("8 more rows");
       await page.click("Show more");
       await page.see("<img src=x> 30");
       equal((await page.page.$$("main :is(img, b, u)")).length, 0);
       doesNotMatch(await page.text(), /undo later changes/);
-      await page.click("Go to the state before");
+      await page.click("Go to the previous state");
       await page.see(/1 changed[^]*<img src=x> 7\s+1\s+1\.0/);
       beforeDelete = new URL(page.page.url()).hash;
-      await page.click("What has changed since");
+      await page.click("Later changes");
       await page.see("28 removed");
       await page.page.click(".moments section .stop");
       await page.see("No differences");
@@ -70,29 +70,29 @@ Deno.test({
 
     await test.step("actions that the token cannot perform are hidden", async () => {
       const reader = await openWith({ database: "shop", right: "read" });
-      await reader.see("Browse the rows");
+      await reader.see("Browse rows");
       await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
-      await reader.click("What has changed since");
+      await reader.click("Later changes");
       await reader.see("28 removed");
       doesNotMatch(await reader.text(), /Branch…|undo later changes|Undo this|Restore…/);
-      await reader.click("Browse the rows");
+      await reader.click("Browse rows");
       await reader.click("<b>item</b>");
       await reader.see("<img src=x> 7");
-      await reader.see("Nothing can be changed there");
-      await (await openWith({ database: "blog", right: "read" })).see("may not see the past of shop");
+      await reader.see("This view is read-only");
+      await (await openWith({ database: "blog", right: "read" })).see("not allowed to view the history of shop");
     });
 
     await test.step("a branch has the selected state and can be compared", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
       await page.see("Keep this, undo later changes…");
       await page.click("Branch…");
-      await page.fill("Name of the branch", "try", "dialog");
+      await page.fill("Branch name", "try", "dialog");
       await page.click("Create branch", "dialog");
       await page.see("Created try, a branch of shop");
       equal(await count("try"), 30);
       await page.click("Timeline");
       await page.click("Now");
-      await page.fill("The other database", "shop");
+      await page.fill("Other database", "shop");
       await page.click("Compare");
       await page.see("28 added");
     });
@@ -100,13 +100,13 @@ Deno.test({
     await test.step("a rollback keeps the previous state and can be undone", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
       await page.click("Keep this, undo later changes…");
-      await page.fill("Keep the present state as", "mistake", "dialog");
+      await page.fill("Keep the current state as", "mistake", "dialog");
       await page.click("Roll back", "dialog .buttons");
-      await page.see("What was undone is kept as the database mistake");
+      await page.see("The previous state was saved as database mistake");
       deepEqual([await count(), await count("mistake")], [30, 2]);
       await page.click("Undo the rollback…");
       await page.click("Roll back", "dialog .buttons");
-      await page.see("kept as the database shop-undone-");
+      await page.see("saved as database shop-undone-");
       equal(await count(), 2);
     });
 
@@ -118,7 +118,7 @@ Deno.test({
       doesNotMatch(await owner.text(), /Branch…/);
       await owner.fill("Type shop", "shop", "dialog");
       await owner.click("Restore database", "dialog");
-      await owner.see("shop is what it was at");
+      await owner.see("Restored shop to its state at");
       equal(await count(), 30);
       deepEqual(owner.faults, []);
     });
@@ -129,7 +129,7 @@ Deno.test({
       await dropped.see("This database was dropped");
       await dropped.click("Restore…");
       await dropped.click("Restore database", "dialog");
-      await dropped.see("try is what it was at");
+      await dropped.see("Restored try to its state at");
       equal(await count("try"), 30);
     });
 
@@ -180,7 +180,7 @@ Deno.test({
     await page.click("Undo this change…");
     await page.see("This also undoes all later changes: note +2.");
     await page.click("Undo change", "dialog");
-    await page.see("What was undone is kept as the database");
+    await page.see("The previous state was saved as database");
     deepEqual([await count("task"), await count("note")], [3, 0]);
     deepEqual(page.faults, []);
   },

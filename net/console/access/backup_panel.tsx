@@ -30,7 +30,7 @@ export function BackupPanel(props: ViewProps) {
         <h2>{database ?? "Databases"}</h2>
       </header>
       <p class="quiet">
-        A backup is a plain SQLite file of one moment. Nobody waits while it is made.
+        A backup is a consistent snapshot in a plain SQLite file. Taking one does not block clients.
         {moment === undefined ? "" : ` This one is as of ${describePointInTime(moment, new Date())}.`}
       </p>
       <div class="row">
@@ -92,7 +92,9 @@ function DropDialog({ client, database, onDropped, onClose }: DropDialogProps) {
       onConfirm={drop}
       onClose={onClose}
     >
-      <p>Its tables and rows are deleted on all nodes. Only a backup or the archive brings them back.</p>
+      <p>
+        Its tables and rows are deleted on all nodes. They can be recovered only from a backup or the archive.
+      </p>
     </ConfirmDialog>
   );
 }

@@ -3,24 +3,24 @@ import type { Client, DatabaseQuota } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
 import {
+  formatLimit,
   type Limit,
   LIMIT_NAMES,
   type LimitField,
   LIMITS,
   toChange,
   toField,
-  wordLimit,
 } from "./quota_text.ts";
 
 interface QuotaDialogProps {
   readonly client: Client;
   readonly quota: DatabaseQuota;
-  readonly ofAll: DatabaseQuota;
+  readonly defaults: DatabaseQuota;
   readonly onChanged: () => void;
   readonly onClose: () => void;
 }
 
-export function QuotaDialog({ client, quota, ofAll, onChanged, onClose }: QuotaDialogProps) {
+export function QuotaDialog({ client, quota, defaults, onChanged, onClose }: QuotaDialogProps) {
   const { database } = quota;
   const isForAll = database === "*";
   const [fields, setFields] = useState<Readonly<Record<Limit, LimitField>>>(() => ({
@@ -30,23 +30,23 @@ export function QuotaDialog({ client, quota, ofAll, onChanged, onClose }: QuotaD
   }));
   const save = async () => {
     await client.setQuota(database, toChange(fields));
-    report(`Changed the limits of ${isForAll ? "each database" : database}`);
+    report(isForAll ? "Changed the default limits" : `Changed limits for ${database}`);
     onChanged();
   };
   return (
     <ConfirmDialog
-      title={isForAll ? "Limits of each database" : `Limits of ${database}`}
+      title={isForAll ? "Default limits" : `Limits for ${database}`}
       action="Save limits"
       onConfirm={save}
       onClose={onClose}
     >
-      {isForAll ? <p class="hint">They hold for every database that has no limits of its own.</p> : null}
+      {isForAll ? <p class="hint">These apply to every database that has no limits of its own.</p> : null}
       {LIMIT_NAMES.map((limit) => (
         <LimitFields
           key={limit}
           limit={limit}
           field={fields[limit]}
-          ofAll={isForAll ? undefined : wordLimit(limit, ofAll[limit], null)}
+          defaults={isForAll ? undefined : formatLimit(limit, defaults[limit], null)}
           onChange={(field) => setFields({ ...fields, [limit]: field })}
         />
       ))}
@@ -58,22 +58,22 @@ interface LimitFieldsProps {
   readonly limit: Limit;
   readonly field: LimitField;
   /** The formatted default limit, or undefined when the defaults themselves are being edited. */
-  readonly ofAll: string | undefined;
+  readonly defaults: string | undefined;
   readonly onChange: (field: LimitField) => void;
 }
 
-function LimitFields({ limit, field: { kind, text }, ofAll, onChange }: LimitFieldsProps) {
+function LimitFields({ limit, field: { kind, text }, defaults, onChange }: LimitFieldsProps) {
   const { name, unit, most, factor } = LIMITS[limit];
-  const isNone = kind === "none" || (kind === "all" && ofAll === undefined);
+  const isNone = kind === "none" || (kind === "all" && defaults === undefined);
   return (
     <fieldset class="limit">
       <legend>{name}</legend>
       <select
-        aria-label={`${name}: which limit`}
+        aria-label={`${name}: limit type`}
         value={isNone ? "none" : kind}
         onChange={({ currentTarget }) => onChange({ kind: currentTarget.value as LimitField["kind"], text })}
       >
-        {ofAll === undefined ? null : <option value="all">as for each database ({ofAll})</option>}
+        {defaults === undefined ? null : <option value="all">default ({defaults})</option>}
         <option value="none">no limit</option>
         <option value="own">at most</option>
       </select>

@@ -20,16 +20,16 @@ export const LIMITS: Readonly<Record<Limit, LimitText>> = {
   sizeBytes: { name: "Size", unit: "MiB", most: 2 ** 32, toText: formatBytes, factor: MIB },
   writesPerSecond: {
     name: "Writes",
-    unit: "a second",
+    unit: "per second",
     most: 999_999_999,
-    toText: (value) => `${formatCount(value)} a second`,
+    toText: (value) => `${formatCount(value)} per second`,
     factor: 1,
   },
   executorPercent: {
-    name: "Queries at once",
+    name: "Concurrent queries",
     unit: "% of each node",
     most: 100,
-    toText: (value) => `${value} % of each node`,
+    toText: (value) => `${value}% of each node`,
     factor: 1,
   },
 };
@@ -66,7 +66,7 @@ export function toChange(fields: Readonly<Record<Limit, LimitField>>): QuotaChan
 }
 
 /** Formats the effective limit. @param defaults the limit that applies if the database has none of its own */
-export function wordLimit(limit: Limit, value: number | null, ofAll: number | null): string {
-  const holds = value ?? ofAll;
+export function formatLimit(limit: Limit, value: number | null, defaults: number | null): string {
+  const holds = value ?? defaults;
   return holds === null || holds === 0 ? "no limit" : LIMITS[limit].toText(holds);
 }

@@ -1,5 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import { LIMIT_NAMES, toChange, toField, wordLimit } from "./quota_text.ts";
+import { formatLimit, LIMIT_NAMES, toChange, toField } from "./quota_text.ts";
 
 Deno.test("toChange() is the inverse of toField()", () => {
   const quota = { sizeBytes: 1.5 * 2 ** 20, writesPerSecond: 0, executorPercent: null };
@@ -14,10 +14,10 @@ Deno.test("toChange() is the inverse of toField()", () => {
 
 Deno.test("formatLimit() shows the effective limit", () => {
   const all = { sizeBytes: 2 ** 30, writesPerSecond: 100, executorPercent: 25 };
-  deepEqual(LIMIT_NAMES.map((limit) => wordLimit(limit, null, all[limit])), [
+  deepEqual(LIMIT_NAMES.map((limit) => formatLimit(limit, null, all[limit])), [
     "1.0 GiB",
-    "100 a second",
-    "25 % of each node",
+    "100 per second",
+    "25% of each node",
   ]);
-  deepEqual([wordLimit("sizeBytes", 0, 5), wordLimit("sizeBytes", null, null)], ["no limit", "no limit"]);
+  deepEqual([formatLimit("sizeBytes", 0, 5), formatLimit("sizeBytes", null, null)], ["no limit", "no limit"]);
 });

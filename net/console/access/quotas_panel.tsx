@@ -3,7 +3,7 @@ import type { Client, DatabaseQuota } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { QuotaDialog } from "./quota_dialog.tsx";
-import { LIMIT_NAMES, LIMITS, wordLimit } from "./quota_text.ts";
+import { formatLimit, LIMIT_NAMES, LIMITS } from "./quota_text.ts";
 
 const NOTHING = { sizeBytes: null, writesPerSecond: null, executorPercent: null } as const;
 
@@ -15,15 +15,15 @@ export function QuotasPanel(
   const [edited, setEdited] = useState<DatabaseQuota>();
   const find = (name: string): DatabaseQuota =>
     quotas?.find((quota) => quota.database === name) ?? { database: name, ...NOTHING };
-  const ofAll = find("*");
+  const defaults = find("*");
   const others = (quotas ?? []).filter((quota) => quota.database !== "*" && quota.database !== database);
-  const rows = [ofAll, ...(database === undefined ? [] : [find(database)]), ...others];
+  const rows = [defaults, ...(database === undefined ? [] : [find(database)]), ...others];
   return (
     <section>
       <header class="panel-head">
         <h2>Limits</h2>
       </header>
-      <p class="quiet">Who reaches a limit is told so; nobody else notices.</p>
+      <p class="quiet">Requests that exceed a limit are rejected. Other databases are not affected.</p>
       {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
       {quotas === undefined ? null : (
         <table>
@@ -39,21 +39,21 @@ export function QuotasPanel(
           <tbody>
             {rows.map((quota) => (
               <tr key={quota.database}>
-                <th scope="row">{quota.database === "*" ? "each database" : quota.database}</th>
+                <th scope="row">{quota.database === "*" ? "all databases" : quota.database}</th>
                 {LIMIT_NAMES.map((limit) => (
                   <td
                     key={limit}
                     data-name={LIMITS[limit].name}
                     class={quota.database !== "*" && quota[limit] === null ? "quiet" : undefined}
                   >
-                    {wordLimit(limit, quota[limit], ofAll[limit])}
+                    {formatLimit(limit, quota[limit], defaults[limit])}
                   </td>
                 ))}
                 <td class="end">
                   <button
                     type="button"
-                    aria-label={`Change limits of ${
-                      quota.database === "*" ? "each database" : quota.database
+                    aria-label={`Change limits for ${
+                      quota.database === "*" ? "all databases" : quota.database
                     }`}
                     onClick={() => setEdited(quota)}
                   >
@@ -69,7 +69,7 @@ export function QuotasPanel(
         <QuotaDialog
           client={client}
           quota={edited}
-          ofAll={ofAll}
+          defaults={defaults}
           onChanged={reload}
           onClose={() => setEdited(undefined)}
         />

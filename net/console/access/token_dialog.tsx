@@ -33,14 +33,14 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
   return (
     <ConfirmDialog title="New token" action="Create token" staysOpen onConfirm={create} onClose={onClose}>
       <TextField
-        label="Who gets it"
+        label="Description"
         value={form.note}
-        placeholder="Anna, the shop's server, …"
+        placeholder="Anna's laptop, shop backend, …"
         onChange={(note) =>
           set({ note })}
       />
       <label class="field">
-        <span>It may</span>
+        <span>Permissions</span>
         <select
           value={form.role === "client" ? form.right : form.role}
           onChange={({ currentTarget: { value } }) =>
@@ -50,12 +50,12 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
                 : { role: "client", right: value as Grant["right"] },
             )}
         >
-          <option value="call">call procedures of databases, nothing else</option>
+          <option value="call">call procedures only</option>
           <option value="read">read databases</option>
           <option value="write">read and write databases</option>
           <option value="schema">also create and drop tables and databases</option>
-          <option value="monitor">watch the cluster, and see no data</option>
-          <option value="admin">do everything</option>
+          <option value="monitor">monitor the cluster (no data access)</option>
+          <option value="admin">full access (admin)</option>
         </select>
       </label>
       {form.role !== "client" ? null : (
@@ -68,7 +68,7 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
         />
       )}
       <label class="field">
-        <span>It expires</span>
+        <span>Expires</span>
         <select
           value={form.days}
           onChange={({ currentTarget }) =>
@@ -87,8 +87,8 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
 function SecretDialog({ token, onClose }: { readonly token: string; readonly onClose: () => void }) {
   const fieldId = useId();
   return (
-    <Dialog title="The new token" onClose={onClose}>
-      <p>Copy it now: the cluster keeps only its hash, and cannot show it again.</p>
+    <Dialog title="Token created" onClose={onClose}>
+      <p>Copy the token now. The cluster stores only its hash and cannot show it again.</p>
       <div class="secret">
         <input
           id={fieldId}

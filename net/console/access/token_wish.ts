@@ -24,16 +24,16 @@ export function toTokenRequest({ role, databases, right, days, note }: TokenForm
 }
 
 const PERMISSIONS: Readonly<Record<Grant["right"], string>> = {
-  call: "call procedures of",
+  call: "call procedures in",
   read: "read",
   write: "read and write",
-  schema: "do everything in",
+  schema: "full access to",
 };
 
 /** Returns a description such as `read and write shop, eu-*`. */
 export function describePermissions({ role, grants }: Pick<TokenInfo, "role" | "grants">): string {
   if (role === "admin") return "everything";
-  if (role === "monitor") return "watch the cluster, no data";
+  if (role === "monitor") return "monitoring only";
   const byRight = Map.groupBy(grants, ({ right }) => right);
   return [...byRight].map(([right, own]) =>
     `${PERMISSIONS[right]} ${own.map(({ database }) => database).join(", ")}`

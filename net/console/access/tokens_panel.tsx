@@ -25,22 +25,21 @@ export function TokensPanel({ client, me, database }: TokensPanelProps) {
       </header>
       {me.needsToken ? null : (
         <p class="quiet">
-          Nobody needs a token on this cluster yet: whoever reaches it may do everything. Start the nodes with
-          {" "}
-          <code>--token-file</code> to change that.
+          This cluster does not require a token, so any client that can reach it has full access. Start the
+          nodes with <code>--token-file</code> to require one.
         </p>
       )}
       {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
       {tokens === undefined
         ? null
         : tokens.length === 0
-        ? <p class="quiet">There is none. A token opens some databases, or all, to those who have it.</p>
+        ? <p class="quiet">No tokens yet. A token grants access to some or all databases.</p>
         : (
           <table>
             <thead>
               <tr>
-                <th scope="col">For</th>
-                <th scope="col">May</th>
+                <th scope="col">Description</th>
+                <th scope="col">Permissions</th>
                 <th scope="col">Expires</th>
                 <th scope="col">
                   <span class="unseen">Revoke</span>
@@ -97,17 +96,17 @@ function TokenRow({ token, isOwn, onRevoke }: TokenRowProps) {
         <small title={`Created ${formatTime(created)}`}>{id}</small>
       </th>
       <td>{describePermissions(token)}</td>
-      <td class="when">{wordExpiry(expires)}</td>
+      <td class="when">{formatExpiry(expires)}</td>
       <td class="end">
         {isOwn
-          ? <span class="quiet">in use here</span>
+          ? <span class="quiet">current session</span>
           : <button type="button" aria-label={`Revoke ${note || id}`} onClick={onRevoke}>Revoke</button>}
       </td>
     </tr>
   );
 }
 
-function wordExpiry(expires: Date | undefined): string {
+function formatExpiry(expires: Date | undefined): string {
   if (expires === undefined) return "never";
   return expires < new Date() ? "expired" : formatDay(expires);
 }
@@ -135,7 +134,7 @@ function RevokeDialog({ client, token: { id, note }, onRevoked, onClose }: Revok
     >
       <p>
         {note === "" ? `Token ${id}` : `The token for ${note} (${id})`}{" "}
-        ends at once, on all nodes and for connections that are open. It cannot be brought back.
+        stops working immediately on all nodes, including open connections. This cannot be undone.
       </p>
     </ConfirmDialog>
   );

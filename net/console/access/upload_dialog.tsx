@@ -5,7 +5,7 @@ import { formatBytes } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
-import { clientFor, keptToken, type ViewProps } from "../session.ts";
+import { clientFor, storedToken, type ViewProps } from "../session.ts";
 import { uploadFetch } from "./upload_fetch.ts";
 import { nameOfFile } from "./upload_name.ts";
 
@@ -26,7 +26,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
     if (file === undefined) return;
     setShare(0);
     try {
-      const uploader = clientFor(keptToken(), watch, uploadFetch(setShare));
+      const uploader = clientFor(storedToken(), watch, uploadFetch(setShare));
       // Do not overwrite a database that was created after the dialog opened.
       const condition = exists ? {} : { ifUnchangedSince: 0 };
       await uploader.database(name).restore(file, { signal: end.current.signal, ...condition });
@@ -60,7 +60,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
         />
       </label>
       <TextField
-        label="Name of the database"
+        label="Database name"
         value={name}
         required
         spellcheck={false}
@@ -68,7 +68,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
         onChange={setName}
       />
       {exists
-        ? <p class="warn">There is a database {name}. All that is in it will be replaced, on all nodes.</p>
+        ? <p class="warn">Database {name} already exists. All of its data will be replaced on all nodes.</p>
         : null}
       {share === undefined || file === undefined ? null : <Progress share={share} bytes={file.size} />}
     </ConfirmDialog>
@@ -80,9 +80,7 @@ function Progress({ share, bytes }: { readonly share: number; readonly bytes: nu
   return (
     <label class="field">
       <span>
-        {isSent
-          ? "The nodes check it and copy it to each other"
-          : `${formatBytes(share * bytes)} of ${formatBytes(bytes)}`}
+        {isSent ? "Verifying and replicating…" : `${formatBytes(share * bytes)} of ${formatBytes(bytes)}`}
       </span>
       <progress value={isSent ? undefined : share} />
     </label>

@@ -30,11 +30,11 @@ function send(
     };
     request.onerror = () => {
       end();
-      reject(new TypeError("the connection broke off"));
+      reject(new TypeError("the connection was lost"));
     };
     request.onabort = () => {
       end();
-      reject(signal?.reason ?? new TypeError("the upload was ended"));
+      reject(signal?.reason ?? new TypeError("the upload was canceled"));
     };
     signal?.throwIfAborted();
     signal?.addEventListener("abort", abort);

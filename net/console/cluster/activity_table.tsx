@@ -6,9 +6,9 @@ import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
-  cancelled: "was ended",
-  stopping: "is ending",
-  logged: "is in the log already and goes on",
+  cancelled: "was canceled",
+  stopping: "is being canceled",
+  logged: "is already in the Raft log and cannot be canceled",
 };
 
 const KINDS: Readonly<Record<ActivityEntry["kind"], string>> = {
@@ -32,39 +32,39 @@ export function ActivityTable({ client, database, me, busy }: ActivityTableProps
     try {
       report(`${id} ${OUTCOMES[await client.database(database).cancel(id)]}`);
     } catch (error) {
-      showError(`Cannot end ${id}`, error);
+      showError(`Cannot cancel ${id}`, error);
     }
   };
   return (
     <section class="activity">
       <header>
-        <h2>Running and waiting</h2>
+        <h2>Activity</h2>
         <select
-          aria-label="Where"
+          aria-label="Scope"
           value={isWide ? "busy" : "one"}
           onChange={({ currentTarget }) => setIsWide(currentTarget.value === "busy")}
         >
           <option value="one">in {database}</option>
-          <option value="busy">in all databases that are used now</option>
+          <option value="busy">in all active databases</option>
         </select>
       </header>
       {problem === undefined ? null : <p role="alert">{problem}</p>}
       {silentMembers.map((id) => (
-        <p key={id} class="quiet">Node {id} does not answer: what runs there is missing.</p>
+        <p key={id} class="quiet">Node {id} is unreachable, so its activity is not shown.</p>
       ))}
       {running === undefined
         ? null
         : running.length === 0
-        ? <p class="quiet">Nothing that takes longer than {formatDuration(SHOWN_FROM_MS)}.</p>
+        ? <p class="quiet">Nothing has been running for more than {formatDuration(SHOWN_FROM_MS)}.</p>
         : (
           <table>
             <thead>
               <tr>
-                <th scope="col" class="number">For</th>
-                <th scope="col">What</th>
+                <th scope="col" class="number">Duration</th>
+                <th scope="col">Type</th>
                 <th scope="col">Statement</th>
                 <th scope="col">
-                  <span class="unseen">End</span>
+                  <span class="unseen">Cancel</span>
                 </th>
               </tr>
             </thead>
@@ -99,7 +99,7 @@ function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowP
       <td>
         {KINDS[entry.kind]}
         {isWide ? ` in ${database}` : ""}
-        <small>{entry.id}, {wordState(entry)}</small>
+        <small>{entry.id}, {describeState(entry)}</small>
       </td>
       <td class="statement">
         <code title={entry.sql}>{entry.sql}</code>
@@ -107,14 +107,14 @@ function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowP
       <td class="end">
         {onEnd === undefined
           ? null
-          : <button type="button" aria-label={`End ${entry.id}`} onClick={onEnd}>End</button>}
+          : <button type="button" aria-label={`Cancel ${entry.id}`} onClick={onEnd}>Cancel</button>}
       </td>
     </tr>
   );
 }
 
-function wordState({ state, waitsFor, tokenId }: ActivityEntry): string {
+function describeState({ state, waitsFor, tokenId }: ActivityEntry): string {
   const by = tokenId === undefined ? "" : `, token ${tokenId}`;
-  if (waitsFor !== undefined) return `waits for ${waitsFor}${by}`;
-  return (state === "idle" ? "keeps others from writing" : state.replaceAll("_", " ")) + by;
+  if (waitsFor !== undefined) return `waiting for ${waitsFor}${by}`;
+  return (state === "idle" ? "blocking other writers" : state.replaceAll("_", " ")) + by;
 }

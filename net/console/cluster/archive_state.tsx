@@ -14,19 +14,20 @@ export function ArchiveState() {
       <h2>Archive</h2>
       <dl class="archive-state">
         <Fact name="Store" text={url} />
-        <Fact name="Changes" text={wordBehind(archive)} isBad={problem !== undefined} />
-        <Fact name="Written every" text={formatDuration(intervalMs)} />
+        <Fact name="Changes" text={formatArchiveLag(archive)} isBad={problem !== undefined} />
+        <Fact name="Upload interval" text={formatDuration(intervalMs)} />
         <Fact
-          name="Last proven by a restore"
+          name="Last verified"
           text={(provenAt === undefined ? "not yet" : formatTime(provenAt)) +
-            (flaw === undefined ? "" : "; the last check has found a flaw")}
+            (flaw === undefined ? "" : "; the last verification failed")}
           isBad={flaw !== undefined}
         />
       </dl>
       {intervalMs <= everyMs ? null : (
         <p class="hint">
-          That is less often than <code>--archive-every</code> says, with{" "}
-          {formatNumberOf(waitingDatabases, "database")} in line. <code>--archive-requests</code> allows more.
+          Uploads are less frequent than <code>--archive-every</code> specifies, with{" "}
+          {formatNumberOf(waitingDatabases, "database")} queued. Raise <code>--archive-requests</code>{" "}
+          to upload more often.
         </p>
       )}
     </section>
@@ -34,7 +35,7 @@ export function ArchiveState() {
 }
 
 /** Rounds the lag up to whole seconds, because it is redrawn several times per second. */
-function wordBehind({ behindMs, problem }: ArchiveInfo): string {
+function formatArchiveLag({ behindMs, problem }: ArchiveInfo): string {
   const behind = behindMs === 0
     ? "all archived"
     : `${formatDuration(Math.ceil(behindMs / 1_000) * 1_000).replace(".0", "")} behind`;

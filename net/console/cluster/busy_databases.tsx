@@ -9,7 +9,7 @@ export function BusyDatabases({ databases }: { readonly databases: readonly Data
   return (
     <section class="busy">
       <h2>Busiest databases</h2>
-      {databases.length === 0 ? <p class="quiet">Nobody has used one in the last minute.</p> : (
+      {databases.length === 0 ? <p class="quiet">No traffic in the last minute.</p> : (
         <table>
           <thead>
             <tr>

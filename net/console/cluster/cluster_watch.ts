@@ -1,7 +1,7 @@
 /** Polls the status of every node several times per second while the page is open. */
 import { findTrouble } from "../../client/cluster/health.ts";
 import { type ClusterInfo, isWalraftError, type Trouble, type WalraftError } from "../../client/mod.ts";
-import { Questions, respondsWithin } from "./questions.ts";
+import { Questions, waitForResponses } from "./questions.ts";
 import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "./picture.ts";
 import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
@@ -117,7 +117,7 @@ export class ClusterWatch {
       { id: servedBy, url: origin },
       ...others.map(({ id, httpAddress }) => ({ id, url: `${new URL(origin).protocol}//${httpAddress}` })),
     ].map((node) => ({ ...node, info: this.#infos.ask(node.url), life: this.#lives.ask(node.url) }));
-    await respondsWithin(nodes.flatMap(({ info, life }) => [info, life]), LATE_MS);
+    await waitForResponses(nodes.flatMap(({ info, life }) => [info, life]), LATE_MS);
     if (signal?.aborted) return;
     const replies = new Map<number, Reply>();
     for (const { id: expectedId, info, life } of nodes) {

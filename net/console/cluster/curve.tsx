@@ -57,17 +57,17 @@ function dataOf({ times, curves }: CurveProps): uPlot.AlignedData {
 
 function optionsFor(host: HTMLElement, latest: { readonly current: CurveProps }): uPlot.Options {
   // A canvas cannot use CSS custom properties, so resolve the color through an element's computed style.
-  const colour = (name: string) => () => {
+  const color = (name: string) => () => {
     host.style.color = `var(${name})`;
     return getComputedStyle(host).color;
   };
   const font = `11px ${getComputedStyle(host).fontFamily}`;
-  const axis = { font, stroke: colour("--quiet"), ticks: { show: false } };
+  const axis = { font, stroke: color("--quiet"), ticks: { show: false } };
   const curve = (name: string, fill?: string): uPlot.Series => ({
-    stroke: colour(name),
+    stroke: color(name),
     width: 1.5,
     points: { show: false },
-    ...(fill === undefined ? {} : { fill: colour(fill) }),
+    ...(fill === undefined ? {} : { fill: color(fill) }),
   });
   const { isLogarithmic = false, curves } = latest.current;
   return {
@@ -99,7 +99,7 @@ function optionsFor(host: HTMLElement, latest: { readonly current: CurveProps })
           10 + 7 * (labels ?? []).reduce((longest, label) => Math.max(longest, label.length), 1),
         gap: 6,
         space: 36,
-        grid: { stroke: colour("--line"), width: 1 },
+        grid: { stroke: color("--line"), width: 1 },
         ...(isLogarithmic
           ? { splits: (_, __, min, max) => decades(min, max), filter: (_, splits) => splits }
           : {}),

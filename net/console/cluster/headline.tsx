@@ -19,7 +19,7 @@ export function Headline() {
       <h1>{title}</h1>
       <p>{meaning}</p>
       {trouble.length === 0 ? null : (
-        <ul aria-label="What to do">
+        <ul aria-label="Problems">
           {trouble.map(({ text }) => <li key={text}>{sentence(text)}</li>)}
         </ul>
       )}

@@ -14,21 +14,22 @@ const ROLES: readonly {
 }[] = [
   {
     role: "voter",
-    name: "Give a vote",
-    title: "give it a vote",
-    meaning: "It keeps a copy, counts towards majorities, and may lead.",
+    name: "Make voter",
+    title: "change role to voter",
+    meaning: "A voter stores the data, counts toward the quorum and can become leader.",
   },
   {
     role: "stand_by",
-    name: "Stand by",
-    title: "let it stand by",
-    meaning: "It keeps a copy and answers reads. No write waits for it, and it never leads.",
+    name: "Make standby",
+    title: "change role to standby",
+    meaning:
+      "A standby stores the data and serves reads. Writes do not wait for it, and it never becomes leader.",
   },
   {
     role: "spare",
-    name: "Make a spare",
-    title: "make it a spare",
-    meaning: "It gives its copy up and passes everything on to the leader.",
+    name: "Make spare",
+    title: "change role to spare",
+    meaning: "A spare discards its data and forwards all requests to the leader.",
   },
 ];
 
@@ -60,9 +61,9 @@ function ChooseStep({ member: { info, state }, onChoose, onClose }: ChooseStepPr
   return (
     <Dialog title={`Node ${info.id}`} onClose={onClose}>
       <dl>
-        <dt>Address for clients</dt>
+        <dt>HTTP address</dt>
         <dd>{info.httpAddress}</dd>
-        <dt>Address for other nodes</dt>
+        <dt>Raft address</dt>
         <dd>{info.raftAddress}</dd>
         <dt>Weight</dt>
         <dd>{String(info.weight)}</dd>
@@ -73,9 +74,9 @@ function ChooseStep({ member: { info, state }, onChoose, onClose }: ChooseStepPr
         {mayLead
           ? (
             <Choice
-              name="Let it lead"
+              name="Make leader"
               onChoose={() => onChoose("lead")}
-              meaning="It takes the writes then."
+              meaning="The leader handles all writes."
             />
           )
           : null}
@@ -90,7 +91,7 @@ function ChooseStep({ member: { info, state }, onChoose, onClose }: ChooseStepPr
         <Choice
           name="Remove"
           onChoose={() => onChoose("remove")}
-          meaning="For a machine that never comes back."
+          meaning="Use this when a machine is permanently gone."
         />
       </ul>
       <div class="buttons">
@@ -122,11 +123,16 @@ interface StepProps extends Pick<MemberDialogProps, "client" | "onClose"> {
 function LeadStep({ client, id, onClose }: StepProps) {
   const transfer = async () => {
     await client.transfer(id);
-    report(`Node ${id} leads now`);
+    report(`Node ${id} is now the leader`);
   };
   return (
-    <ConfirmDialog title={`Let node ${id} lead`} action="Hand over" onConfirm={transfer} onClose={onClose}>
-      <p>The leader finishes what it has begun and hands over. Writes wait for some milliseconds.</p>
+    <ConfirmDialog
+      title={`Make node ${id} the leader`}
+      action="Transfer leadership"
+      onConfirm={transfer}
+      onClose={onClose}
+    >
+      <p>The current leader first finishes its in-flight writes. New writes pause for a few milliseconds.</p>
     </ConfirmDialog>
   );
 }
@@ -134,7 +140,7 @@ function LeadStep({ client, id, onClose }: StepProps) {
 function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Role }) {
   const change = async () => {
     await client.changeMember(id, { role });
-    report(`Node ${id} has its new role`);
+    report(`Changed the role of node ${id}`);
   };
   const { title, meaning } = ROLES.find((each) => each.role === role)!;
   return (
@@ -146,7 +152,7 @@ function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Ro
       onClose={onClose}
     >
       <p>{meaning}</p>
-      {role === "voter" ? <p>It gets its vote when it has every entry of the log.</p> : null}
+      {role === "voter" ? <p>The node starts voting once it has caught up with the Raft log.</p> : null}
     </ConfirmDialog>
   );
 }
@@ -166,8 +172,8 @@ function RemoveStep({ client, id, onClose }: StepProps) {
       onClose={onClose}
     >
       <p>
-        It leaves the cluster for good. The data in its folder stays there; to come back, it needs an empty
-        folder and <code>--join</code>.
+        The node is removed permanently, but its data directory is not deleted. To add it again, start it with
+        an empty directory and <code>--join</code>.
       </p>
     </ConfirmDialog>
   );

@@ -31,23 +31,21 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
         <thead>
           <tr>
             <th scope="col">Node</th>
-            <th scope="col">Now</th>
+            <th scope="col">State</th>
             <th scope="col" class="history">
               <div>
                 <span>
-                  Last minute{top === 0
-                    ? ""
-                    : `: log entries written to its disk, up to ${formatRate(top)} a second`}
+                  Last minute{top === 0 ? "" : `: log entries written, peak ${formatRate(top)}/s`}
                 </span>
                 <span>now</span>
               </div>
             </th>
-            <th scope="col" class="number">Newest entry</th>
-            <th scope="col" class="number">Copy</th>
+            <th scope="col" class="number">Log index</th>
+            <th scope="col" class="number">Replication</th>
             {!hasDisks ? null : (
               <>
                 <th scope="col" class="number">Data</th>
-                <th scope="col" class="number">Room on disk</th>
+                <th scope="col" class="number">Free disk space</th>
               </>
             )}
             {client === undefined ? null : (
@@ -72,8 +70,8 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
         </tbody>
       </table>
       <p>
-        Each write is an entry of a log. The leader sends it to the other nodes, and answers when a majority
-        has it on disk.
+        The leader replicates each write through the Raft log and acknowledges it once a majority has it on
+        disk.
       </p>
       {client === undefined || member === undefined
         ? null
@@ -94,7 +92,7 @@ interface MemberRowProps {
 
 function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: MemberRowProps) {
   const { info, state, index, behind } = member;
-  const [word, meaning] = wordState(member, downSince === undefined ? undefined : lane.nowMs - downSince);
+  const [word, meaning] = describeState(member, downSince === undefined ? undefined : lane.nowMs - downSince);
   return (
     <tr class={state}>
       <th scope="row">
@@ -108,8 +106,8 @@ function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: Mem
       <td class="history">
         <Lane {...lane} />
       </td>
-      <Figure name="Newest entry" text={index === undefined ? undefined : formatCount(index)} />
-      <Figure name="Copy" text={behind === undefined ? undefined : wordCopy(behind)} />
+      <Figure name="Log index" text={index === undefined ? undefined : formatCount(index)} />
+      <Figure name="Replication" text={behind === undefined ? undefined : formatLag(behind)} />
       {hasDisks ? <DiskFigures traffic={traffic} /> : null}
       {onManage === undefined ? null : (
         <td class="manage">
@@ -127,7 +125,7 @@ function DiskFigures({ traffic }: { readonly traffic: MemberTraffic | undefined 
   return (
     <>
       <Figure name="Data" text={dataBytes === undefined ? undefined : formatBytes(dataBytes)} />
-      <Figure name="Room on disk" text={freeBytes === undefined ? undefined : formatBytes(freeBytes)} />
+      <Figure name="Free disk space" text={freeBytes === undefined ? undefined : formatBytes(freeBytes)} />
     </>
   );
 }
@@ -140,33 +138,33 @@ function Figure({ name, text }: { readonly name: string; readonly text: string |
 /** A lag of up to this many entries is normal, because they are still in flight from the leader. */
 const BEHIND_USUALLY = 20;
 
-function wordCopy(behind: number): string {
-  return behind <= BEHIND_USUALLY ? "complete" : `${formatCount(behind)} behind`;
+function formatLag(behind: number): string {
+  return behind <= BEHIND_USUALLY ? "up to date" : `${formatCount(behind)} behind`;
 }
 
 /** Returns the label for a node's state and a short explanation. */
-function wordState(
+function describeState(
   { state, info: { role }, isDiskFull }: MemberPicture,
   downMs: number | undefined,
 ): readonly [string, string] {
-  if (isDiskFull) return ["Disk full", "refuses writes until there is room"];
+  if (isDiskFull) return ["Disk full", "rejecting writes"];
   const since = downMs === undefined
     ? ""
     : `for ${formatDuration(Math.max(1_000, downMs)).replace(/\.\d/, "")}`;
   switch (state) {
     case "leads":
-      return ["Leads", "gives the others each write"];
+      return ["Leader", "handles all writes"];
     case "stands":
-      return ["Asks for votes", "to lead"];
+      return ["Candidate", "requesting votes"];
     case "catches_up":
-      return ["Catches up", "gets what it missed"];
+      return ["Catching up", "receiving missed writes"];
     case "silent":
-      return ["Silent", since];
+      return ["Unreachable", since];
     case "cut_off":
-      return ["Cut off", `from the leader ${since}`];
+      return ["Disconnected", `from the leader ${since}`];
     case "follows":
-      if (role === "stand_by") return ["Stands by", "keeps a copy, has no vote"];
-      if (role === "spare") return ["Spare", "keeps no copy, has no vote"];
-      return ["Follows", "keeps a copy"];
+      if (role === "stand_by") return ["Standby", "non-voting replica"];
+      if (role === "spare") return ["Spare", "no data, no vote"];
+      return ["Follower", "voting replica"];
   }
 }

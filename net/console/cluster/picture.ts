@@ -158,54 +158,58 @@ export function summaryOf(picture: ClusterPicture): Summary {
   if (votersWorking < majority) {
     return {
       mood: "bad",
-      title: `${votersWorking} of ${voters} nodes ${votersWorking === 1 ? "works" : "work"}`,
-      meaning: `Writes need a majority of ${majority}, and wait until ${
-        wordMissing(picture)
-      } again. Nothing that was answered is lost.`,
+      title: `${votersWorking} of ${voters} nodes online`,
+      meaning: `Writes need a majority of ${majority} and are paused until ${
+        describeMissingNodes(picture)
+      } back. No acknowledged write is lost.`,
     };
   }
   if (leaderId === undefined) {
     return {
       mood: "warn",
-      title: "Choosing a new leader",
-      meaning: "The nodes that are left vote. Writes wait for a moment, and then go on.",
+      title: "Electing a new leader",
+      meaning: "The remaining nodes are holding an election. Writes resume when it completes.",
     };
   }
   if (voters === 1) {
     return {
       mood: "good",
-      title: "One node works",
-      meaning: "There is no second copy: with two more nodes the cluster goes on when one of them dies.",
+      title: "1 node online",
+      meaning: "The data is not replicated. Add two more nodes to tolerate a node failure.",
     };
   }
   const spare = votersWorking - majority;
-  const more = spare === 0 ? "no further node may fail" : spare === 1 ? "one may fail" : `${spare} may fail`;
+  const more = spare === 0
+    ? "no node can fail"
+    : spare === 1
+    ? "one node can fail"
+    : `${spare} nodes can fail`;
   if (votersWorking === voters) {
     return {
       mood: "good",
-      title: `All ${voters} nodes work`,
+      title: `All ${voters} nodes online`,
       meaning:
-        `Each write is answered when ${majority} nodes have it on disk, so ${more} and nothing is lost.`,
+        `Writes are acknowledged once ${majority} nodes have them on disk, so ${more} without downtime.`,
     };
   }
   return {
     mood: "warn",
-    title: `${votersWorking} of ${voters} nodes work`,
-    meaning: `Reads and writes go on. Until ${wordDown(picture)} back, ${more}.`,
+    title: `${votersWorking} of ${voters} nodes online`,
+    meaning: `Reads and writes continue. Until ${describeDownNodes(picture)} back, ${more} without downtime.`,
   };
 }
 
 const downIds = ({ members }: ClusterPicture): number[] =>
   members.filter(({ state }) => state === "silent" || state === "cut_off").map(({ info }) => info.id);
 
-function wordDown(picture: ClusterPicture): string {
+function describeDownNodes(picture: ClusterPicture): string {
   const down = downIds(picture);
   return down.length === 1 ? `node ${down[0]} is` : "the others are";
 }
 
 /** Names the nodes that must return to restore a quorum. */
-function wordMissing(picture: ClusterPicture): string {
+function describeMissingNodes(picture: ClusterPicture): string {
   const missing = picture.majority - picture.votersWorking;
   const down = downIds(picture).join(", ").replace(/, (\d+)$/, " or $1");
-  return missing === 1 ? `node ${down} runs` : `${missing} of the nodes ${down} run`;
+  return missing === 1 ? `node ${down} is` : `${missing} of nodes ${down} are`;
 }

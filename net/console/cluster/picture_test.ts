@@ -15,7 +15,7 @@ Deno.test("toPicture() treats a leader that refuses connections as down before i
 Deno.test("summaryOf() reports an election only when the nodes know no leader", () => {
   const titleWith = (leader: number | undefined) =>
     summaryOf(pictureOf(said(1, { leader }), said(2, { leader }), "late")).title;
-  deepEqual([titleWith(3), titleWith(undefined)], ["No response from the leader", "Choosing a new leader"]);
+  deepEqual([titleWith(3), titleWith(undefined)], ["No response from the leader", "Electing a new leader"]);
 });
 
 Deno.test("toPicture() trusts the leader about nodes that this browser cannot reach", () => {
@@ -62,14 +62,14 @@ Deno.test("summaryOf() reports how many more nodes can fail", () => {
     pictureOf(said(1, { leader: 1, size: 1 })),
   ].map(summaryOf);
   deepEqual(summaries.map(({ mood, title }) => `${mood}: ${title}`), [
-    "good: All 3 nodes work",
-    "warn: 2 of 3 nodes work",
-    "bad: 1 of 3 nodes works",
-    "warn: 4 of 5 nodes work",
-    "good: One node works",
+    "good: All 3 nodes online",
+    "warn: 2 of 3 nodes online",
+    "bad: 1 of 3 nodes online",
+    "warn: 4 of 5 nodes online",
+    "good: 1 node online",
   ]);
-  match(summaries[0]!.meaning, /2 nodes have it on disk, so one may fail/);
-  match(summaries[1]!.meaning, /Until node 3 is back, no further node may fail/);
-  match(summaries[2]!.meaning, /wait until node 2 or 3 runs again/);
-  match(summaries[3]!.meaning, /one may fail/);
+  match(summaries[0]!.meaning, /2 nodes have them on disk, so one node can fail/);
+  match(summaries[1]!.meaning, /Until node 3 is back, no node can fail/);
+  match(summaries[2]!.meaning, /paused until node 2 or 3 is back/);
+  match(summaries[3]!.meaning, /one node can fail/);
 });

@@ -32,7 +32,7 @@ export class Questions<T> {
  * Waits up to `ms` for all responses. Requests that were already late in an earlier call are not awaited
  * again.
  */
-export async function respondsWithin(questions: readonly Question<unknown>[], ms: number): Promise<void> {
+export async function waitForResponses(questions: readonly Question<unknown>[], ms: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);
   const awaited = questions.filter(({ isLate }) => !isLate).map(({ settled }) => settled);

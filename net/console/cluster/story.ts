@@ -62,7 +62,7 @@ export function extendStory(
     past.delete(member.info.id);
   }
   for (const id of past.keys()) say("plain", `Node ${id} was removed from the cluster`);
-  const leaderlessSince = notifyLeader(story, now, say, at.getTime());
+  const leaderlessSince = describeLeader(story, now, say, at.getTime());
   const isSame = lines.length === story.lines.length;
   return {
     lines: isSame ? story.lines : lines.slice(-LINES_MAX),
@@ -93,7 +93,7 @@ function describeMember(
     say(
       "bad",
       now.state === "cut_off"
-        ? `Node ${id}${isLeader ? ", the leader," : ""} is cut off from the leader`
+        ? `Node ${id}${isLeader ? ", the leader," : ""} is disconnected from the leader`
         : `This page got no response from node ${id}${isLeader ? ", the leader" : ""}`,
     );
   }
@@ -113,7 +113,7 @@ function describeMember(
     returned.delete(id);
     say(
       "good",
-      `Node ${id} has every entry again${atMs > since ? `, after ${formatDuration(atMs - since)}` : ""}`,
+      `Node ${id} caught up${atMs > since ? ` in ${formatDuration(atMs - since)}` : ""}`,
     );
   }
   if (past.info.role !== now.info.role && ![past, now].some(({ info }) => info.role === "leader")) {
@@ -122,11 +122,11 @@ function describeMember(
 }
 
 const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
-  leader: "leads",
-  voter: "has a vote now",
-  learner: "catches up to get its vote",
-  stand_by: "keeps a copy without a vote now",
-  spare: "is a spare without a copy now",
+  leader: "is now the leader",
+  voter: "is now a voter",
+  learner: "is catching up to become a voter",
+  stand_by: "is now a standby",
+  spare: "is now a spare",
 };
 
 /**
@@ -135,7 +135,7 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
  *
  * @returns when this page stopped seeing a leader
  */
-function notifyLeader(
+function describeLeader(
   { leader, leaderlessSince: since }: Story,
   { leaderId, info: { term } }: ClusterPicture,
   say: Say,

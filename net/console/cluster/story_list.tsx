@@ -6,12 +6,11 @@ export function StoryList() {
   const lines = useWatched((watched) => watched.story.lines);
   return (
     <section class="story">
-      <h2>What happened</h2>
+      <h2>Events</h2>
       {lines.length === 0
         ? (
           <p class="quiet">
-            Nothing since this page was opened. When a node dies, this is where the others say what they do
-            about it.
+            No events since this page was opened. Node failures and elections appear here.
           </p>
         )
         : null}

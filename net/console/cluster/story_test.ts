@@ -26,7 +26,7 @@ Deno.test("extendStory() reports a leader failure, the election and the old lead
     "This page got no response from node 3, the leader",
     "Node 1 was elected leader in term 3; this page saw no leader for 800 ms",
     "Node 3 is reachable again, 810 entries behind",
-    "Node 3 has every entry again, after 400 ms",
+    "Node 3 caught up in 400 ms",
   ]);
   equal(story.downSince.size, 0);
 });

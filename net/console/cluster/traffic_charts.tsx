@@ -25,14 +25,14 @@ export function TrafficCharts({ traffic, memory, problem }: TrafficResponse) {
         <h2>Traffic</h2>
         <p class="quiet">
           {pointed === undefined || time === undefined
-            ? "all nodes together"
-            : `all nodes together, at ${formatClock(new Date(time * 1_000))}`}
+            ? "all nodes"
+            : `all nodes, at ${formatClock(new Date(time * 1_000))}`}
         </p>
       </header>
       <RateChart name="Writes" calls={writes} {...shared} />
       <RateChart name="Reads" calls={reads} {...shared} />
-      <LatencyChart name="Time of a write" calls={writes} {...shared} />
-      <LatencyChart name="Time of a read" calls={reads} {...shared} />
+      <LatencyChart name="Write latency" calls={writes} {...shared} />
+      <LatencyChart name="Read latency" calls={reads} {...shared} />
       {problem === undefined ? null : <p role="alert">{problem}</p>}
     </section>
   );
@@ -57,7 +57,7 @@ function RateChart({ name, calls: { rates }, at, ...rest }: ChartProps) {
         <span>
           {rate === undefined ? "–" : (
             <>
-              <b>{formatRate(rate)}</b> a second
+              <b>{formatRate(rate)}</b> per second
             </>
           )}
         </span>
@@ -76,7 +76,7 @@ function LatencyChart({ name, calls: { medianMs, p99Ms }, at, ...rest }: ChartPr
         <h3>{name}</h3>
         {median === undefined ? <span>–</span> : (
           <span>
-            half in <b class="first">{formatDuration(median)}</b>, 99 % in{" "}
+            p50 <b class="first">{formatDuration(median)}</b>, p99{" "}
             <b class="second">{slowest === undefined ? "–" : formatDuration(slowest)}</b>
           </span>
         )}

@@ -18,7 +18,7 @@ export function useWatchedBy<T>(watch: ClusterWatch, take: (watched: Watched) =>
 /** Must be called inside a `WatchContext`. */
 export function useWatch(): ClusterWatch {
   const watch = useContext(WatchContext);
-  if (watch === undefined) throw new Error("There is no WatchContext above this component");
+  if (watch === undefined) throw new Error("This component must be inside a WatchContext");
   return watch;
 }
 

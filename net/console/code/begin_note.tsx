@@ -20,8 +20,8 @@ export function BeginNote({ database, mayDeploy, needsToken }: BeginNoteProps) {
   return (
     <>
       <p class="quiet">
-        There are none yet. Procedures are functions in TypeScript that run beside the data; each call is one
-        transaction.{mayDeploy ? " These two lines make the first one:" : ""}
+        No procedures yet. Procedures are TypeScript functions that run inside the database. Each call is one
+        transaction.{mayDeploy ? " Run these commands to deploy an example:" : ""}
       </p>
       {mayDeploy
         ? (
@@ -34,7 +34,7 @@ export function BeginNote({ database, mayDeploy, needsToken }: BeginNoteProps) {
       {mayDeploy && needsToken
         ? (
           <p class="quiet">
-            The command takes your token from the variable <code>WALRAFT_TOKEN</code>.
+            Set <code>WALRAFT_TOKEN</code> to your token first.
           </p>
         )
         : null}

@@ -43,7 +43,7 @@ export function CallDialog({ database, moment, module, procedure, onClose }: Cal
         }}
       >
         <label class="field">
-          <span>Input as JSON; empty if it takes none</span>
+          <span>Input as JSON (optional)</span>
           <textarea
             class="mono"
             rows={3}
@@ -74,7 +74,7 @@ export function CallDialog({ database, moment, module, procedure, onClose }: Cal
           {outcome === undefined ? null : <OutcomeView {...outcome} />}
         </div>
         <p class="quiet">
-          In a program: <code>await db.module("{module}").{name}(input)</code>
+          From code: <code>await db.module("{module}").{name}(input)</code>
         </p>
       </form>
     </Dialog>
@@ -102,7 +102,7 @@ function OutcomeView({ tookMs, result, error, stack, printed, changes }: CallOut
       )}
       {printed === undefined ? null : (
         <>
-          <h3>Printed</h3>
+          <h3>Output</h3>
           <pre>{printed}</pre>
         </>
       )}

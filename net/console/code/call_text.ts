@@ -16,7 +16,7 @@ export function readInput(text: string): unknown {
     return unpack(JSON.parse(text, keepInteger));
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`The input is no JSON, such as {"item": 7}: ${reason}`, { cause });
+    throw new Error(`The input is not valid JSON: ${reason}`, { cause });
   }
 }
 
@@ -37,7 +37,7 @@ export function showValue(value: unknown): string {
 }
 
 /** Returns a summary such as `item: 2 added, 1 changed; log: 1 added`. */
-export function wordChanges(changes: readonly TableChanges[]): string {
+export function describeChanges(changes: readonly TableChanges[]): string {
   const words = changes.map(({ table, ...counts }) => {
     const parts = (["added", "changed", "removed"] as const).filter((kind) => counts[kind] > 0)
       .map((kind) => `${formatCount(counts[kind])} ${kind}`);

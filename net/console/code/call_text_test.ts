@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, throws } from "node:assert/strict";
-import { readInput, showValue, wordChanges } from "./call_text.ts";
+import { describeChanges, readInput, showValue } from "./call_text.ts";
 
 Deno.test("readInput() and showValue() round-trip values that plain JSON cannot represent", () => {
   equal(readInput(" \n"), undefined);
@@ -16,7 +16,7 @@ Deno.test("readInput() and showValue() round-trip values that plain JSON cannot 
     "<b>",
   ]);
   equal(showValue(undefined), "null");
-  throws(() => readInput("{item: 7}"), /The input is no JSON, such as \{"item": 7\}: /);
+  throws(() => readInput("{item: 7}"), /The input is not valid JSON: /);
 });
 
 Deno.test("showValue() truncates very long values", () => {
@@ -26,8 +26,8 @@ Deno.test("showValue() truncates very long values", () => {
 Deno.test("describeChanges() summarizes a dry run", () => {
   const item = { table: "item", added: 2_000, changed: 1, removed: 0 };
   equal(
-    wordChanges([item, { ...item, table: "log", changed: 0 }]),
+    describeChanges([item, { ...item, table: "log", changed: 0 }]),
     "item: 2,000 added, 1 changed; log: 2,000 added",
   );
-  equal(wordChanges([]), "nothing");
+  equal(describeChanges([]), "nothing");
 });

@@ -12,12 +12,10 @@ import "./code.css";
 export function CodeView(props: ViewProps) {
   const { database = "main", me } = props;
   if (database === SETTINGS_DATABASE) {
-    return (
-      <p class="quiet">{database} has the settings of the cluster: it takes neither procedures nor jobs.</p>
-    );
+    return <p class="quiet">{database} stores the cluster's settings and cannot have procedures or jobs.</p>;
   }
   if (hasRight(me, "read", database)) return <CodePanels {...props} />;
-  return <p class="quiet">This token may not see the procedures and jobs of {database}.</p>;
+  return <p class="quiet">This token is not allowed to view procedures and jobs in {database}.</p>;
 }
 
 function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: ViewProps) {

@@ -25,9 +25,9 @@ export function FailedJobs(props: FailedJobsProps) {
   const close = () => setOpen(undefined);
   const retry = async (which: number | { readonly names: string }) => {
     try {
-      report(`${formatNumberOf(await database.jobs.retry(which), "job")} will be tried again`);
+      report(`${formatNumberOf(await database.jobs.retry(which), "job")} will be retried`);
     } catch (error) {
-      showError("Cannot try again", error);
+      showError("Cannot retry", error);
     }
     onChanged();
   };
@@ -43,7 +43,7 @@ export function FailedJobs(props: FailedJobsProps) {
           {mayChange && total > 1
             ? (
               <>
-                <button type="button" onClick={() => retry({ names: "*" })}>Try all again</button>
+                <button type="button" onClick={() => retry({ names: "*" })}>Retry all</button>
                 <button type="button" onClick={() => setOpen("all")}>Remove all…</button>
               </>
             )
@@ -91,11 +91,11 @@ function FailedRow({ job: { id, name, attempt, error }, onOpen, onRetry }: Faile
       <div>
         <button type="button" class="link" onClick={onOpen}>{name}</button>{" "}
         <span class="quiet">job {id}, after {formatNumberOf(attempt, "attempt")}</span>
-        <p class="failure">{error?.split("\n", 1)[0] || "It gave no reason"}</p>
+        <p class="failure">{error?.split("\n", 1)[0] || "No error message"}</p>
       </div>
       {onRetry === undefined ? null : (
         <div class="actions">
-          <button type="button" aria-label={`Try job ${id} again`} onClick={onRetry}>Try again</button>
+          <button type="button" aria-label={`Retry job ${id}`} onClick={onRetry}>Retry</button>
           <button type="button" aria-label={`Remove job ${id}…`} onClick={onOpen}>Remove…</button>
         </div>
       )}
@@ -126,7 +126,8 @@ function RemoveAll({ total, onRemove, onClose }: RemoveAllProps) {
       onClose={onClose}
     >
       <p>
-        {formatNumberOf(total, "job")} will be deleted with their data. Jobs that wait or run stay.
+        {formatNumberOf(total, "job")}{" "}
+        will be deleted with their data. Waiting and running jobs are not affected.
       </p>
     </ConfirmDialog>
   );

@@ -31,13 +31,13 @@ export function JobDialog({ database, moment, job, onRemove, onClose }: JobDialo
       <div class="job">
         <p class="quiet">Job {id}, added {formatTime(new Date(addedMs))}</p>
         <h3>Error</h3>
-        <pre>{error ?? "It gave no reason"}</pre>
+        <pre>{error ?? "No error message"}</pre>
         <h3>Data</h3>
         <pre>
           {found.value === undefined
-            ? found.error === undefined ? "One moment…" : messageOf(found.error)
+            ? found.error === undefined ? "Loading…" : messageOf(found.error)
             : found.value.length === 0
-            ? "This job is not there any more."
+            ? "This job no longer exists."
             : showValue(found.value[0]?.data)}
         </pre>
         {problem === undefined ? null : <p role="alert">{problem}</p>}

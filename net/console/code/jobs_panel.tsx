@@ -50,8 +50,7 @@ function NoJobs() {
   return (
     <>
       <p class="quiet">
-        There are none. A job is work that a program does later: a procedure or a program adds it, another
-        program takes it.
+        No jobs yet. A job is a background task that a procedure or client enqueues and a worker processes.
       </p>
       <pre>{`await db.jobs.add("mail.receipt", { item: 7 });
 for await (const job of db.jobs("mail.*")) await job.done();`}</pre>

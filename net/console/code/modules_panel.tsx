@@ -80,7 +80,7 @@ function ModuleTable(
           <li key={procedure.name}>
             <div>
               <code>{procedure.name}</code>
-              {procedure.onlyReads ? <span class="tag">only reads</span> : null}
+              {procedure.onlyReads ? <span class="tag">read-only</span> : null}
               <TimerNote timer={procedure.timer} />
             </div>
             {procedure.onlyReads || mayCall
@@ -143,8 +143,8 @@ function RemoveDialog({ database, module, onRemoved, onClose }: RemoveDialogProp
       onClose={onClose}
     >
       <p>
-        Programs can no longer call its procedures, and its timers end. Tables and rows stay. To bring it
-        back, deploy its file again.
+        Clients can no longer call the module's procedures, and its timers stop. Its tables and rows are kept.
+        To restore the module, deploy it again.
       </p>
     </ConfirmDialog>
   );

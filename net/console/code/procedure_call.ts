@@ -3,7 +3,7 @@ import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 
 import { pack, unpack } from "../../common/packed_json.ts";
 import { messageOf } from "../parts/messages.ts";
-import { readInput, showValue, wordChanges } from "./call_text.ts";
+import { describeChanges, readInput, showValue } from "./call_text.ts";
 
 export interface ProcedureCall {
   readonly database: Database;
@@ -65,6 +65,6 @@ async function runDry({ database, module, procedure, input }: ProcedureCall): Pr
   return {
     result: unpack(JSON.parse(row?.result ?? "null")),
     printed: row?.printed ?? undefined,
-    changes: wouldChange === undefined ? undefined : wordChanges(wouldChange),
+    changes: wouldChange === undefined ? undefined : describeChanges(wouldChange),
   };
 }

@@ -59,7 +59,7 @@ export function DataView({ client, database: name, moment, me }: ViewProps) {
           <section class="table-view">
             {table.error !== undefined
               ? <p role="alert">Cannot read the table: {messageOf(table.error)}</p>
-              : <p class="quiet">{table.isLoading ? "One moment…" : `There is no table ${place.table}.`}</p>}
+              : <p class="quiet">{table.isLoading ? "Loading…" : `Table ${place.table} does not exist.`}</p>}
           </section>
         )}
     </div>

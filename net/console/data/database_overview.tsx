@@ -77,7 +77,7 @@ export function DatabaseOverview({ client, database, tables, mayCreate }: Databa
           </tbody>
         </table>
         {(databases.value?.length ?? 0) > SHOWN_MAX
-          ? <p>These are the first {SHOWN_MAX}. The search for a database finds the others.</p>
+          ? <p>Showing the first {SHOWN_MAX}. Use the database picker to find others.</p>
           : null}
       </section>
     </div>
@@ -101,7 +101,7 @@ function TableCards({ database, tables }: Pick<DatabaseOverviewProps, "database"
   if (tables.error !== undefined) {
     return <p role="alert">Cannot list the tables: {messageOf(tables.error)}</p>;
   }
-  if (tables.value === undefined) return <p class="quiet">One moment…</p>;
+  if (tables.value === undefined) return <p class="quiet">Loading…</p>;
   if (tables.value.length === 0) {
     return (
       <p class="quiet">

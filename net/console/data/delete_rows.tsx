@@ -22,15 +22,15 @@ export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRow
   const text = formatNumberOf(rows.length, "row");
   const confirm = async () => {
     const kept = await deleteRows(database, table, rows);
-    if (kept < rows.length) report(`Deleted ${formatNumberOf(rows.length - kept, "row")} of ${table.name}`);
+    if (kept < rows.length) report(`Deleted ${formatNumberOf(rows.length - kept, "row")} from ${table.name}`);
     if (kept > 0) {
-      showError(`Cannot delete ${formatNumberOf(kept, "row")}`, "somebody changed or deleted them meanwhile");
+      showError(`Cannot delete ${formatNumberOf(kept, "row")}`, "another client changed or deleted them");
     }
     onDone();
   };
   return (
     <ConfirmDialog
-      title={`Delete ${text} of ${table.name}?`}
+      title={`Delete ${text} from ${table.name}?`}
       action={`Delete ${text}`}
       isDangerous
       onConfirm={confirm}
@@ -42,7 +42,7 @@ export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRow
         ))}
         {rows.length > ROWS_NAMED ? <li>and {rows.length - ROWS_NAMED} more</li> : null}
       </ul>
-      <p>This cannot be undone here. Rows that refer to them may go too, as their foreign keys say.</p>
+      <p>This cannot be undone here. Foreign keys may cascade the deletion to other rows.</p>
     </ConfirmDialog>
   );
 }

@@ -77,11 +77,11 @@ interface FilterChipProps {
 function FilterChip({ filter: { column, operator, text }, onChange, onRemove }: FilterChipProps) {
   return (
     <span class="filter">
-      <button type="button" class="bare" title="Change this filter" onClick={onChange}>
+      <button type="button" class="bare" title="Edit filter" onClick={onChange}>
         {column} {FILTER_OPERATORS[operator]}{" "}
         {takesText(operator) ? <strong>{text === "" ? "empty text" : text}</strong> : null}
       </button>
-      <button type="button" class="bare" aria-label={`Remove the filter of ${column}`} onClick={onRemove}>
+      <button type="button" class="bare" aria-label={`Remove filter on ${column}`} onClick={onRemove}>
         ×
       </button>
     </span>

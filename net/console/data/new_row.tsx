@@ -114,13 +114,16 @@ function RowField({ column: { name, type }, text, placeholder, warning, isWrong,
     <div class="field">
       <span>
         {name} <small>{type}</small>
-        {text === undefined
-          ? null
-          : (
-            <button type="button" class="bare" title={`Leave ${name} out`} onClick={() => onText(undefined)}>
-              leave out
-            </button>
-          )}
+        {text === undefined ? null : (
+          <button
+            type="button"
+            class="bare"
+            title={`Use the default for ${name}`}
+            onClick={() => onText(undefined)}
+          >
+            reset
+          </button>
+        )}
       </span>
       <textarea
         rows={1}
@@ -145,9 +148,9 @@ function RowField({ column: { name, type }, text, placeholder, warning, isWrong,
 function placeholderOf(table: Table, { type, defaultValue, isNotNull, keyPosition }: TableColumn): string {
   const isRowid = keyPosition === 1 && table.hasRowid && /^integer$/i.test(type) &&
     rowKeyOf(table)?.length === 1;
-  if (isRowid) return "next number";
+  if (isRowid) return "automatic";
   if (defaultValue !== null) return defaultValue;
-  return isNotNull ? "needed" : "NULL";
+  return isNotNull ? "required" : "NULL";
 }
 
 /** Returns the columns named in a constraint error, without their `table.` prefix. */

@@ -58,7 +58,7 @@ export function pageText({ page: { rows }, position, count }: PageFacts): string
   const total = count === undefined ? "" : countWords(count);
   if (rows.length === 0) return count?.count === 0 ? "" : total;
   const { offset } = position;
-  if (offset === undefined) return total === "" ? "" : `The last of ${total}`;
+  if (offset === undefined) return total === "" ? "" : `Last rows of ${total}`;
   const numbers = `${formatCount(offset + 1)} to ${formatCount(offset + rows.length)}`;
   return total === "" ? `Rows ${numbers}` : `Rows ${numbers} of ${total}`;
 }

@@ -31,7 +31,7 @@ export function Pager({ onReload, children, ...props }: PagerProps) {
   return (
     <footer class="pager">
       {isOnlyPage ? null : <StepButtons steps={steps} {...props} />}
-      <span role="status">{page.isLoading ? "Reading…" : facts && pageText(facts)}</span>
+      <span role="status">{page.isLoading ? "Loading…" : facts && pageText(facts)}</span>
       {children}
       <button type="button" onClick={onReload}>Reload</button>
     </footer>

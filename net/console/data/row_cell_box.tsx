@@ -29,13 +29,13 @@ interface RowCellBoxProps {
 export function RowCellBox(props: RowCellBoxProps) {
   const { database, moment, table, row, column, anchor, onRow, onClose } = props;
   const reason = props.readOnlyReason ??
-    (column.isGenerated ? "Read only: SQLite computes this column" : undefined);
+    (column.isGenerated ? "Read-only: this is a generated column" : undefined);
   const seen = useRef(row);
   const load = async (): Promise<SqlValue> => {
     const cell = row.cells[table.columns.indexOf(column)] ?? null;
     if (!(cell instanceof CutValue)) return cell;
     const [found] = await readerOf(database, moment)(selectValue(table, row, column.name));
-    if (found === undefined) throw new Error("somebody deleted the row meanwhile");
+    if (found === undefined) throw new Error("another client deleted the row");
     return found[0] ?? null;
   };
   const { isStrict } = table;
@@ -64,7 +64,9 @@ export function RowCellBox(props: RowCellBoxProps) {
         const rest = fromTablePlace({ table: key.table, part: "rows", sort: undefined, filters });
         return (
           <p key={i}>
-            <a href={toHash({ view: "data", database: database.name, rest })}>Show the row of {key.table}</a>
+            <a href={toHash({ view: "data", database: database.name, rest })}>
+              Show referenced row in {key.table}
+            </a>
           </p>
         );
       })}

@@ -7,7 +7,7 @@ export const FILTER_OPERATORS = {
   equals: "=",
   not: "≠",
   contains: "contains",
-  begins: "begins with",
+  begins: "starts with",
   greater: ">",
   least: "≥",
   less: "<",

@@ -34,21 +34,21 @@ export async function saveCell(change: CellChange, onConflict: (now: Row) => voi
 
   const { sql, params } = selectRow(table, row);
   const [found] = (await database.query(sql, params, EXACT)).rows;
-  if (found === undefined) throw new Error("Nothing was saved: somebody deleted this row meanwhile");
+  if (found === undefined) throw new Error("Nothing was saved: another client deleted this row");
   const now = toRow(table, found);
   onConflict(now);
   throw new Error(
-    `Nothing was saved: somebody changed this row meanwhile. ${wordChanges(table, row, now)}. ` +
-      "Save again to change it nevertheless",
+    `Nothing was saved: another client changed this row. ${describeChanges(table, row, now)}. ` +
+      "Save again to overwrite it",
   );
 }
 
 /** The maximum number of changed columns listed in a conflict message. */
 const CHANGES_MAX = 5;
 
-function wordChanges(table: Table, before: Row, now: Row): string {
+function describeChanges(table: Table, before: Row, now: Row): string {
   const names = changedColumns(table, before, now);
-  if (names.length === 0) return "The value is another one";
+  if (names.length === 0) return "The value has changed";
   const changes = names.slice(0, CHANGES_MAX).map((name) => {
     const cell = now.cells[table.columns.findIndex((each) => each.name === name)] ?? null;
     return `${name} is ${toCellText(cell).text}`;

@@ -46,7 +46,7 @@ export function RowsView(props: RowsViewProps) {
       />
       {rows.length > 0 || page.value === undefined
         ? null
-        : <p class="nothing">{place.filters.length > 0 ? "No row fits the filters." : "No rows yet."}</p>}
+        : <p class="nothing">{place.filters.length > 0 ? "No rows match the filters." : "No rows yet."}</p>}
       <Pager
         {...{ page, position, count, pageRows: PAGE_ROWS, onPosition: turnTo, onReload: reload }}
         hasKey={table.kind !== "view"}

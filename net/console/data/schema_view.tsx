@@ -39,9 +39,9 @@ function Columns({ table, linkTo }: ColumnsProps) {
           <tr>
             <th>Column</th>
             <th>Type</th>
-            <th>Rules</th>
+            <th>Constraints</th>
             <th>Default</th>
-            <th>Refers to</th>
+            <th>References</th>
           </tr>
         </thead>
         <tbody>
@@ -53,7 +53,7 @@ function Columns({ table, linkTo }: ColumnsProps) {
                 {[
                   column.keyPosition > 0 ? "primary key" : "",
                   column.isNotNull ? "not null" : "",
-                  column.isGenerated ? "computed" : "",
+                  column.isGenerated ? "generated" : "",
                 ].filter((rule) => rule !== "").join(", ")}
               </td>
               <td>{column.defaultValue === null ? null : <code>{column.defaultValue}</code>}</td>
@@ -95,7 +95,7 @@ function Parts({ table, parts, linkTo }: { readonly parts: TableParts } & Column
       )}
       {strict.length === 0 ? null : (
         <>
-          <dt>When a row that is referred to goes or changes</dt>
+          <dt>Foreign key actions</dt>
           {strict.map(({ columns, table, onDelete, onUpdate }, i) => (
             <dd key={i}>
               {columns.join(", ")} → {linkTo(table)}{" "}
@@ -108,7 +108,7 @@ function Parts({ table, parts, linkTo }: { readonly parts: TableParts } & Column
       )}
       {referrers.length === 0 ? null : (
         <>
-          <dt>Tables that refer to this one</dt>
+          <dt>Referenced by</dt>
           {referrers.map((name) => <dd key={name}>{linkTo(name)}</dd>)}
         </>
       )}

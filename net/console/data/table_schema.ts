@@ -65,14 +65,14 @@ export function rowKeyOf(table: Table): readonly string[] | undefined {
 export function readOnlyReason(table: Table): string | undefined {
   switch (table.kind) {
     case "view":
-      return "A view is read only: change the tables that it shows";
+      return "Views are read-only; edit the underlying tables";
     case "virtual":
-      return "A virtual table is read only here: use the SQL view to change it";
+      return "Virtual tables are read-only here; use the SQL view to change it";
     case "shadow":
-      return "This table belongs to a virtual table, which changes it";
+      return "Read-only: this table is managed by a virtual table";
     case "table":
       return rowKeyOf(table) === undefined
-        ? "Read only: columns are called rowid, _rowid_ and oid, so that nothing names a row"
+        ? "Read-only: columns named rowid, _rowid_ and oid hide the row ID"
         : undefined;
   }
 }

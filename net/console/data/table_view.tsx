@@ -27,7 +27,7 @@ export function TableView(props: TableViewProps) {
     <section class="table-view" aria-label={table.name}>
       <header>
         <h1 title={table.name}>{table.name}</h1>
-        <div class="parts" role="group" aria-label="Parts of the table">
+        <div class="parts" role="group" aria-label="Table sections">
           {(["rows", "schema"] as const).map((part) => (
             <button
               key={part}
@@ -65,8 +65,8 @@ function FileButtons(
 ) {
   const [dialog, setDialog] = useState<"export" | "import">();
   const onClose = () => setDialog(undefined);
-  const all = { label: "The whole table", subject: { table: table.name } };
-  const fitting = { label: "Those that fit the filters", subject: toStatement(table, place) };
+  const all = { label: "All rows", subject: { table: table.name } };
+  const fitting = { label: "Filtered rows", subject: toStatement(table, place) };
   return (
     <span class="files">
       {mayImport ? <button type="button" onClick={() => setDialog("import")}>Import…</button> : null}
@@ -89,6 +89,6 @@ function FileButtons(
 
 /** Explains why rows cannot be edited. Returns undefined if they can. */
 function reasonOf({ moment, mayWrite, table }: TableViewProps): string | undefined {
-  if (moment !== undefined) return "The past is read only";
-  return mayWrite ? readOnlyReason(table) : "Read only: this token may not write here";
+  if (moment !== undefined) return "Historical data is read-only";
+  return mayWrite ? readOnlyReason(table) : "Read-only: this token lacks write permission";
 }

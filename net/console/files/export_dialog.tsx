@@ -29,10 +29,10 @@ const EXPORT_MS_MAX = 600_000;
 
 const KINDS: readonly FileKind[] = [
   { label: "CSV", format: "csv" },
-  { label: "CSV for spreadsheets: no text runs as a formula", format: "csv", guardsFormulas: true },
+  { label: "CSV for spreadsheets (formulas escaped)", format: "csv", guardsFormulas: true },
   { label: "JSON", format: "json" },
-  { label: "NDJSON: an object in each line", format: "ndjson" },
-  { label: "SQL: INSERT statements", format: "sql" },
+  { label: "NDJSON (one object per line)", format: "ndjson" },
+  { label: "SQL (INSERT statements)", format: "sql" },
 ];
 
 export function ExportDialog({ database, asOf, name, subjects, onClose }: ExportDialogProps) {

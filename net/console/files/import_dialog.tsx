@@ -44,13 +44,13 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
   };
   return (
     <ConfirmDialog
-      title={table === undefined ? "New table from a file" : `Add rows of a file to ${table}`}
+      title={table === undefined ? "New table from a file" : `Import rows into ${table}`}
       action={plan === undefined ? "Import" : `Import ${formatNumberOf(plan.rows, "row")}`}
       onConfirm={run}
       onClose={onClose}
     >
       <label class="field">
-        <span>File: CSV, JSON or NDJSON, also compressed with gzip</span>
+        <span>File (CSV, JSON or NDJSON, optionally gzipped)</span>
         <input
           type="file"
           required
@@ -62,7 +62,7 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
         />
       </label>
       {table === undefined
-        ? <TextField label="Name of the table" value={name} required spellcheck={false} onChange={setName} />
+        ? <TextField label="Table name" value={name} required spellcheck={false} onChange={setName} />
         : null}
       {error === undefined ? null : <p role="alert">{error}</p>}
       {file !== undefined && plan === undefined && error === undefined

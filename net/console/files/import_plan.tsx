@@ -96,7 +96,7 @@ function EncodingChoice(
   if (!ENCODINGS.some(({ value }) => value === encoding)) return null;
   return (
     <label class="field">
-      <span>Encoding: choose another if letters are wrong</span>
+      <span>Encoding (change it if characters look wrong)</span>
       <select value={encoding} onChange={(event) => onResponse({ encoding: event.currentTarget.value })}>
         {ENCODINGS.map(({ value, meaning }) => <option key={value} value={value}>{meaning}</option>)}
       </select>

@@ -11,7 +11,7 @@ export function ConnectionNote() {
     ? "This page got no response from any node. It keeps retrying."
     : lost === undefined
     ? undefined
-    : `Node ${lost}, from which this page came, does not answer. The page goes on with the other nodes.`;
+    : `Node ${lost}, which served this page, is unreachable. The console is using the other nodes.`;
   return (
     <div role="status" class={connection === "lost" ? "note lost" : "note"}>
       {text}
@@ -19,7 +19,7 @@ export function ConnectionNote() {
         <>
           {" "}
           <a href={`${location.protocol}//${next.httpAddress}/console/${location.hash}`}>
-            Open it at node {next.id}
+            Open on node {next.id}
           </a>
         </>
       )}

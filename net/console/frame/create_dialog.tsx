@@ -33,8 +33,8 @@ export function CreateDialog({ client, onCreated, onClose }: CreateDialogProps) 
         onChange={setName}
       />
       <p class="hint">
-        It is empty, and on all nodes at once. To bring data along, upload a SQLite file under Access and
-        backups.
+        The database starts empty and is replicated to all nodes. To start with existing data, upload a SQLite
+        file under Access and backups.
       </p>
     </ConfirmDialog>
   );

@@ -91,7 +91,7 @@ function DatabaseList({ databases, chosen, onChoose }: DatabaseListProps) {
         aria-controls={listId}
         aria-activedescendant={at < 0 ? undefined : `${listId}-${at}`}
         aria-label="Find a database"
-        placeholder={databases.length > 1 ? `Find among ${formatCount(databases.length)}` : "Find"}
+        placeholder={databases.length > 1 ? `Search ${formatCount(databases.length)} databases` : "Search"}
         value={text}
         onInput={(event) => {
           setText(event.currentTarget.value);
@@ -115,10 +115,10 @@ function DatabaseList({ databases, chosen, onChoose }: DatabaseListProps) {
       </ul>
       {shown.length > 0 ? null : (
         <p class="quiet">
-          {databases.length === 0 ? "There is no database yet." : "No database has such a name."}
+          {databases.length === 0 ? "No databases yet." : "No matching databases."}
         </p>
       )}
-      {more === 0 ? null : <p class="quiet">{formatCount(more)} more: type a part of the name</p>}
+      {more === 0 ? null : <p class="quiet">{formatCount(more)} more; type to narrow the list</p>}
     </>
   );
 }

@@ -31,8 +31,8 @@ export function readPointInTime(
   now: Date,
 ): { readonly moment: string } | { readonly problem: string } {
   const time = new Date(input);
-  if (input === "" || Number.isNaN(time.getTime())) return { problem: "Give a day and a time." };
-  if (time > now) return { problem: "This time is still to come: choose one of the past." };
+  if (input === "" || Number.isNaN(time.getTime())) return { problem: "Enter a date and time." };
+  if (time > now) return { problem: "This time is in the future. Choose an earlier one." };
   return { moment: time.toISOString() };
 }
 

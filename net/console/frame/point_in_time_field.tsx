@@ -34,7 +34,7 @@ export function PointInTimeField({ client, database, moment, onChange }: PointIn
   return (
     <Popover
       class="moment"
-      name="Time that is shown"
+      name="Point in time"
       label={
         <>
           <span class="quiet">As of</span>
@@ -84,9 +84,9 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
       if (end.current.signal.aborted) return;
       setProblem(
         isWalraftError(error, "view_expired")
-          ? "The nodes keep no history from then. They keep as much as --retain says when they are started."
+          ? "No history is available for that time. Start the nodes with a longer --retain to keep more."
           : isWalraftError(error, "database_not_found")
-          ? `There was no database ${database} at that time.`
+          ? `Database ${database} did not exist at that time.`
           : messageOf(error),
       );
       setIsBusy(false);
@@ -94,9 +94,9 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
   };
   return (
     <form onSubmit={show}>
-      <p>Shows the databases as they were at a time of the past.</p>
+      <p>View the databases as they were at an earlier time.</p>
       <label class="field">
-        <span>Time, in the zone of this computer</span>
+        <span>Local time</span>
         <input
           type="datetime-local"
           step="1"
@@ -109,10 +109,8 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
       <Choices oldest={oldest} onChoose={setInput} />
       {oldest === undefined ? null : (
         <p class="hint">
-          {database} can be seen back to{" "}
-          {describePointInTime(oldest.toISOString(), new Date())}. Nodes keep as much as <code>--retain</code>
-          {" "}
-          says.
+          History for {database} goes back to{" "}
+          {describePointInTime(oldest.toISOString(), new Date())}. Retention is set by <code>--retain</code>.
         </p>
       )}
       {problem === undefined ? null : <p role="alert">{problem}</p>}
@@ -120,7 +118,7 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
         {moment === undefined
           ? null
           : <button type="button" onClick={() => onChange(undefined)}>Back to now</button>}
-        <button type="submit" class="primary" disabled={isBusy}>Show this time</button>
+        <button type="submit" class="primary" disabled={isBusy}>Apply</button>
       </div>
     </form>
   );

@@ -35,7 +35,11 @@ export function TopBar({ views, titles, place, database, onLeave, children }: To
       <div class="choose">{children}</div>
       {onLeave === undefined
         ? null
-        : <button type="button" class="bare leave" title="Forget the token" onClick={onLeave}>Leave</button>}
+        : (
+          <button type="button" class="bare leave" title="Forget the token" onClick={onLeave}>
+            Sign out
+          </button>
+        )}
     </header>
   );
 }

@@ -82,7 +82,7 @@ export function CellBox(props: CellBoxProps) {
         <button type="button" class="bare" aria-label="Close" onClick={onClose}>×</button>
       </header>
       {value === undefined
-        ? <p class="quiet">{error === undefined ? "One moment…" : ""}</p>
+        ? <p class="quiet">{error === undefined ? "Loading…" : ""}</p>
         : <ValueForm {...props} value={value} />}
       {error === undefined ? null : <p role="alert">{error}</p>}
       {readOnlyReason === undefined ? null : <p class="quiet">{readOnlyReason}</p>}
@@ -223,7 +223,7 @@ function Beginning({ value, name }: { readonly value: SqlValue; readonly name: s
 function FileButton({ onFile }: { readonly onFile: (bytes: Uint8Array) => void }) {
   return (
     <label class="button">
-      Replace by a file…
+      Replace with a file…
       <input
         type="file"
         class="unseen"

@@ -147,7 +147,7 @@ function GridTable(props: GridTableProps) {
                 <input
                   type="checkbox"
                   tabIndex={-1}
-                  aria-label="Choose all of these rows"
+                  aria-label="Select all rows"
                   disabled={rows.length === 0}
                   checked={rows.length > 0 && chosen?.size === rows.length}
                   onChange={() => onChoose("all")}
@@ -245,7 +245,7 @@ class GridRow extends Component<GridRowProps> {
             <input
               type="checkbox"
               tabIndex={-1}
-              aria-label={`Choose row ${row + 1}`}
+              aria-label={`Select row ${row + 1}`}
               checked={isChosen}
               onChange={() => onChoose(row)}
             />

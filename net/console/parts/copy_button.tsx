@@ -15,7 +15,7 @@ export function CopyButton({ text, fieldId }: { readonly text: string; readonly 
       else await clipboard.writeText(text).catch(() => copySelected(fieldId));
       setIsCopied(true);
     } catch (error) {
-      showError("Cannot copy by itself; select the text and copy it by hand", error);
+      showError("Cannot copy automatically; select the text and copy it manually", error);
     }
   };
   return <button type="button" onClick={copy}>{isCopied ? "Copied" : "Copy"}</button>;
@@ -25,5 +25,5 @@ function copySelected(fieldId: string): void {
   const field = document.getElementById(fieldId);
   if (field instanceof HTMLInputElement) field.select();
   else if (field !== null) getSelection()?.selectAllChildren(field);
-  if (!document.execCommand("copy")) throw new Error("the browser refused");
+  if (!document.execCommand("copy")) throw new Error("the browser denied clipboard access");
 }

@@ -92,7 +92,7 @@ export function ConfirmDialog(
             class={isDangerous ? "dangerous" : "primary"}
             disabled={isBusy || (nameToType !== undefined && typed !== nameToType)}
           >
-            {isBusy ? "One moment…" : action}
+            {isBusy ? "Working…" : action}
           </button>
         </div>
       </form>

@@ -46,7 +46,7 @@ const theme = EditorView.theme({
   },
 });
 
-const colours = HighlightStyle.define([
+const colors = HighlightStyle.define([
   { tag: tags.keyword, color: "light-dark(#8a2fb8, #d19af0)" },
   { tag: [tags.string, tags.special(tags.string)], color: "var(--good)" },
   { tag: [tags.number, tags.bool, tags.null], color: "var(--warn)" },
@@ -56,5 +56,5 @@ const colours = HighlightStyle.define([
 
 /** @param nonce the page's CSP nonce, without which the browser blocks the editor's styles */
 export function editorStyle(nonce: string): Extension {
-  return [EditorView.cspNonce.of(nonce), theme, syntaxHighlighting(colours)];
+  return [EditorView.cspNonce.of(nonce), theme, syntaxHighlighting(colors)];
 }

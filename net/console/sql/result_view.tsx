@@ -74,7 +74,7 @@ function PlanList({ steps }: { readonly steps: readonly PlanStep[] }) {
     <ul class="plan">
       {steps.map(({ text, isScan, steps }, i) => (
         <li key={i}>
-          {text} {isScan ? <small>reads all of it</small> : null}
+          {text} {isScan ? <small>full scan</small> : null}
           {steps.length === 0 ? null : <PlanList steps={steps} />}
         </li>
       ))}

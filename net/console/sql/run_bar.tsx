@@ -14,14 +14,14 @@ interface RunBarProps {
 
 export function RunBar({ hasSeveral, onRun, elapsedMs, onCancel, children }: RunBarProps) {
   return (
-    <div class="run-bar" role="group" aria-label="What to do with the SQL">
+    <div class="run-bar" role="group" aria-label="SQL actions">
       <button type="button" class="primary" title="Ctrl-Enter" onClick={() => onRun("current")}>
         {hasSeveral ? "Run statement" : "Run"}
       </button>
       {hasSeveral
         ? <button type="button" title="Ctrl-Shift-Enter" onClick={() => onRun("all")}>Run all</button>
         : null}
-      <button type="button" title="How SQLite would run it" onClick={() => onRun("plan")}>Plan</button>
+      <button type="button" title="Show the query plan" onClick={() => onRun("plan")}>Plan</button>
       {elapsedMs === undefined ? null : <button type="button" onClick={onCancel}>Cancel</button>}
       <span class="quiet" role="status">
         {elapsedMs === undefined ? "" : `Running… ${formatDuration(elapsedMs)}`}

@@ -54,17 +54,26 @@ export async function* runScript(
       if (transaction !== undefined) {
         throw reject("Cannot BEGIN within a transaction: COMMIT or ROLLBACK first");
       }
-      if (options.asOf !== undefined) throw reject("Cannot BEGIN in the past: choose the time now first");
+      if (options.asOf !== undefined) {
+        throw reject("Cannot BEGIN while viewing history; click Back to now first");
+      }
       transaction = [];
     } else if (keyword === "COMMIT" || keyword === "END") {
-      if (transaction === undefined) throw reject(`Cannot ${keyword}: no transaction was begun in what runs`);
+      if (transaction === undefined) {
+        throw reject(`Cannot ${keyword}: the statements being run include no BEGIN`);
+      }
       yield* commit(statement, transaction, foreignKeys, options);
       transaction = undefined;
     } else if (statement.kind === "savepoint") {
       throw reject(`Cannot run ${keyword} to a savepoint: a transaction is sent as a whole at COMMIT`);
     } else if (keyword === "ROLLBACK") {
-      if (transaction === undefined) throw reject("Cannot ROLLBACK: no transaction was begun in what runs");
-      yield noted(statement, `${formatNumberOf(transaction.length, "statement")} dropped, nothing was sent`);
+      if (transaction === undefined) {
+        throw reject("Cannot ROLLBACK: the statements being run include no BEGIN");
+      }
+      yield noted(
+        statement,
+        `${formatNumberOf(transaction.length, "statement")} discarded; nothing was sent`,
+      );
       transaction = undefined;
     } else if (foreignKeysSwitch(statement.text) !== undefined) {
       foreignKeys = foreignKeysSwitch(statement.text) ?? "on";
@@ -77,7 +86,7 @@ export async function* runScript(
   }
   if (transaction !== undefined) {
     const last = statements.at(-1) as ScriptStatement;
-    const message = "Nothing was changed: BEGIN and COMMIT have to run together. Mark both, or run all";
+    const message = "Nothing was changed: BEGIN and COMMIT must run together. Select both, or click Run all";
     throw new ScriptError(message, last, undefined);
   }
 }
@@ -164,12 +173,12 @@ function toOutcome(
     columns: withoutNumbers(columns).map(LastWrite.columnOf),
     rows: rows.slice(0, RESULT_ROWS_MAX),
     hasMore: rows.length > RESULT_ROWS_MAX,
-    note: columns.length > 0 ? undefined : wordChanges(statement, changes),
+    note: columns.length > 0 ? undefined : describeChanges(statement, changes),
     timeMs,
   };
 }
 
-function wordChanges({ keyword }: ScriptStatement, changes: number): string {
+function describeChanges({ keyword }: ScriptStatement, changes: number): string {
   const changesRows = ["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(keyword);
   return changesRows ? `${formatNumberOf(changes, "row")} changed` : "Done";
 }

@@ -12,21 +12,23 @@ import { ResultView } from "./result_view.tsx";
 import { RunBar, type RunWhat } from "./run_bar.tsx";
 import { hasSeveral, selectedStatements, statementsIn } from "./script.ts";
 import { SqlEditor } from "./sql_editor.tsx";
-import { useKeptTexts } from "./use_saved_scripts.ts";
+import { useSavedScripts } from "./use_saved_scripts.ts";
 import { useScriptRun } from "./use_script_run.ts";
 import "./sql.css";
 
 /** Loads the cluster ID first, because drafts and history are stored per cluster and database. */
 export function SqlView(props: ViewProps) {
   const cluster = useLoaded((signal) => props.client.cluster({ signal }), [props.client]);
-  if (cluster.value === undefined && cluster.error === undefined) return <p class="quiet">One moment…</p>;
+  if (cluster.value === undefined && cluster.error === undefined) return <p class="quiet">Loading…</p>;
   const id = cluster.value?.clusterId ?? location.host;
-  return <SqlDesk {...props} place={`${id}/${props.database ?? "main"}`} />;
+  return <SqlWorkspace {...props} place={`${id}/${props.database ?? "main"}`} />;
 }
 
-function SqlDesk({ client, database: name = "main", moment, place }: ViewProps & { readonly place: string }) {
+function SqlWorkspace(
+  { client, database: name = "main", moment, place }: ViewProps & { readonly place: string },
+) {
   const database = useMemo(() => client.database(name), [client, name]);
-  const { text, setText, history, remember, clearHistory } = useKeptTexts(place);
+  const { text, setText, history, remember, clearHistory } = useSavedScripts(place);
   const names = useLoaded((signal) => readNames(readerOf(database, moment, signal)), [database, moment]);
   const run = useScriptRun(database, moment);
   const editor = useRef<EditorView>(null);
@@ -53,7 +55,7 @@ function SqlDesk({ client, database: name = "main", moment, place }: ViewProps &
         elapsedMs={run.isRunning && run.pending === undefined ? run.elapsedMs : undefined}
         onCancel={run.cancel}
       >
-        <Popover label="History" name="What ran here" class="history">
+        <Popover label="History" name="Query history" class="history">
           {(close) => (
             <HistoryList
               history={history}

@@ -5,7 +5,7 @@ import { type HistoryEntry, Kept, withEntry } from "./query_history.ts";
  * Persists the current draft and the query history across page loads.
  * @param place a key that identifies the cluster and database
  */
-export function useKeptTexts(place: string) {
+export function useSavedScripts(place: string) {
   const draft = useMemo(() => new Kept(`walraft-draft/${place}`, ""), [place]);
   const past = useMemo(() => new Kept<readonly HistoryEntry[]>(`walraft-history/${place}`, []), [place]);
   const [text, setText] = useState(() => draft.read());

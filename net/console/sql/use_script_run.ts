@@ -63,7 +63,7 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined) {
         change((before) => withOutcome(before, outcome));
       }
     } catch (error) {
-      const message = mine.signal.aborted ? "Cancelled" : messageOf(error);
+      const message = mine.signal.aborted ? "Canceled" : messageOf(error);
       const position = error instanceof ScriptError ? error.position : undefined;
       const shift = asPlan ? PLAN.length : 0;
       const mark = position === undefined ? undefined : { position: position - shift, message };

@@ -33,7 +33,7 @@ export function RollbackDialog(
   const rollBack = async () => {
     const done = await database.rollback({ ...target, keepAs });
     reportCorruption(done);
-    report(`${database.name} is ${becomes}`);
+    report(`Rolled back ${database.name} to ${becomes}`);
     onDone(done.keptAs);
   };
   return (
@@ -44,13 +44,13 @@ export function RollbackDialog(
       onClose={onClose}
     >
       <p>
-        {database.name} becomes{" "}
-        {becomes}, for all clients at once. Nothing is lost: the database as it is now gets another name, and
-        stays until you drop it.
+        {database.name} reverts to{" "}
+        {becomes}. This takes effect immediately for all clients. The current state is kept under another name
+        until you drop it.
       </p>
       {children}
       <TextField
-        label="Keep the present state as"
+        label="Keep the current state as"
         value={keepAs}
         required
         spellcheck={false}
@@ -75,7 +75,7 @@ export function RestoreDialog(
   const { name } = database;
   const restore = async () => {
     reportCorruption(await database.restoreAsOf(asOf, { replace: exists }));
-    report(`${name} is what it was at ${when}`);
+    report(`Restored ${name} to its state at ${when}`);
     onDone();
   };
   return (
@@ -87,12 +87,12 @@ export function RestoreDialog(
       onConfirm={restore}
       onClose={onClose}
     >
-      <p>{name} becomes what it was at {when}, for all clients at once.</p>
+      <p>{name} reverts to its state at {when}. This takes effect immediately for all clients.</p>
       {children}
       {!exists ? null : (
         <p>
-          All that was written since then is replaced. A rollback would keep it in a second database, but this
-          token may create none.
+          All later writes are discarded. A rollback would keep them in a second database, but this token
+          cannot create one.
         </p>
       )}
     </ConfirmDialog>
@@ -102,7 +102,7 @@ export function RestoreDialog(
 export function reportCorruption({ damagedFiles }: { readonly damagedFiles: readonly string[] }): void {
   if (damagedFiles.length === 0) return;
   showError(
-    "Later changes may be missing, because files of the archive are damaged or gone",
+    "Later changes may be missing because archive files are corrupt or missing",
     damagedFiles.join(", "),
   );
 }

@@ -32,12 +32,11 @@ export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }
       onClose={onClose}
     >
       <p>
-        Makes a copy of {database.name} as it{" "}
-        {when === undefined ? "is now" : `was at ${when}`}. A write to one of the two does not reach the other
-        one.
+        Creates a copy of {database.name} as it{" "}
+        {when === undefined ? "is now" : `was at ${when}`}. Writes to either database do not affect the other.
       </p>
       <TextField
-        label="Name of the branch"
+        label="Branch name"
         value={name}
         required
         autofocus

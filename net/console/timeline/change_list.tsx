@@ -71,7 +71,7 @@ export function ChangeList(
       <SummaryControls {...{ entries, progress, showsAll, setShowsAll }} />
       <p class="hint">
         {entries.length === 0
-          ? "No change is known."
+          ? "No changes recorded."
           : "Older changes are grouped; enter a time above to separate them."}
         {entries.some(({ change }) => change.source === "archive") ? " Gray entries are in the archive." : (
           <>
@@ -128,7 +128,7 @@ function SummaryControls({ entries, progress, showsAll, setShowsAll }: SummaryCo
       {isComparing
         ? <p class="quiet" role="status">Counting changed rows…</p>
         : entries.some((entry) => isPending(entry, summaries))
-        ? <button type="button" onClick={compareMore}>Count changed rows of more entries</button>
+        ? <button type="button" onClick={compareMore}>Summarize more entries</button>
         : null}
     </>
   );
@@ -155,7 +155,7 @@ export function UntilForm({ onChoose }: { readonly onChoose: (time: string) => v
           onInput={(event) => setInput(event.currentTarget.value)}
         />
       </label>
-      <button type="submit">Look</button>
+      <button type="submit">Search</button>
       {problem === undefined ? null : <p role="alert">{problem}</p>}
     </form>
   );

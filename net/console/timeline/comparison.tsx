@@ -9,9 +9,9 @@ import { type PointInTime, toAsOf, toRest } from "./selected_time.ts";
 import { DiffView } from "./diff_view.tsx";
 
 const TITLES = {
-  then: "What changed then",
-  since: "What has changed since",
-  other: "Against another database",
+  then: "This change",
+  since: "Later changes",
+  other: "Compare with a database",
 };
 type Way = keyof typeof TITLES;
 
@@ -33,25 +33,25 @@ interface Sides {
 /** Compares the selected state with the previous state, the current state or another database. */
 export function Comparison(props: ComparisonProps) {
   const { database, info, moment, before } = props;
-  const [tokenRequest, setRequest] = useState<Way>("then");
+  const [selectedWay, setSelectedWay] = useState<Way>("then");
   const [other, setOther] = useState<string>();
   const [asked, setAsked] = useState<string>();
   const isPossible = { then: before, since: moment && info, other: moment ?? info };
   const ways = (Object.keys(TITLES) as Way[]).filter((way) => isPossible[way] !== undefined);
-  const way = ways.includes(tokenRequest) ? tokenRequest : ways[0];
+  const way = ways.includes(selectedWay) ? selectedWay : ways[0];
   const sides = sidesOf(way, props, other);
   const key = JSON.stringify(sides?.options);
   const mayRun = way === "other" || asked === key ||
     (info !== undefined && info.bytes <= AUTOMATIC_BYTES_MAX);
   return (
     <>
-      <div class="parts" role="group" aria-label="What is compared">
+      <div class="parts" role="group" aria-label="Comparison">
         {ways.map((each) => (
           <button
             key={each}
             type="button"
             aria-pressed={each === way}
-            onClick={() => setRequest(each)}
+            onClick={() => setSelectedWay(each)}
           >
             {TITLES[each]}
           </button>
@@ -63,7 +63,7 @@ export function Comparison(props: ComparisonProps) {
           {sides.words}. {way === "then"
             ? (
               <a href={toHash({ view: "timeline", database: database.name, rest: toRest(before) })}>
-                Go to the state before
+                Go to the previous state
               </a>
             )
             : null}
@@ -77,7 +77,7 @@ export function Comparison(props: ComparisonProps) {
           <p>
             <button type="button" onClick={() => setAsked(key)}>Compare</button>{" "}
             <span class="hint">
-              It reads both sides whole{info && `, about ${formatBytes(info.bytes)} each`}.
+              This reads both versions in full{info && `, about ${formatBytes(info.bytes)} each`}.
             </span>
           </p>
         )}
@@ -100,7 +100,10 @@ function sidesOf(
     };
   }
   if (way === "since") {
-    return { options: { fromAsOf: asOf }, words: `From ${word(moment)} to now: what going back would undo` };
+    return {
+      options: { fromAsOf: asOf },
+      words: `From ${word(moment)} to now: the changes that a rollback would undo`,
+    };
   }
   if (way === undefined || other === undefined) return undefined;
   return {
@@ -117,7 +120,7 @@ function OtherForm({ onChoose }: { readonly onChoose: (name: string) => void }) 
   };
   return (
     <form class="other" onSubmit={submit}>
-      <TextField label="The other database" value={name} required spellcheck={false} onChange={setName} />
+      <TextField label="Other database" value={name} required spellcheck={false} onChange={setName} />
       <button type="submit">Compare</button>
     </form>
   );

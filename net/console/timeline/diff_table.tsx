@@ -43,9 +43,11 @@ export function DiffTable({ first, load }: DiffTableProps) {
           <span key={change} class={`count ${change}`}>{formatCount(shown[change])} {change}</span>
         ))}
       </header>
-      {key.length > 0
-        ? null
-        : <p class="hint">The sides have no key in common: rows are matched by all their values.</p>}
+      {key.length > 0 ? null : (
+        <p class="hint">
+          The two versions have no key in common, so rows are matched by all their values.
+        </p>
+      )}
       <div class="scrolls">
         <table>
           <thead>
@@ -62,10 +64,10 @@ export function DiffTable({ first, load }: DiffTableProps) {
       </div>
       {more === 0 ? null : (
         <p class="quiet">
-          {formatNumberOf(more, "further row")}. {limit === undefined
+          {formatNumberOf(more, "more row")}. {limit === undefined
             ? (
               <>
-                <code>walraft diff --all-rows</code> shows all.
+                <code>walraft diff --all-rows</code> shows them all.
               </>
             )
             : (

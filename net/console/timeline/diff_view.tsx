@@ -27,7 +27,7 @@ export function DiffView({ database, options }: DiffViewProps) {
     <div class="diff">
       {corrupt.length === 0 ? null : (
         <p role="alert">
-          Changes may be missing, because files of the archive are damaged or gone: {corrupt.join(", ")}
+          Changes may be missing because archive files are corrupt or missing: {corrupt.join(", ")}
         </p>
       )}
       {schema.length + tables.length > 0 ? null : <p>No differences in the schema or the rows.</p>}
@@ -41,7 +41,7 @@ export function DiffView({ database, options }: DiffViewProps) {
       ))}
       {hidden === 0 ? null : (
         <p class="quiet">
-          {formatNumberOf(hidden, "further difference")}: <code>walraft diff</code> shows all.
+          {formatNumberOf(hidden, "more difference")}: <code>walraft diff</code> shows them all.
         </p>
       )}
     </div>

@@ -11,11 +11,11 @@ const LENGTH_MAX = 64;
  */
 export function proposeName(me: Me, database: string, word: string, time: Date): string | undefined {
   const ending = `${word}-${formatTime(time).replace(/[-:]/g, "").replace(" ", "-")}`;
-  const tokenRequest = (space: number): string =>
+  const nameWithin = (space: number): string =>
     `${database.slice(0, Math.max(0, space - ending.length - 1))}-${ending}`;
   const fitted = me.grants.map(({ database: pattern }) => pattern).filter((pattern) => pattern.includes("*"))
-    .map((pattern) => pattern.replace("*", tokenRequest(LENGTH_MAX - pattern.length)).replaceAll("*", ""));
-  return [tokenRequest(LENGTH_MAX), ...fitted].find((name) =>
+    .map((pattern) => pattern.replace("*", nameWithin(LENGTH_MAX - pattern.length)).replaceAll("*", ""));
+  return [nameWithin(LENGTH_MAX), ...fitted].find((name) =>
     name.length <= LENGTH_MAX && hasRight(me, "schema", name)
   );
 }

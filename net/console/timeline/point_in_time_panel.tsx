@@ -28,7 +28,8 @@ interface PointInTimePanelProps
 /** `before` and `after` return to the state on that side of the selected change. `kept` undoes the last rollback. */
 type Open = "branch" | "before" | "after" | "kept";
 
-const wordTime = ({ time }: PointInTime): string => describePointInTime(time.toISOString(), new Date());
+const formatChangeTime = ({ time }: PointInTime): string =>
+  describePointInTime(time.toISOString(), new Date());
 
 export function PointInTimePanel(props: PointInTimePanelProps) {
   const { database, info, moment, before, me, onDatabasesChanged, onReplaced } = props;
@@ -36,7 +37,7 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
   const [keptAs, setKeptAs] = useState<string>();
   const onClose = () => setOpen(undefined);
   const { name } = database;
-  const when = moment && wordTime(moment);
+  const when = moment && formatChangeTime(moment);
   const asOf = moment && toAsOf(moment);
   const branchName = proposeName(me, name, "branch", moment?.time ?? new Date());
   const keepAs = info && proposeName(me, name, "undone", new Date());
@@ -46,7 +47,7 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
   };
   const target = open === "before" ? before : open === "after" ? moment : undefined;
   return (
-    <section class="moment-panel" aria-label="The chosen moment">
+    <section class="moment-panel" aria-label="Selected point in time">
       {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
       {props.isSearching ? <p class="quiet">Looking for the latest change…</p> : (
         <>
@@ -59,7 +60,7 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
             />
           </header>
           {info === undefined
-            ? <p class="quiet">This database was dropped. The archive has its past.</p>
+            ? <p class="quiet">This database was dropped. Its history is in the archive.</p>
             : null}
           <Comparison {...{ database, info, moment, before }} />
         </>
@@ -81,7 +82,7 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
           <RollbackDialog
             {...{ database, keepAs, onClose }}
             target={{ to: keptAs }}
-            becomes="what it was before the rollback"
+            becomes="its state before the rollback"
             onDone={onRolledBack}
           />
         )
@@ -105,7 +106,7 @@ function ReturnDialog(
   { database, info, moment, target, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
 ) {
   const isUndo = target !== moment;
-  const change = `the change at ${wordTime(moment)}`;
+  const change = `the change at ${formatChangeTime(moment)}`;
   const wording: DialogWording = info === undefined ? {} : {
     ...(isUndo
       ? { title: `Undo ${change}?`, action: "Undo change" }
@@ -113,7 +114,7 @@ function ReturnDialog(
     children: <RollbackEffects {...{ database, info, moment, isUndo }} />,
   };
   const asOf = toAsOf(target);
-  const when = `${wordTime(target)}, ${isUndo ? "before" : "after"} the selected change`;
+  const when = `${formatChangeTime(target)}, ${isUndo ? "before" : "after"} the selected change`;
   if (keepAs === undefined) {
     return (
       <RestoreDialog
@@ -127,7 +128,7 @@ function ReturnDialog(
     <RollbackDialog
       {...{ database, keepAs, onClose, ...wording }}
       target={{ asOf }}
-      becomes={`what it was at ${when}`}
+      becomes={`its state at ${when}`}
       onDone={onRolledBack}
     />
   );
@@ -136,7 +137,7 @@ function ReturnDialog(
 function KeptNote({ keptAs, onUndo }: { readonly keptAs: string; readonly onUndo: () => void }) {
   return (
     <p class="kept" role="status">
-      What was undone is kept as the database{" "}
+      The previous state was saved as database{" "}
       <a href={toHash({ view: "data", database: keptAs, rest: [] })}>{keptAs}</a>.{" "}
       <button type="button" class="link" onClick={onUndo}>Undo the rollback…</button>
     </p>
@@ -163,7 +164,7 @@ function Actions(
   };
   return (
     <div class="buttons">
-      {isPresent || isInLog ? <button type="button" onClick={browse}>Browse the rows</button> : null}
+      {isPresent || isInLog ? <button type="button" onClick={browse}>Browse rows</button> : null}
       {isOfUser && mayBranch && (moment ?? info) !== undefined
         ? <button type="button" onClick={() => onOpen("branch")}>Branch…</button>
         : null}

@@ -27,7 +27,7 @@ export function RollbackEffects({ database, info, moment, isUndo }: RollbackEffe
     : error !== undefined
     ? `${undoes}. They could not be counted: ${messageOf(error)}`
     : later === null || later === undefined
-    ? `${undoes}. To see them, cancel and select “What has changed since”.`
+    ? `${undoes}. To see them, cancel and select “Later changes”.`
     : later.length === 0
     ? "No rows have changed since then."
     : `${undoes}: ${formatSummary(later)}.`;

@@ -15,9 +15,9 @@ import "./timeline.css";
 /** Shows a database's change history next to the details of the selected change. */
 export function TimelineView(props: ViewProps) {
   const { database, me } = props;
-  if (database === undefined) return <p class="quiet">There is no database yet.</p>;
+  if (database === undefined) return <p class="quiet">No databases yet.</p>;
   if (hasRight(me, "read", database)) return <Timeline {...props} name={database} />;
-  return <p class="quiet">This token may not see the past of {database}.</p>;
+  return <p class="quiet">This token is not allowed to view the history of {database}.</p>;
 }
 
 function Timeline(props: ViewProps & { readonly name: string }) {

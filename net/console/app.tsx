@@ -102,14 +102,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const [isCreating, setIsCreating] = useState(false);
   const place = usePlace();
   useTitle(place.database, me && titlesFor(me.role)[place.view]);
-  if (me === undefined || databases === undefined) {
-    return (
-      <>
-        <ConnectionNote />
-        <p class="connecting">Connecting…</p>
-      </>
-    );
-  }
+  if (me === undefined || databases === undefined) return <Connecting />;
   const views = viewsFor(me.role);
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
@@ -165,6 +158,15 @@ function Console({ client, onLeave }: ConsoleProps) {
         ? <CreateDialog client={client} onCreated={created} onClose={() => setIsCreating(false)} />
         : null}
     </div>
+  );
+}
+
+function Connecting() {
+  return (
+    <>
+      <ConnectionNote />
+      <p class="connecting">Connecting…</p>
+    </>
   );
 }
 

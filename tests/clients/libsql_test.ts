@@ -104,7 +104,7 @@ async function useDrizzle(url: string): Promise<void> {
   const city = sqliteTable("city", { id: integer("id").primaryKey(), name: text("name").notNull() });
   const db = drizzle({ connection: { url } });
   // The second run must be a no-op.
-  for (let times = 0; times < 2; times++) await migrate(db, { migrationsDirectory: directory });
+  for (let times = 0; times < 2; times++) await migrate(db, { migrationsFolder: directory });
   deepStrictEqual(await db.insert(city).values({ name: "Oslo" }).returning(), [{ id: 1, name: "Oslo" }]);
   await db.transaction(async (tx) => {
     await tx.update(city).set({ name: "Bergen" }).where(eq(city.id, 1));

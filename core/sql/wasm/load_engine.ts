@@ -1,4 +1,4 @@
-/** Compiles each SQLite build once per thread. core/sql/README.md has the timings. */
+/** Compiles each SQLite build once per thread. */
 import { readFileSync } from "node:fs";
 import {
   DEFAULT_ENGINE,

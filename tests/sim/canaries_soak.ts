@@ -1,10 +1,16 @@
 import { ok } from "node:assert/strict";
 import { CANARIES } from "./canaries.ts";
-import { plantCanary, SEEDS_MAX } from "./plant_canary.ts";
+import { canaryRuns, replayCanary, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
+
+const runs = canaryRuns();
 
 for (const canary of CANARIES) {
-  Deno.test(`The simulator finds within ${SEEDS_MAX} seeds: ${canary.name}`, async () => {
-    const found = await plantCanary(canary);
-    ok(found !== undefined, `${SEEDS_MAX} seeds did not find it`);
+  Deno.test(`The simulator detects a planted bug: ${canary.name}`, async () => {
+    const run = runs.get(canary.name);
+    if (run !== undefined) {
+      if (await replayCanary(canary, run)) return;
+      console.error(`The recorded run no longer fails; replace it: deno task sim --canary "${canary.name}"`);
+    }
+    ok(await searchCanary(canary) !== undefined, `None of ${SEEDS_MAX} seeds detected the bug`);
   });
 }

@@ -1,17 +1,22 @@
 /**
- * `deno task sim`: runs seeds of the simulator until the time is over or one fails.
+ * `deno task sim`: runs simulator seeds until one fails or the time is up.
  *
- *   deno task sim --seed 17            one seed, with a report; --trace also tells what happened when
- *   deno task sim --minutes 5          seeds one after the other, from a random one on
- *   deno task sim --from 1 --count 200 seeds 1 to 200
- *   deno task sim --clone --minutes 5  runs in which a cluster is copied and both use one archive
- *   deno task sim --seed 17 --record "what was wrong"
- *                                      keeps its plan in regressions.jsonl: the soak repeats it from now on
+ *   deno task sim --seed 17             run one seed and print a report; --trace also prints every event
+ *   deno task sim --seed 17 --plan JSON run it with the given plan
+ *   deno task sim --minutes 5           run consecutive seeds, starting at a random one
+ *   deno task sim --from 1 --count 200  run seeds 1 to 200
+ *   deno task sim --clone --minutes 5   simulate a cluster and its copy sharing one archive
+ *   deno task sim --seed 17 --record "description of the bug"
+ *                                       add the run to regressions.jsonl
+ *   deno task sim --canary "name"       find a run that detects the canary and store it in canaries.jsonl
  */
 import { parseArgs } from "node:util";
+import { CANARIES } from "./canaries.ts";
 import { simulateClone } from "./clone_simulation.ts";
+import { recordCanaryRun, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
 import { record } from "./regressions.ts";
 import { type OnNote, planOf, simulate } from "./simulation.ts";
+import type { Plan } from "./swarm.ts";
 
 const { values } = parseArgs({
   options: {
@@ -22,6 +27,8 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
     clone: { type: "boolean", default: false },
     record: { type: "string" },
+    canary: { type: "string" },
+    plan: { type: "string" },
   },
 });
 
@@ -36,6 +43,22 @@ function numberOf(name: "seed" | "minutes" | "from" | "count"): number | undefin
   return number;
 }
 
+if (values.canary !== undefined) {
+  const canary = CANARIES.find(({ name }) => name === values.canary);
+  if (canary === undefined) {
+    console.error(`Unknown canary "${values.canary}"; use a name from tests/sim/canaries.ts`);
+    Deno.exit(2);
+  }
+  const seed = await searchCanary(canary, numberOf("from"));
+  if (seed === undefined) {
+    console.error(`None of ${SEEDS_MAX} seeds detected the canary; search other seeds with --from`);
+    Deno.exit(1);
+  }
+  recordCanaryRun({ seed, found: canary.name, plan: planOf(seed) });
+  console.log(`Recorded seed ${seed} for "${canary.name}"`);
+  Deno.exit(0);
+}
+const plan = values.plan === undefined ? undefined : JSON.parse(values.plan) as Plan;
 const only = numberOf("seed");
 if (only !== undefined && values.record !== undefined) {
   record({ seed: only, found: values.record, plan: planOf(only) });
@@ -53,12 +76,12 @@ let steps = 0;
 for (let seed = from; runs < count; seed++) {
   if (count === Infinity && performance.now() - startMs > minutes * 60_000) break;
   try {
-    const report = await (values.clone ? simulateClone : simulate)(seed, onNote);
+    const report = await (values.clone ? simulateClone(seed, onNote) : simulate(seed, onNote, plan));
     if (only !== undefined) console.log(JSON.stringify(report, undefined, 2));
     steps += report.steps;
   } catch (error) {
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-    console.error(`Seed ${seed} failed after ${runs} sound ones in ${seconds} s:`);
+    console.error(`Seed ${seed} failed after ${runs} passing seeds in ${seconds} s:`);
     console.error(error);
     console.error(`Replay it with: deno task sim ${values.clone ? "--clone " : ""}--seed ${seed}`);
     Deno.exit(1);
@@ -67,6 +90,6 @@ for (let seed = from; runs < count; seed++) {
 }
 const seconds = (performance.now() - startMs) / 1_000;
 console.log(
-  `${runs} seeds sound (${from} to ${from + runs - 1}): ${(runs / seconds).toFixed(2)} seeds and ` +
+  `${runs} seeds passed (${from} to ${from + runs - 1}): ${(runs / seconds).toFixed(2)} seeds and ` +
     `${Math.round(steps / seconds)} steps of 5 ms per second`,
 );

@@ -1,21 +1,44 @@
 import { editedSource } from "../support/source_edit.ts";
 import type { Canary } from "./canaries.ts";
+import { formatRun, readRuns, type RecordedRun } from "./regressions.ts";
+import type { Plan } from "./swarm.ts";
 
 const ROOT = new URL("../../", import.meta.url);
-/** What the simulator needs to run by itself. */
+/** The paths that the simulator needs to run outside the repository. */
 const COPIED = ["core", "net", "tests/sim", "tests/support", "deno.json", "deno.lock"];
-export const SEEDS_MAX = 200;
+const FILE = new URL("canaries.jsonl", import.meta.url);
+export const SEEDS_MAX = 400;
+
+/** Returns the recorded failing runs by canary name. */
+export function canaryRuns(): Map<string, RecordedRun> {
+  return new Map(readRuns(FILE).map((run) => [run.found, run]));
+}
+
+/** Stores a canary's failing run, replacing any earlier one. */
+export function recordCanaryRun(run: RecordedRun): void {
+  Deno.writeTextFileSync(FILE, [...canaryRuns().set(run.found, run).values()].map(formatRun).join(""));
+}
+
+/** Returns whether a recorded run still fails with the canary planted. */
+export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun): Promise<boolean> {
+  return await failingSeed(canary, [`--seed=${seed}`], plan) !== undefined;
+}
+
+/** Returns the first of SEEDS_MAX seeds that fails with the canary planted, or undefined if all pass. */
+export function searchCanary(canary: Canary, from = 1): Promise<number | undefined> {
+  return failingSeed(canary, [`--from=${from}`, `--count=${SEEDS_MAX}`]);
+}
 
 /**
- * Runs the simulator over a copy of the sources with the canary in it.
+ * Runs the simulator on a copy of the source code that contains the canary.
  *
- * @returns how many seeds it took to find it, and what was found; undefined when none of SEEDS_MAX did
- * @throws Error when the canary's text is not in the sources
+ * @throws Error if the canary's edits no longer apply, or if the simulator does not start
  */
-export async function plantCanary(
+async function failingSeed(
   canary: Canary,
-  firstSeed = canary.firstSeed ?? 1,
-): Promise<{ readonly seeds: number; readonly found: string } | undefined> {
+  seeds: readonly string[],
+  plan?: Plan,
+): Promise<number | undefined> {
   const directory = await Deno.makeTempDir({ prefix: "walraft-canary-" });
   try {
     for (const path of COPIED) await copy(new URL(path, ROOT), `${directory}/${path}`);
@@ -23,8 +46,9 @@ export async function plantCanary(
       const path = `${directory}/${edit.file}`;
       await Deno.writeTextFile(path, editedSource(await Deno.readTextFile(path), edit));
     }
+    const options = plan === undefined ? seeds : [...seeds, `--plan=${JSON.stringify(plan)}`];
     const { code, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "--no-check", "tests/sim/main.ts", `--from=${firstSeed}`, `--count=${SEEDS_MAX}`],
+      args: ["run", "-A", "--no-check", "tests/sim/main.ts", ...options],
       cwd: directory,
       stdin: "null",
       stdout: "null",
@@ -33,9 +57,9 @@ export async function plantCanary(
     }).output();
     if (code === 0) return undefined;
     const text = new TextDecoder().decode(stderr);
-    const intact = /failed after (\d+) sound ones/.exec(text)?.[1];
-    if (intact === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
-    return { seeds: Number(intact) + 1, found: text.split("\n")[1] ?? "" };
+    const seed = /^Seed (\d+) failed after/m.exec(text)?.[1];
+    if (seed === undefined) throw new Error(`The simulator did not run: ${text.slice(0, 2_000)}`);
+    return Number(seed);
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

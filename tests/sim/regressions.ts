@@ -1,31 +1,38 @@
 import { FAULTS, OPERATIONS, type Plan } from "./swarm.ts";
 
-/** A run that once found something. Its plan is recorded: whatever the swarm draws from other seeds by now, this one stays. */
-export interface Regression {
+/** A run that exposed a bug. Its plan is stored, so changes to `drawPlan` do not affect it. */
+export interface RecordedRun {
   readonly seed: number;
-  /** What was wrong. */
+  /** A description of the bug, or the name of the canary. */
   readonly found: string;
   readonly plan: Plan;
 }
 
-/** One line for each. Weights that a plan does not have are 0. */
 const FILE = new URL("regressions.jsonl", import.meta.url);
 
-export const REGRESSIONS: ReadonlyMap<number, Regression> = new Map(
-  Deno.readTextFileSync(FILE).trim().split("\n").map((line) => {
-    const { plan, ...run } = JSON.parse(line) as Regression;
-    const faults = weightsOf(FAULTS, plan.faults);
-    const operations = weightsOf(OPERATIONS, plan.operations);
-    return [run.seed, { ...run, plan: { ...plan, faults, operations } }];
-  }),
+export const REGRESSIONS: ReadonlyMap<number, RecordedRun> = new Map(
+  readRuns(FILE).map((run) => [run.seed, run]),
 );
 
-/** Adds a run to the file: `simulate` repeats it from now on. */
-export function record({ seed, found, plan }: Regression): void {
+/** Adds a regression. From then on, `simulate` uses its plan for its seed. */
+export function record(run: RecordedRun): void {
+  Deno.writeTextFileSync(FILE, formatRun(run), { append: true });
+}
+
+/** Reads a file with one run per line. A weight that a plan omits is 0. */
+export function readRuns(file: URL): RecordedRun[] {
+  return Deno.readTextFileSync(file).split("\n").filter((line) => line !== "").map((line) => {
+    const { plan, ...run } = JSON.parse(line) as RecordedRun;
+    const faults = weightsOf(FAULTS, plan.faults);
+    const operations = weightsOf(OPERATIONS, plan.operations);
+    return { ...run, plan: { ...plan, faults, operations } };
+  });
+}
+
+export function formatRun({ seed, found, plan }: RecordedRun): string {
   const faults = withoutZeros(plan.faults);
   const operations = withoutZeros(plan.operations);
-  const line = JSON.stringify({ seed, found, plan: { ...plan, faults, operations } });
-  Deno.writeTextFileSync(FILE, `${line}\n`, { append: true });
+  return `${JSON.stringify({ seed, found, plan: { ...plan, faults, operations } })}\n`;
 }
 
 function weightsOf<K extends string>(names: readonly K[], known: Partial<Record<K, number>>) {

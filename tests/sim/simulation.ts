@@ -54,8 +54,8 @@ const MEMBER_ID_MAX = 200;
  * Runs one seed: starts a healthy cluster, injects faults, ends them, and checks the results. @throws Error
  * that describes the violated guarantee
  */
-export function simulate(seed: number, onNote: OnNote = () => {}): Promise<SimReport> {
-  return new Simulation(seed, onNote).run();
+export function simulate(seed: number, onNote: OnNote = () => {}, plan = planOf(seed)): Promise<SimReport> {
+  return new Simulation(seed, plan, onNote).run();
 }
 
 /** Runs the seeds in order. @returns how often each event occurred @throws Error that names the failing seed */
@@ -98,11 +98,11 @@ class Simulation {
   readonly #archive: ArchiveChecker | undefined;
   readonly #onNote: OnNote;
 
-  constructor(seed: number, onNote: OnNote) {
+  constructor(seed: number, plan: Plan, onNote: OnNote) {
     this.#seed = seed;
     this.#onNote = onNote;
     const random = this.#random = new SeededRandom(seed);
-    const plan = this.#plan = planOf(seed);
+    this.#plan = plan;
     // Skip the generator that `planOf` used.
     random.fork();
     const cluster = this.#cluster = new SimCluster(random.fork(), plan);

@@ -4,6 +4,7 @@ import project from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { PLANTED_BUGS } from "../explore/planted_bugs.ts";
 import { CANARIES } from "../sim/canaries.ts";
+import { canaryRuns } from "../sim/plant_canary.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
 import { plainEnglish } from "./plain_english.ts";
@@ -153,6 +154,11 @@ Deno.test("tidy: the planted bugs still apply to the source code", async () => {
   const files = await filesOnce;
   const edits = [...CANARIES.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
   for (const edit of edits) editedSource(files.get(edit.file) ?? "", edit);
+});
+
+Deno.test("tidy: every recorded canary run belongs to a canary", () => {
+  const names = new Set(CANARIES.map(({ name }) => name));
+  assert.deepEqual([...canaryRuns().keys()].filter((name) => !names.has(name)), []);
 });
 
 Deno.test("tidy: .ci/run and the docs use the same Deno version", async () => {

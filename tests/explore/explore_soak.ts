@@ -75,5 +75,5 @@ Deno.test("explore covers the same states with and without symmetry reduction", 
 
 Deno.test("explore rejects an edit that no longer matches the source", async () => {
   const edit = { file: "core/raft/raft.ts", find: "no such passage", replace: "" };
-  await assert.rejects(loadCore([edit]), /"no such passage" is not there once/);
+  await assert.rejects(loadCore([edit]), /"no such passage" must occur exactly once/);
 });

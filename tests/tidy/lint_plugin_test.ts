@@ -235,12 +235,12 @@ Deno.test("deno lint loads the plugin through deno.json", async () => {
 
 Deno.test("importRejection() names the directory, the target and the allowed imports", () => {
   assert.equal(
-    importRejection("core/host/deno_disk.ts", "../log/log.ts", false),
-    "core/host/ may not import core/log/log.ts; it may import core/host/, core/base/, core/codec/, types of core/executor/, types of core/sql/",
+    importRejection("core/host/deno_disk.ts", "../raft/raft.ts", false),
+    "core/host/ may not import core/raft/raft.ts; it may import core/host/, core/base/, core/codec/, core/log/, core/pages/, core/sql/, core/executor/, deno.json",
   );
   assert.equal(
     importRejection("core/log/log.ts", "../raft/output.ts", false),
-    'core/log/ may import only types of core/raft/output.ts; write "import type"',
+    'core/log/ may import only types from core/raft/output.ts; write "import type"',
   );
 });
 

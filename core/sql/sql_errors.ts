@@ -88,7 +88,10 @@ function interrupted(context: FailureContext): NodeError {
   if (context.stopped === "cancelled") {
     return new NodeError("cancelled", "Cannot finish the statement: the caller canceled it");
   }
-  return new NodeError("statement_timeout", "Cannot finish the statement: it exceeded its time limit");
+  return new NodeError(
+    "statement_timeout",
+    "Cannot finish the statement: it exceeded its time limit; make it faster or raise the timeout",
+  );
 }
 
 function exceeded(limit: { name: string; value: number }, details: ErrorDetails): NodeError {

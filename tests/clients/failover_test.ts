@@ -1,4 +1,4 @@
-/** Clients that know one address go on when the node behind it dies, with the proxy that `docs/deployment.md` describes. */
+/** Tests that single-address clients survive a node failure behind the HAProxy setup in `docs/deployment.md`. */
 import { ok, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";

@@ -1,4 +1,4 @@
-/** The proxy that `docs/deployment.md` describes, in front of nodes on this machine. */
+/** Runs HAProxy in front of local nodes, with the configuration from `docs/deployment.md`. */
 import { ok } from "node:assert/strict";
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";

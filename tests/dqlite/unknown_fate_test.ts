@@ -63,7 +63,7 @@ Deno.test("a partially committed multi-statement request gets a code that client
     "INSERT INTO t VALUES (1); INSERT INTO t VALUES ('not_leader')",
   );
   ok(!isRetriedByClients(code), `${code}`);
-  match(message, /after earlier statements of the text were committed/);
+  match(message, /after earlier statements in the request were committed/);
   strictEqual((await client.failure("SELECT 1 WHERE 0; INSERT INTO t VALUES ('not_leader')"))[0], 10_250);
   deepStrictEqual(await client.values("SELECT a FROM t"), [[1]]);
   await close();

@@ -199,7 +199,7 @@ function notRetryable(error: unknown): unknown {
   if (!isRetriedByClients(code)) return error;
   return new FailureError({
     code: FailureCode.commitUnknown,
-    message: `${message}, after earlier statements of the text were committed`,
+    message: `${message}, after earlier statements in the request were committed`,
   });
 }
 

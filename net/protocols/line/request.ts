@@ -85,7 +85,7 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
   const { query, params, timeout, commitcount, ...rest } = validate(QueryHeaders, fields);
   const texts = textsOf(query);
   if (texts.length > 1 && headers.has("params")) {
-    throw badRequest(`it has ${texts.length} statements, but Params requires exactly one`);
+    throw badRequest(`it has ${texts.length} statements, but Params requires a single statement`);
   }
   const statements = texts.map(({ text }) => ({ sql: text, parameters: params }));
   if (rest.guard === "true") mustHaveWhere(statements);

@@ -85,7 +85,10 @@ Deno.test("readRequest() explains why a request is invalid", () => {
     ["Query: SELECT 1\nIdempotency-Key: é\n\n", /"idempotency-key" must be 1 to 255 printable/],
     ["Query: SELECT ?1\nParams: 1\n\n", /"params" must be an array/],
     ["Query: SELECT ?1\nParams: [1\n\n", /Params are not JSON/],
-    ["Query: SELECT ?1; SELECT ?1\nParams: [1]\n\n", /it has 2 statements, but Params requires exactly one/],
+    [
+      "Query: SELECT ?1; SELECT ?1\nParams: [1]\n\n",
+      /it has 2 statements, but Params requires a single statement/,
+    ],
     ["Query: -- later\n\n", /it has no statement/],
     ["Query:\n\n", /it has no SQL/],
     ["Call: orders\n\n", /"call" must be the name of a procedure, such as orders.buy/],

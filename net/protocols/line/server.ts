@@ -26,7 +26,7 @@ const NEEDS_TLS: MessageReader<RequestText> = {
   isMidMessage: false,
   push: () => {},
   next: () => {
-    const advice = "this port speaks TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
+    const advice = "this port requires TLS; use `openssl s_client -quiet -connect HOST:PORT` instead of nc";
     throw new RequestRejected("bad_request", advice);
   },
 };

@@ -39,6 +39,6 @@ Deno.test("LineServer rejects an unencrypted client on a TLS port with a hint", 
   const tls = { allowsClear: false } as PortTls;
   match(
     await responseTo("Query: SELECT 1\n\n", tls),
-    /^400 bad_request\r\n.*speaks TLS; use `openssl s_client/s,
+    /^400 bad_request\r\n.*requires TLS; use `openssl s_client/s,
   );
 });

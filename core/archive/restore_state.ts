@@ -66,7 +66,7 @@ export class StateSearch {
     }
   }
 
-  /** Whether a skipped file may hold a later state that is still at or before `asOf`. */
+  /** Whether `state` may be older than requested, because a skipped file may hold a newer match for `asOf`. */
   isOlder(state: LtxHeader, asOf: AsOf | undefined): boolean {
     return [...this.#files.passedOver()].some(({ last, header }) =>
       last > state.last && (header === undefined || this.#isUpTo(header, asOf))

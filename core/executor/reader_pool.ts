@@ -23,8 +23,8 @@ export interface ReaderPoolDeps {
 /** Maximum number of queries per message. The executor returns any that are stuck behind a slow query. */
 const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 1 };
 /**
- * While an executor is running short queries, further short queries wait this long for it before going to
- * another executor.
+ * How long new short queries wait for an executor that is already running short queries. After that, they are
+ * sent to another executor.
  */
 const GATHER_MS = 1;
 /** Maximum number of databases that an executor keeps open for reading. Each costs an instance of about 1.5 MB. */

@@ -119,8 +119,8 @@ export class ChangedPages implements PageChanges {
   }
 
   /**
-   * Returns when the database reached its state at the index, or undefined if that is unknown or was not
-   * caused by a write.
+   * Returns the time of the write that produced the database's state at `index`. Returns undefined if the
+   * time is unknown or no write produced that state.
    */
   timeOf(id: DatabaseId, index: LogIndex): Milliseconds | undefined {
     const noted = this.#databases.get(id);

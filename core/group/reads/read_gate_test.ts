@@ -73,7 +73,7 @@ Deno.test("ReadGate extends the round timeout on a slow network", async () => {
   await turn();
   bench.after(500);
   bench.after(25);
-  // Responses take 700 ms. The first arrives too late, and so would the second without a longer timeout.
+  // Responses take 700 ms, so the first round times out. The second succeeds only if the timeout has grown.
   bench.gate.onReadState({ context: 100, index: 3, rejected: false });
   bench.after(700);
   deepStrictEqual(bench.asked, [100, 101]);

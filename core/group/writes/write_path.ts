@@ -210,8 +210,8 @@ export class WritePath {
   }
 
   /**
-   * Begins a transaction. A write transaction resolves once it holds the write lock. For clients of other
-   * nodes, `core/node/calls/remote_transactions.ts` calls this and holds the transaction.
+   * Begins a transaction. For a write transaction, resolves once the write lock is acquired. If the client is
+   * connected to another node, `core/node/calls/remote_transactions.ts` holds the transaction on its behalf.
    */
   async beginTransaction(
     name: string,

@@ -209,8 +209,8 @@ export class FirstStart {
   }
 
   /**
-   * Removes the log before a bootstrap is abandoned. A crash in `#begin` may have left that cluster's first
-   * entry, but nothing else.
+   * Removes the Raft log before abandoning a bootstrap. The log holds at most the abandoned cluster's first
+   * entry, left by a crash in `#begin`.
    */
   #removeLog(): void {
     const { disk } = this.#options;

@@ -169,8 +169,9 @@ export function toRow(table: Table, values: readonly SqlValue[]): Row {
 }
 
 /**
- * Adds the stored bytes of the row's lossy text, which UPDATE and DELETE need in order to match the row. A value that has changed
- * since it was shown is left out, so the statement detects the conflict.
+ * Fetches the stored bytes of text values that did not decode losslessly. UPDATE and DELETE need these bytes
+ * to match the row. Values that changed after they were displayed are skipped, so that the statement detects
+ * the conflict.
  */
 export async function withStoredBytes(read: ReadRows, table: Table, row: Row): Promise<Row> {
   const lossy = table.columns.map(({ name }, i) => ({ column: quoteName(name), shown: row.cells[i] }))

@@ -156,7 +156,10 @@ export class DiallerHandshake implements Handshake {
     });
   }
 
-  /** Adds advice to a version rejection, because an older peer cannot know why this node excludes its version. */
+  /**
+   * Adds advice to a peer's version rejection. An older peer cannot explain the mismatch, because it does not
+   * know that this node requires encryption.
+   */
   #rejected({ code, text }: Rejection): HandshakeRejected {
     const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;
     const advice = isStrict

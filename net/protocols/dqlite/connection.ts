@@ -90,8 +90,8 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   /**
-   * @throws SendError if the client disconnected, or the error that prevented the rest of the response from
-   * being sent
+   * @throws SendError if the client disconnected. Any other error that interrupts the response is also
+   * propagated.
    */
   #respond(result: Result, signal: CancelSignal): boolean | Promise<boolean> {
     switch (result.kind) {

@@ -56,8 +56,8 @@ export function withNames(table: string, text: TableText): TableText {
   const named = <T extends Part>(part: T): T => {
     const isKey = references.includes(part);
     if (part.name !== undefined || (!isKey && part.kind !== "CHECK")) return part;
-    // SQLite numbers foreign keys from last to first, and the names already reported to clients follow that
-    // order.
+    // Number foreign keys from last to first, as SQLite does, so that the names match those that clients have
+    // already seen.
     const own = isKey ? `${table}_ibfk` : `${table}_chk`;
     const number = isKey ? references.length - references.indexOf(part) : 1;
     const name = freeName(own, taken, `${own}_${number}`);

@@ -341,7 +341,7 @@ class ExpressionParser {
     while (this.#at < end) this.#out.push(this.#tokens[this.#at++]!);
   }
 
-  /** Writes other tokens instead of the next one. */
+  /** Skips the next input token and outputs `tokens` in its place. */
   #replace(...tokens: Tokens): void {
     for (const token of tokens) this.#out.push(token);
     this.#at += 1;

@@ -49,13 +49,13 @@ if (values.canary !== undefined) {
     console.error(`Unknown canary "${values.canary}"; use a name from tests/sim/canaries.ts`);
     Deno.exit(2);
   }
-  const seed = await searchCanary(canary, numberOf("from"));
-  if (seed === undefined) {
+  const run = await searchCanary(canary, numberOf("from"));
+  if (run === undefined) {
     console.error(`None of ${SEEDS_MAX} seeds detected the canary; search other seeds with --from`);
     Deno.exit(1);
   }
-  recordCanaryRun({ seed, found: canary.name, plan: planOf(seed) });
-  console.log(`Recorded seed ${seed} for "${canary.name}"`);
+  recordCanaryRun(run);
+  console.log(`Recorded seed ${run.seed} for "${canary.name}"`);
   Deno.exit(0);
 }
 const plan = values.plan === undefined ? undefined : JSON.parse(values.plan) as Plan;

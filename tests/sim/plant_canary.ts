@@ -1,6 +1,7 @@
 import { editedSource } from "../support/source_edit.ts";
 import type { Canary } from "./canaries.ts";
 import { formatRun, readRuns, type RecordedRun } from "./regressions.ts";
+import { planOf } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -8,6 +9,7 @@ const ROOT = new URL("../../", import.meta.url);
 const COPIED = ["core", "net", "tests/sim", "tests/support", "deno.json", "deno.lock"];
 const FILE = new URL("canaries.jsonl", import.meta.url);
 export const SEEDS_MAX = 400;
+const SAME_PLAN_SEEDS_MAX = 50;
 
 /** Returns the recorded failing runs by canary name. */
 export function canaryRuns(): Map<string, RecordedRun> {
@@ -24,9 +26,18 @@ export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun):
   return await failingSeed(canary, [`--seed=${seed}`], plan) !== undefined;
 }
 
-/** Returns the first of SEEDS_MAX seeds that fails with the canary planted, or undefined if all pass. */
-export function searchCanary(canary: Canary, from = 1): Promise<number | undefined> {
-  return failingSeed(canary, [`--from=${from}`, `--count=${SEEDS_MAX}`]);
+/**
+ * Returns a run that fails with the canary planted, or undefined if none is found. A recorded plan is tried
+ * with other seeds first, because it is more likely to expose the bug than a generated one.
+ */
+export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRun | undefined> {
+  const plan = canaryRuns().get(canary.name)?.plan;
+  if (plan !== undefined) {
+    const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SAME_PLAN_SEEDS_MAX}`], plan);
+    if (seed !== undefined) return { seed, found: canary.name, plan };
+  }
+  const seed = await failingSeed(canary, [`--from=${from}`, `--count=${SEEDS_MAX}`]);
+  return seed === undefined ? undefined : { seed, found: canary.name, plan: planOf(seed) };
 }
 
 /**

@@ -121,7 +121,7 @@ Deno.test({
           "",
         );
         await connect(url, { database: "shop" }).execute("INSERT INTO item VALUES (7, 2)");
-        const mail = "Here a mail would go out for item 7\n";
+        const mail = "Sending a receipt for item 7\n";
         for (const left of [1, 0]) {
           assert.equal(await run("node", ["program.js"], directory), `${left} left\n${mail}`);
         }

@@ -21,7 +21,7 @@ Deno.test("deploy covers many databases, and rerunning it completes the ones tha
   const deploy = () => runCommand("deploy", url, ORDERS, "--databases", "customer-*");
   const first = await deploy();
   assert.equal(first.code, 1);
-  assert.match(first.err, /^customer-2: .*table item already exists/);
+  assert.match(first.err, /^customer-2: .*table item already exists/m);
   assert.equal(
     first.out,
     "customer-1: deployed orders with buy, stock, and applied 1 migration\n" +

@@ -24,7 +24,7 @@ export const ACTIVITY = clientCommand({
   examples: ["walraft activity shop", "walraft activity shop --cancel 1-7"],
   notes:
     `The longest-running entries come first, and values are shown as ?. An idle transaction holds the database's
-write lock, so it blocks other writes until its client continues. Cancelling a transaction rolls it back, and
+write lock, so it blocks other writes until its client continues. Canceling a transaction rolls it back, and
 its client receives a "cancelled" error.`,
   async run({ database, cancel, json }, { client, output, signal }) {
     if (cancel === undefined) {

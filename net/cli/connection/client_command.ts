@@ -37,7 +37,7 @@ interface ClientDefinition<Args extends Arguments, Specs extends readonly Option
 }
 
 const REQUEST = { defaultMs: 30_000, help: "time limit for each request, including retries" };
-export const UPLOAD = { defaultMs: 600_000, help: "time limit for each upload or batch" };
+export const UPLOAD = { defaultMs: 600_000, help: "time limit for each request, including uploads" };
 
 const CONNECTION = [
   {

@@ -20,7 +20,7 @@ export const MIGRATE = clientCommand({
   summary: "apply SQL migrations to one or more databases",
   args: [
     URL_ARGUMENT,
-    { name: "<folder>", help: "directory of .sql files, applied in name order, or a single file" },
+    { name: "<directory>", help: "directory of .sql files, applied in name order, or a single file" },
   ],
   options: [
     {
@@ -72,10 +72,10 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
     );
   },
   /** Prints each database's result as soon as it is known. */
-  async run({ folder, databases, baseline, concurrency }, { client, output, signal }) {
+  async run({ directory, databases, baseline, concurrency }, { client, output, signal }) {
     const { readMigrationFiles } = await import("./migration_files.ts");
     const files = await readMigrationFiles(
-      folder,
+      directory,
       (name, reason) => output.stderr(`Skipped ${name}: ${reason}\n`),
     );
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };

@@ -17,7 +17,7 @@ export type CancelOutcome = "cancelled" | "stopping" | "logged";
 
 /** A statement or transaction that is running or waiting on this node. */
 export interface ActiveStatement {
-  /** Identifies the statement: every report uses the same object. */
+  /** Identifies the statement. Every report about the same statement refers to the same object. */
   readonly subject: object;
   /** The id assigned by the client's protocol, if any. */
   readonly activityId?: string | undefined;

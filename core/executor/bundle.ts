@@ -18,11 +18,11 @@ export interface Bundle {
 
 /** One client request in a bundle. */
 export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> {
-  /** The time that the request had left when the bundle was sealed. */
+  /** The time remaining until the request's deadline when the bundle was sealed. */
   readonly timeoutMs: Milliseconds;
 }
 
-/** Null means that the request changed nothing, failed through no fault of its own, and must be resent. */
+/** Null means that the request must be resent: it changed nothing, and it did not cause the failure. */
 export type BundledResponse =
   | { readonly ok: true; readonly fields: EncodedFields; readonly replayed: boolean }
   | { readonly ok: false; readonly error: ErrorRecord }
@@ -108,7 +108,8 @@ function sealResults(
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
-    // A request that lacked module code is also resent. By then the executor has the code.
+    // A request that failed because the executor lacked module code is also resent. The executor has the code
+    // by the time the request arrives again.
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;

@@ -22,8 +22,7 @@ export class CodeDelivery {
   }
 
   /**
-   * Sends the code that a failed call was missing to every running executor.
-   *
+   * Sends every running executor the module code that a failed call needed.
    * @returns whether a retry may succeed
    * @throws NodeError if the code cannot be read
    */

@@ -8,7 +8,7 @@ import { RecentMap } from "../base/recent_map.ts";
  */
 export type ReadLane = "short" | "unknown" | "long";
 
-/** A slower query would delay the other queries in its message. */
+/** Maximum duration of a short query. A slower query would delay the other queries in the same message. */
 const SHORT_MS_MAX = 1;
 /** The threshold for writes is higher because a write delays only the next write in the queue. */
 const SHORT_WRITE_MS_MAX = 20;
@@ -18,8 +18,8 @@ const SLOW_MS_MIN = 100;
 const TEXTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;
 /**
- * The fraction by which a fast run lowers an estimate. It is small because cost also depends on parameters,
- * and the slow cases matter most.
+ * The fraction by which a fast run lowers an estimate. The fraction is small because a statement's cost also
+ * depends on its parameters, and the slow cases matter most.
  */
 const DECAY = 0.05;
 

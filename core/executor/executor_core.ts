@@ -67,7 +67,10 @@ export interface ExecutorCoreOptions {
   readonly post: (message: MessageFromExecutor) => void;
 }
 
-/** When a query runs longer than this, the queries behind it are returned so that other executors can run them. */
+/**
+ * When a query runs longer than this, the queries waiting behind it are returned to the main thread so that
+ * other executors can run them.
+ */
 const RETURN_AFTER_MS = 10;
 
 /** A copy that fails with one of these codes has done no harm and can be retried. */
@@ -259,8 +262,8 @@ export class ExecutorCore {
       try {
         return { ok: true, value: query() };
       } catch (error) {
-        // The script engine is loaded lazily, because most calls sent as queries may write and are rejected
-        // without running.
+        // The script engine is loaded lazily. Most procedure calls that are sent as queries do not need it:
+        // the procedure may write, so the call is rejected without running.
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };
@@ -462,8 +465,8 @@ export class ExecutorCore {
       if (error instanceof PageCorruptionError) {
         this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
       }
-      // A failed branch copy is not fatal: the next attempt writes new files, and the source may have been
-      // dropped deliberately.
+      // A failed branch copy is not fatal. The next attempt writes new files, and the failure may only mean
+      // that the source database was dropped.
       if (
         message.kind === "branch" || (error instanceof NodeError && RETRYABLE_COPY_ERRORS.has(error.code))
       ) {

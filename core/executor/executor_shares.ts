@@ -4,8 +4,8 @@ import type { CancelSignal } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 
 /**
- * Maximum number of queries per database that wait for its share. They do not count toward the queue that all
- * databases use.
+ * Maximum number of queries per database that can wait because the database is using its full share of the
+ * executors. These queries do not count toward the limit of the shared queue.
  */
 const WAITING_MAX = 1_024;
 

@@ -4,7 +4,10 @@ import type { MessageFromExecutor, Outcome, ShortText } from "./messages.ts";
 import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 
-/** Maximum time that a result waits to be batched with others. It also applies while the next query runs. */
+/**
+ * Maximum time that a result waits to be batched with others. The limit applies even while the next query is
+ * running.
+ */
 const HELD_MS_MAX = 2;
 
 /** Batches query results, because a message with many results costs little more than a message with one. */

@@ -1,4 +1,4 @@
-/** The types of jobs that the pool accepts and of their results. */
+/** Type definitions for the pool's jobs and their results. */
 import type { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";

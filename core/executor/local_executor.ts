@@ -31,8 +31,8 @@ export interface LocalExecutorOptions extends ShortWorkOptions {
 /** Maximum number of remembered inline statements, which take about 1 MB at most. */
 const TEXTS_MAX = 1_000;
 /**
- * Maximum number of reader sessions on this thread, and likewise of writer sessions. Each costs a SQLite
- * instance and a page cache.
+ * Maximum number of reader sessions on this thread. The same limit applies separately to writer sessions.
+ * Each session needs a SQLite instance and a page cache.
  */
 const DATABASES_MAX = 4;
 /** Opening a session takes 3 ms, so opens are rate-limited in case many databases compete for the sessions. */
@@ -43,15 +43,15 @@ const OPEN_EVERY_MS = 1_000;
  */
 const AWAY_MS = 10_000;
 /**
- * Larger batches go to an executor. They amortize the round trip, and the main thread stays free for other
- * work.
+ * Batches with more statements than this go to an executor. They are large enough to justify the round trip,
+ * and the main thread stays free for other work.
  */
 const STATEMENTS_MAX = 8;
 
 /**
  * Runs inline statements on the main thread, because a round trip to an executor would take ten times as long
- * as the statement. A statement qualifies once an executor has reported it as short. If it cannot finish
- * here, an executor runs it and it no longer qualifies.
+ * as the statement. A statement qualifies once an executor has reported it as short. If a statement cannot
+ * finish here, it is sent to an executor and no longer qualifies.
  */
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
@@ -135,7 +135,7 @@ export class LocalExecutor implements Executor {
     }
     this.#guard.begin(1);
     const { sql, parameters, format, rowShape } = query;
-    // The guard stops the query long before any deadline, but the session polls the guard only if it has one.
+    // The session polls the guard only if the query has a deadline, so set one that is never reached.
     const deadlineMs = Number.MAX_VALUE;
     const viewIndex = database.published;
     try {
@@ -183,8 +183,8 @@ export class LocalExecutor implements Executor {
     let schemaCookie: number | undefined;
     let count = 0;
     for (const { statements, idempotencyKey, isDry, bundle } of requests) {
-      // These are too slow to run inline: a key writes and prunes the key table, a dry run recompiles, and a
-      // bundle must be decoded.
+      // These requests are too slow to run inline. An idempotency key requires writing and pruning the key
+      // table, a dry run recompiles statements, and a bundle must be decoded.
       if (idempotencyKey !== undefined || isDry === true || bundle !== undefined) return undefined;
       for (const { sql } of statements) {
         const cookie = this.#texts.get(keyOf(database.groupId, database.id, sql));

@@ -115,7 +115,7 @@ interface WriterMessage extends GroupMessage {
   readonly schemaCookie?: number | undefined;
   /** The database's size quota, if it has one. */
   readonly sizeBytesMax?: number | undefined;
-  /** If set, system tables must not be created in the database, for this reason. */
+  /** If set, system tables must not be created in the database. The value is the reason. */
   readonly systemTablesRejection?: string | undefined;
 }
 
@@ -210,7 +210,7 @@ export interface ReadResults {
   readonly shortTexts?: readonly ShortText[];
 }
 
-/** Queries that never started because the query before them is slow. Another executor may run them. */
+/** Queries that never started because they were waiting behind a slow query. Another executor may run them. */
 export interface ReadsReturned {
   readonly kind: "reads_returned";
   readonly jobIds: readonly number[];
@@ -230,7 +230,10 @@ export interface ShortText {
 
 /** A request that failed because the executor lacks a module's code. */
 export interface LackingCode {
-  /** The request's position in the batch. Omitted for a bundled request, which the bundle's sender resends. */
+  /**
+   * The request's position in the batch. Omitted for a bundled request, because the bundle's sender is
+   * responsible for resending it.
+   */
   readonly at?: number;
   readonly error: ErrorRecord;
 }
@@ -260,7 +263,10 @@ export interface WriteResults {
   readonly isSessionLost?: boolean | undefined;
   /** The positions of requests that changed nothing and must run elsewhere. */
   readonly unfinished?: readonly number[] | undefined;
-  /** This request changed nothing. It is retried if the cluster has the code. */
+  /**
+   * A request that failed for lack of module code and changed nothing. It is retried if the cluster has the
+   * code.
+   */
   readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */
   readonly systemTables?: SystemTableUpdate | undefined;

@@ -231,8 +231,8 @@ export class OpenWriters {
 }
 
 /**
- * Finds a call that lacked module code, which is always the last in its batch. @param opened the results with
- * bundles expanded
+ * Finds a call that failed for lack of module code. Such a call is always the last in its batch.
+ * @param opened the results with bundles expanded
  */
 function findLackingCode(
   results: WriteBatch["results"],

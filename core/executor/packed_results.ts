@@ -16,13 +16,19 @@ export interface PackedResults {
   readonly bytes: Uint8Array;
 }
 
-/** A failed response has its error in place of the format. Of its other values, only the end offset is used. */
+/**
+ * For a failed response, the error replaces the format, and the end offset is the only other value that is
+ * used.
+ */
 type HeadValue = ResultFormat | ErrorRecord | number | bigint;
 
 const HEAD_LENGTH = 6;
 const NO_OUTCOME: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
 
-/** Packs the responses into one buffer. A single response is not copied, so the caller gives up its bytes. */
+/**
+ * Packs the responses into one buffer. If there is only one response, its bytes are used without copying, so
+ * the caller must not reuse them.
+ */
 export function packResponses(outcomes: readonly Outcome<EncodedFields>[]): PackedResults {
   const heads: HeadValue[] = [];
   let end = 0;

@@ -69,14 +69,17 @@ export interface PoolOptions {
   readonly shortWork?: ShortWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
 }
 
-/** An idle executor holds 50 MiB, and a new one starts within 200 ms. */
+/** How long an idle executor is kept. It uses 50 MiB, and a new one can start within 200 ms. */
 const IDLE_MS_MAX = 30_000;
 /** A slow statement may have used a lot of memory, which is released only when the process exits. */
 const IDLE_SLOW_MS_MAX = 5_000;
 
 /** If this many executors crash at startup before any has ever been ready, the installation is broken and the node exits. */
 const FAILED_STARTS_MAX = 3;
-/** The delay after a failed start doubles up to the maximum. A write that waits for a start can exceed its time limit by this much. */
+/**
+ * The delay before retrying a failed executor start. It doubles up to the maximum. A write that is waiting
+ * for an executor can exceed its time limit by this delay.
+ */
 const RETRY_MS = { first: 100, max: 2_000 };
 
 /** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */
@@ -314,7 +317,7 @@ export class SqlPool {
     this.closeWriter(database);
   }
 
-  /** Makes readers reopen a database whose file was changed underneath them. */
+  /** Makes readers reopen a database whose file changed while they had it open. */
   reopen(database: Database): void {
     for (const slot of this.#readingSlots) slot.forget(database);
   }
@@ -504,7 +507,7 @@ export class SqlPool {
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
     if (this.#files.leave(slot, reason)) return;
-    // The first failure is retried immediately: the process may only have been killed.
+    // Retry immediately after the first failed start, because the process may simply have been killed.
     if (!slot.isReady && ++this.#failedStarts > 1) this.#pauseStarts();
     const { isStartPaused } = this.#executors;
     if (!isStartPaused || !this.#executors.remove(slot)) {

@@ -26,7 +26,10 @@ export interface EndedExecutors {
   readonly database: string;
   /** The start of the SQL, with literals removed. */
   readonly sql: string;
-  /** The size of the SQL and parameters. Work of a different size is ruled out without computing its digest. */
+  /**
+   * The size of the SQL and parameters. Comparing sizes first avoids computing the digest of work that cannot
+   * match.
+   */
   readonly bytes: number;
   readonly count: number;
   /** The time since the last crash. */
@@ -56,12 +59,12 @@ const CRASHES_BEFORE_QUARANTINE = 2;
 
 /**
  * Tracks work that was running when its executor was lost. Such work is put on probation: it runs alone, so
- * that it cannot take other requests down with it. Work that crashes two executors while running alone is
- * rejected for several minutes, and then gets one more attempt. Work that succeeds is cleared.
+ * that another crash cannot affect other requests. Work that crashes two executors while running alone is
+ * rejected for several minutes, and then gets one more attempt. Work that succeeds is taken off probation.
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
-  /** The entries by digest, ordered by when they last lost an executor. */
+  /** The entries by digest, ordered by when each entry's work was last running in a lost executor. */
   readonly #quarantine = new Map<string, QuarantineEntry>();
 
   constructor(deps: QuarantineDeps) {
@@ -93,7 +96,7 @@ export class Quarantine {
     return quarantine.length > 0;
   }
 
-  /** Puts all the work that a lost executor was running on probation. */
+  /** Called when an executor is lost. Puts all the work that it was running on probation. */
   lost(works: readonly Work[]): void {
     for (const work of works) {
       for (const statements of partsOf(work)) this.#add(work.database, statements, 0);

@@ -101,7 +101,8 @@ export class ReaderPool {
     unpackResponses(responses).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
-      // A statement that writes was rejected before it ran, so its time reflects only one-time setup.
+      // A query that tries to write is rejected before it runs, so its measured time reflects only one-time
+      // setup.
       const isRejected = !outcome.ok && outcome.error.code === "read_only";
       this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
       read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
@@ -138,7 +139,7 @@ export class ReaderPool {
       }));
   }
 
-  /** Requeues queries that the executor did not start because the query before them is slow. */
+  /** Requeues queries that the executor did not start because they were waiting behind a slow query. */
   onReturned(slot: ExecutorSlot, jobIds: readonly number[]): void {
     const again: QueryJob[] = [];
     for (const jobId of jobIds) {
@@ -159,8 +160,8 @@ export class ReaderPool {
   }
 
   /**
-   * Fails a query that was alone in the lost executor. If there were several, the culprit is unknown, so each
-   * is retried alone.
+   * Handles the queries of a lost executor. If there was only one, it fails. If there were several, the cause
+   * is unknown, so each is retried alone.
    */
   onExecutorLost(slot: ExecutorSlot, reason: string): void {
     const reads = queriesOf(slot);
@@ -258,8 +259,8 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    // Starting an executor costs as much as packing 10,000 pages, so packing justifies it only if writes
-    // would otherwise wait.
+    // Starting an executor costs as much as packing 10,000 pages. An executor that is busy packing therefore
+    // justifies starting another only if writes would otherwise wait.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.giveWay(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
@@ -269,7 +270,8 @@ export class ReaderPool {
   #cancel(jobId: number): boolean {
     const [waiting] = this.#waiting.takeWhere(({ job }) => job.jobId === jobId);
     waiting?.settle(cancelled());
-    // The executor responds within a millisecond. Until then it reads from the view, which must stay open.
+    // If the query was already sent, wait for its executor to respond, which takes under a millisecond. The
+    // view must stay open until then, because the executor is still reading from it.
     if (waiting === undefined) this.#slots.all.find((slot) => slot.runs(jobId))?.cancelJob(jobId);
     return waiting !== undefined;
   }
@@ -284,8 +286,8 @@ function cancelled(): NodeError {
 }
 
 /**
- * Rejects a query whose view has expired. A snapshot may have replaced the database, and the executor must
- * follow the new one.
+ * Returns false and rejects the query if its view has expired. A snapshot may have replaced the database, in
+ * which case the executor must follow the new database.
  */
 function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {

@@ -23,9 +23,8 @@ export interface Executor {
   giveWay(): void;
   /**
    * Kills the executor immediately.
-   *
-   * @param isHung true if it overran its time limit. It may then live a few more seconds, to determine
-   * whether it is using the CPU.
+   * @param isHung true if the executor overran its time limit. It may then be kept alive for a few more
+   * seconds, to determine whether it is using the CPU.
    */
   terminate(isHung?: boolean): void;
 }
@@ -175,7 +174,7 @@ export class ExecutorSlot {
     this.#watched = 0;
   }
 
-  /** Whether the current message began just after startup, when everything is still slow. */
+  /** Whether the executor began its current message just after startup, when all code still runs slowly. */
   get isNew(): boolean {
     return this.beganMs - this.readyMs < NEW_MS;
   }
@@ -200,8 +199,8 @@ export class ExecutorSlot {
   }
 
   /**
-   * Whether the executor is only packing pages for the archive. Those jobs have a known size and recur every
-   * few seconds.
+   * Whether the executor's only work is packing pages for the archive. Packing jobs have a known size and
+   * recur every few seconds.
    */
   get isPacking(): boolean {
     return this.jobs.every((job) => job.kind === "query" && job.job.pages?.kind === "pack");
@@ -251,7 +250,7 @@ export class ExecutorSlot {
   #watch(jobId: number, nowMs: Milliseconds): void {
     this.#watched = jobId;
     const { runMsMax = Infinity } = this.#jobs.get(jobId) ?? {};
-    // If the limit has already passed, the executor still gets the grace period to report that.
+    // Even if the time limit has already passed, the executor gets the grace period to report the timeout.
     this.#deadlineMs = nowMs + Math.max(0, runMsMax) + HUNG_GRACE_MS + (this.isReady ? 0 : START_MS_MAX);
   }
 }
@@ -261,18 +260,21 @@ export class ExecutorSlot {
  * executor takes its place.
  */
 const SLOW_CPU_MS = 100;
-/** The limit for statements that are known to be short, and for new executors, whose code is not compiled yet. */
+/**
+ * A higher CPU time limit. It applies to statements that are known to be short, and to new executors, whose
+ * code is not compiled yet.
+ */
 const SLOW_CPU_MS_LENIENT = 1_000;
 /**
- * An executor that is still on the same message after this many checks, 10 ms apart, is stalled. It may be
- * waiting for a core or a disk, or running one long operation during which it cannot report. Another executor
- * may start, but the stalled one keeps its priority and its sessions. Checks are counted because elapsed time
- * would include delays in the main thread.
+ * An executor counts as stalled if it is still on the same message after this many checks, 10 ms apart. It
+ * may be waiting for a CPU core or a disk, or running one long operation during which it cannot send reports.
+ * Another executor may then start, but the stalled one keeps its priority and its sessions. The limit counts
+ * checks because elapsed time would include delays in the main thread.
  */
 const STALLED_CHECKS = 100;
 /**
- * After this many checks, an executor's priority is lowered even without a CPU report. A statement below the
- * CPU limit reaches this only if it gets less than 2% of a core.
+ * After this many checks, an executor's priority is lowered even without a CPU report. A statement that stays
+ * below the CPU time limit lasts this long only if it gets less than 2% of a core.
  */
 const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
@@ -292,7 +294,10 @@ export class ExecutorSlots {
   readonly #count: number;
   readonly #slots: ExecutorSlot[] = [];
   #lastNumber = 0;
-  /** An executor failed to start, and the next attempt is not due yet. Work waits for the running executors. */
+  /**
+   * Set if an executor failed to start and the next attempt is not due yet. Meanwhile, work waits for the
+   * executors that are already running.
+   */
   isStartPaused = false;
 
   constructor(count: number, makeSlot: (name: string) => ExecutorSlot) {
@@ -323,8 +328,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * Returns idle executors for work that may be slow. It excludes executors with open transactions, and keeps
-   * one free for short statements unless there is only one.
+   * Returns idle executors for work that may be slow. Executors with open transactions are excluded. One
+   * executor is kept free for short statements, unless it is the only executor.
    */
   forAny(): ExecutorSlot[] {
     const normal = this.#slots.filter((slot) =>
@@ -358,7 +363,10 @@ export class ExecutorSlots {
     void slot?.executor;
   }
 
-  /** Counts one check against each busy executor, and lowers the priority of any that has been busy too long. */
+  /**
+   * Increments the check count of each busy executor, and lowers the priority of any that has been busy too
+   * long.
+   */
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;

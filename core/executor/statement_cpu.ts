@@ -6,13 +6,16 @@ export interface CpuCounters {
   readonly processMs: () => Milliseconds;
   /** CPU time of the thread that runs SQL. On Linux it advances in 10 ms steps and takes about 30 µs to read. */
   readonly threadMs?: (() => Milliseconds) | undefined;
-  /** Time spent in SQL functions that sleep. It counts as CPU time, because the statement itself occupies the executor. */
+  /**
+   * Time spent in SQL functions that sleep. It counts as CPU time, because a sleeping statement still
+   * occupies the executor.
+   */
   readonly sleptMs?: (() => Milliseconds) | undefined;
 }
 
-/** Statements that finish sooner never read the thread's counter. */
+/** The thread's CPU counter is not read for statements that finish within this time. */
 const FIRST_CHECK_MS = 10;
-/** A running statement is reported each time it has used this much more CPU time. */
+/** The CPU time between two reports about a running statement. */
 const REPORT_INTERVAL_MS = 100;
 
 /** Measures the CPU time of the running statement or write batch. Unlike elapsed time, it does not grow with the machine's load. */

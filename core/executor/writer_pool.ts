@@ -33,7 +33,10 @@ interface Session {
   onLost: (() => void) | undefined;
 }
 
-/** A write waits this long for its busy executor before the session is reopened elsewhere, which takes 3 ms. */
+/**
+ * How long a write waits if its session's executor is busy. After that, the session is reopened in another
+ * executor, which takes 3 ms.
+ */
 const MOVE_MS = 5;
 
 /**
@@ -112,8 +115,8 @@ export class WriterPool {
     if (slot === undefined) return;
     if (this.#sessions.get(database)?.slot !== slot) {
       this.#closeSession(database);
-      // `beforeOpen` can reenter this class: it may publish entries, which makes other writers send work, or
-      // end leadership, which closes this session.
+      // `beforeOpen` can reenter this class in two ways. It may publish entries, which makes other writers
+      // send work. It may also end this node's leadership, which closes this session.
       job.isOpening = true;
       const rejection = job.work.beforeOpen();
       job.isOpening = false;
@@ -128,8 +131,8 @@ export class WriterPool {
   }
 
   /**
-   * Chooses an executor for the job, or returns undefined if it must wait. If the session is in another
-   * executor, it moves.
+   * Chooses an executor for the job, or returns undefined if the job must wait. If the database's session is
+   * in a different executor, the session moves to the chosen one.
    */
   #slotFor({ database, lane, schemaCookie }: WriterJob): ExecutorSlot | undefined {
     const { local, clock } = this.#deps;

@@ -16,7 +16,7 @@ export interface CorruptRange {
 export class DamageError extends NodeError {
   override name = "DamageError";
 
-  /** @param highestIndex the highest index of which any trace exists, or 0 if unknown */
+  /** @param highestIndex the highest index found in the log, whether intact or corrupt, or 0 if unknown */
   constructor(
     message: string,
     readonly damaged: readonly CorruptRange[],

@@ -135,8 +135,8 @@ export class EntryTable {
   }
 
   /**
-   * Moves the entries to the front if at least half of the slots there are free, and otherwise doubles the
-   * capacity.
+   * If the unused slots at the front make up at least half of the capacity, moves the entries to the front.
+   * Otherwise doubles the capacity.
    */
   #makeSpace(): void {
     const capacity = this.#head * 2 >= this.#terms.length ? this.#terms.length : this.#terms.length * 2;

@@ -29,8 +29,8 @@ export interface DurableState {
 }
 
 /**
- * Reads and writes `raft/state`. A failed save is permanent, because the file's contents are then unknown.
- * The exception is a full disk, which leaves the old file intact and allows a retry.
+ * Reads and writes `raft/state`. After a save fails, all later saves fail too, because the file's contents
+ * are unknown. The exception is a full disk, which leaves the old file intact and allows a retry.
  */
 export class HardStateFile {
   readonly #disk: Disk;
@@ -49,8 +49,8 @@ export class HardStateFile {
   }
 
   /**
-   * Reads the file, or starts at term 0 if it is missing. The caller must check that this is expected.
-   *
+   * Reads the file, or starts at term 0 if it is missing. The caller must check whether a missing file is
+   * expected.
    * @throws DamageError if the file is corrupt
    */
   static async open(disk: Disk): Promise<HardStateFile> {
@@ -60,8 +60,8 @@ export class HardStateFile {
     const bytes = readWholeFile(disk, HARD_STATE_PATH);
     const begin: DurableState = { hardState: { term: 0, vote: 0 }, base: undefined };
     const file = new HardStateFile(disk, bytes === undefined ? begin : decodeState(bytes));
-    // The rename that created the file may not be durable yet. Rewrite it, so that a vote is never used and
-    // then lost.
+    // The rename that created the file may not be durable yet. Rewrite the file, so that a crash cannot lose
+    // a vote that this node has acted on.
     if (bytes !== undefined) {
       await file.#group.run().catch((error) => {
         if (!isDiskFull(error)) throw error;

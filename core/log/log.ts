@@ -63,7 +63,7 @@ export class Log implements LogReader {
    * durable.
    */
   readonly #dead: string[];
-  /** Set after a failed append, when no segment has replaced the dead ones yet, so they must not be deleted. */
+  /** Set after a failed append. No new segment has replaced the dead segments yet, so they must not be deleted. */
   #truncationUnwritten = false;
   #directoryChanged = false;
   /** Whether the last sync failed on a full disk, so that unsynced data must be rewritten. */
@@ -74,8 +74,8 @@ export class Log implements LogReader {
   #durablePosition: LogPosition;
   #syncedIndex: LogIndex;
   /**
-   * The highest synced index stored in a durable record or header. Recovery will know that the log was
-   * durable this far.
+   * The highest synced index stored in a durable record or header. Recovery can tell that the log was durable
+   * up to this index.
    */
   #notedIndex: LogIndex;
   /**
@@ -141,9 +141,9 @@ export class Log implements LogReader {
   }
 
   /**
-   * Writes a marker that the last entries are durable, so that recovery does not mistake later corruption in
-   * them for a torn tail. Normally the records that follow provide this evidence. Does nothing if the marker
-   * exists or the disk is full.
+   * Writes a marker that records the last entries as durable, so that recovery does not mistake later
+   * corruption in them for a torn tail. Normally, subsequent records serve this purpose. Does nothing if the
+   * marker exists or the disk is full.
    */
   async noteEnd(): Promise<void> {
     const { lastIndex } = this.#table;
@@ -403,7 +403,8 @@ export class Log implements LogReader {
         this.#group.fail(error instanceof Error ? error : new Error(String(error)));
       }
       this.#undo(staged, before, sizeBefore);
-      // A new segment that implies the truncation may survive a crash, so apply the truncation in memory too.
+      // The new segment implies the truncation and may survive a crash, so apply the truncation in memory
+      // too.
       this.#truncationUnwritten = true;
       this.#forgetFrom(base.index + 1, false);
       throw error;
@@ -575,8 +576,8 @@ export class Log implements LogReader {
 
   async #removeFiles(): Promise<void> {
     try {
-      // Dead segments are deleted without a directory sync. Sync now, so that a crash cannot restore one
-      // after its replacement is gone.
+      // Dead segments are deleted without a directory sync. Sync now, so that a crash cannot restore a dead
+      // segment after the segment that replaced it has been removed.
       await this.#disk.syncDirectory(LOG_DIRECTORY);
       for (let path = this.#gone[0]; path !== undefined; path = this.#gone[0]) {
         if (this.#disk.exists(path)) this.#disk.remove(path);

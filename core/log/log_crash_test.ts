@@ -25,8 +25,8 @@ class LogModel {
    */
   #versions: Version[] = [[]];
   /**
-   * After a failed truncation, only a sync that starts with at least this many versions rules out the older
-   * ones.
+   * After a failed truncation, older versions remain possible until a sync completes that began with at least
+   * this many versions.
    */
   #forgetFrom = 0;
   /** The highest acknowledged index that has not been truncated since. */

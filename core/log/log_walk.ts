@@ -39,7 +39,7 @@ type RecordProbe = Extract<Probe, { kind: "record" }>;
 export class LogWalk {
   readonly table: EntryTable;
   readonly breaks: Break[] = [];
-  /** The highest index recorded as durable, unless a later segment header lowered it. */
+  /** The highest index recorded as durable. A later segment header can lower this value. */
   syncedIndex: LogIndex;
   commitIndex: LogIndex = 0;
   readonly #snapshotIndex: LogIndex;
@@ -63,12 +63,15 @@ export class LogWalk {
     this.#takesAll = takesAll;
   }
 
-  /** The highest index of which any trace was found. */
+  /** The highest index found in the log, whether intact or corrupt. */
   get highestIndex(): LogIndex {
     return Math.max(this.#expected - 1, this.syncedIndex);
   }
 
-  /** @param endIndex the last valid entry in this segment; the next segment truncated any later ones */
+  /**
+   * @param endIndex the last valid entry in this segment; any later entries were superseded by the next
+   * segment
+   */
   walkSegment(segment: FoundSegment, endIndex: LogIndex, scanner: SegmentScanner): void {
     this.#join(segment, scanner);
     for (let offset: number | undefined = SEGMENT_HEADER_BYTES; offset !== undefined;) {

@@ -30,8 +30,8 @@ export interface NodeIdentity {
   /** The address that this node advertised when it last ran. */
   readonly raftAddress?: string;
   /**
-   * A random ID for this data directory, so a node that lost its disk returns with a different one. It is
-   * stored as `joinToken`.
+   * A random ID for this data directory. A node that loses its disk comes back with a different ID. The field
+   * is stored as `joinToken`.
    */
   readonly birthId?: string;
   /** The bootstrap configuration that this node agreed to, while `state` is `joining`. */

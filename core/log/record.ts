@@ -23,7 +23,7 @@ export const RECORD_VERSION = 1;
  */
 export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** The index stored in a note, which can only appear after later entries. See `encodeNote`. */
+/** The index stored in a note. A real entry at a note's position would have a higher index. See `encodeNote`. */
 const NOTE_INDEX = 1;
 const CRC_OFFSET = 60;
 const ENTRY_TYPE_MAX = 2;
@@ -43,8 +43,8 @@ export interface RecordHeader {
   readonly commitIndex: LogIndex;
   readonly hash: number;
   /**
-   * The header's own position in the log. It exposes misdirected writes and copies of a record inside another
-   * record's body.
+   * The header's own position in the log. It is used to detect misdirected writes and copies of a record
+   * inside another record's body.
    */
   readonly position: LogPosition;
 }
@@ -83,10 +83,9 @@ export function writeRecordHeader(
 }
 
 /**
- * Encodes a note: a marker after the last entry which records that the entry is durable. It is a record with
- * an empty body and an index that is too low for its position. It is not part of the log, and the next record
- * overwrites it.
- *
+ * Encodes a note, which is a marker after the last entry that records this entry as durable. A note is a
+ * record with an empty body and an index that is too low for its position. It is not part of the log, and the
+ * next record overwrites it.
  * @param last the last entry, with its running hash
  */
 export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, position: LogPosition): Uint8Array {

@@ -117,7 +117,10 @@ function findGap(disk: Disk, { table, segments }: Recovered): Gap | undefined {
   return found === undefined ? undefined : { segment, before, from, ...found };
 }
 
-/** @param nextFirstIndex the next segment's first index, from which this segment's records are superseded */
+/**
+ * @param nextFirstIndex the next segment's first index; this segment's records are superseded from that index
+ * onward
+ */
 function proofIn(
   disk: Disk,
   segment: SegmentInfo,

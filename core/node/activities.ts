@@ -22,8 +22,8 @@ export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clo
 /** A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
 /**
- * Each process starts its ids at an arbitrary number below this, so that an id from before a restart is
- * unlikely to match a new statement.
+ * Each process starts numbering its statements at an arbitrary value below this limit, so that an id from
+ * before a restart is unlikely to match a new statement.
  */
 const FIRST_ID_MAX = 1_000_000;
 

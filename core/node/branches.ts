@@ -30,11 +30,12 @@ export class Branches {
 
   /** See `Databases.branch`. */
   async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
-    // Every node reads the settings database as soon as it is published, and cannot wait for a copy.
+    // The settings database is excluded, because every node reads it as soon as it is published and cannot
+    // wait for a copy.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
     const { name, asOf, timeoutMs } = options;
-    // The typed client sends a key with every such branch. Storing that key must not create the settings
-    // database, so only the Raft log records it.
+    // The typed client sends an idempotency key with every branch of this kind. Storing the key must not
+    // create the settings database, so if that database does not exist, only the Raft log records the key.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
     const request = ["branch", from, asOf && pointInTimeOf(asOf)];

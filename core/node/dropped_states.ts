@@ -12,15 +12,14 @@ export interface DroppedStatesDeps extends Pick<GroupOptions, "store" | "changed
 }
 
 export interface HiddenStates {
-  /** Whether the archive records a drop from before the token was created. */
+  /** Whether the archive records that a database with this name was dropped before the token was created. */
   readonly hasAny: boolean;
   includes(header: LtxHeader): boolean;
 }
 
 /**
- * Finds the archived states of a name that are hidden from a token, because their database was dropped before the token was
- * created.
- *
+ * Finds the archived states under a database name that a token may not see, because they belong to a database
+ * that was dropped before the token was created.
  * @param tokenCreatedMs undefined for an admin
  */
 export async function hiddenStates(
@@ -47,7 +46,8 @@ export async function hiddenStates(
     if (last <= hiddenThrough) return true;
     const isOwn = clusterHash === ownHash;
     if (recent !== undefined && (!isOwn || index < recent.index)) return recent.timeMs <= tokenCreatedMs;
-    // A database that was created empty proves that its predecessor was dropped. Without a note, the time is unknown.
+    // If the current database was created empty, its predecessor must have been dropped. Without a drop note,
+    // the time of that drop is unknown.
     const isPredecessor = isOwn && current !== undefined && current.visibleFrom === current.id &&
       index < current.id;
     return isPredecessor && last > notedThrough && timeMs <= tokenCreatedMs;

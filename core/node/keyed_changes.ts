@@ -29,20 +29,26 @@ interface Result {
   readonly index: LogIndex;
 }
 
-/** The database that currently has a name, and the index at which it got that name. */
+/** The database that currently has a given name, and the index at which it received that name. */
 interface Holder {
   readonly id: DatabaseId;
   readonly since: LogIndex;
 }
 
-/** Stored under the key before the final call is made. Any attempt may make that call, because it can succeed only once. */
+/**
+ * A plan is stored under the idempotency key before the final call is made. Any attempt may make that call,
+ * because the call can succeed only once.
+ */
 interface Plan {
   /** Distinguishes identical plans from concurrent attempts. */
   readonly id: string;
   readonly call: FinalCall;
   /** The response, except for its index. */
   readonly facts: object;
-  /** The database that has the name before and after the call, if it exists and is known. */
+  /**
+   * The databases that have the name before and after the call. Each is undefined if it does not exist or is
+   * unknown.
+   */
   readonly before: Holder | undefined;
   readonly afterId: DatabaseId | undefined;
 }
@@ -129,7 +135,7 @@ export class KeyedChanges {
       try {
         if (await keys.claim(request, JSON.stringify(plan))) return await this.#runOwn(request, plan);
       } catch (error) {
-        // A drop is how space is freed, so it must work without space for its key.
+        // Dropping a database frees disk space, so it must work even if there is no space to store its key.
         const needsSpace = error instanceof NodeError && error.code === "disk_full";
         if (needsSpace && call.method === "drop_database") return await direct(plan.call, facts);
         throw error;
@@ -138,7 +144,7 @@ export class KeyedChanges {
       if (earlier === undefined) continue;
       const databaseId = stagedId(call);
       if (databaseId !== undefined) {
-        // The next leader removes the unused copy if this fails.
+        // If this call fails, the next leader removes the unused copy.
         await calls.atLeader("import_abort", { databaseId }, clock.nowMs() + request.timeoutMs).catch(
           () => {},
         );
@@ -186,7 +192,7 @@ export class KeyedChanges {
     }
   }
 
-  /** @throws the error of the call if the plan may still take effect */
+  /** @throws the call's error if the plan may still take effect */
   async #outcomeAfter(
     error: unknown,
     request: KeyedRequest,

@@ -303,7 +303,8 @@ export class Node implements NodeService {
     const { reads, options: { store } } = this.#group;
     this.#requireDatabases("back up");
     const deadlineMs = this.#deadline(timeoutMs);
-    // Catch up even for a point in time, because an entry that this node lacks may precede it.
+    // Catch up even when reading a past point in time, because this node may lack entries from before that
+    // time.
     await reads.reach(level, undefined, undefined, deadlineMs);
     // Wait before reading the index, because more entries are published during the wait.
     await reads.copied(name, deadlineMs);
@@ -429,8 +430,8 @@ export class Node implements NodeService {
     const deadlineMs = this.#deadline(timeoutMs);
     await this.#atLeader("change_member", { id, ...change }, timeoutMs);
     if (id !== this.nodeId || this.#group.known.isSpare) return;
-    // Catch up so that a change to this node is visible here immediately. The change has succeeded even if
-    // this fails.
+    // Catch up, so that a change that affects this node is visible here immediately. The change has succeeded
+    // even if catching up fails.
     await this.#group.reads.catchUp(deadlineMs).catch(() => {});
   }
 
@@ -453,8 +454,8 @@ export class Node implements NodeService {
   }
 
   /**
-   * Whether this node runs a transaction with this access itself. No other code decides where transactions
-   * run.
+   * Whether this node runs transactions with the given access locally. This is the only code that decides
+   * where transactions run.
    */
   runsHere(access: TransactionAccess): boolean {
     return this.leads() || (access === "read" && !this.#group.known.isSpare);

@@ -164,8 +164,8 @@ export class Past {
   }
 
   /**
-   * Describes the state at an index. Its time is when this database last changed, ignoring entries for other
-   * databases.
+   * Describes the state at an index. The state's time is when this database last changed; entries for other
+   * databases are ignored.
    */
   #loggedPointInTime(name: string, index: LogIndex): PastMoment {
     const { store, log } = this.#deps;
@@ -221,8 +221,8 @@ export class Past {
   }
 
   /**
-   * Rejects an index beyond the end of the log. After catching up, such an index is a mistake, such as a Unix
-   * timestamp, and waiting for it would use up the time limit.
+   * Rejects an index beyond the end of the log. The node has caught up, so such an index must be a mistake (a
+   * Unix timestamp, for example), and waiting for it would only time out.
    */
   #requireLoggedIndex(asOf: AsOf): void {
     const { publishedIndex } = this.#deps.store;
@@ -299,8 +299,8 @@ export class Past {
   }
 
   /**
-   * Throws if the archive lags behind the requested point in time, because it would otherwise silently return
-   * an older state.
+   * Throws if the archive has not reached the requested point in time. Without this check, the caller would
+   * silently get an older state.
    */
   #requireArchived(name: string, asOf: AsOf, restored: RestoredDatabase): void {
     const { clock, store, clusterId, duty: { status } } = this.#deps;
@@ -333,7 +333,10 @@ function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): Past
   return { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
 }
 
-/** The error codes that mean that one source lacks a point in time. Another source may still have it. */
+/**
+ * Error codes that indicate that a source does not have the requested point in time. Another source may still
+ * have it.
+ */
 const IS_PAST: ReadonlySet<string> = new Set(["view_expired", "database_not_found"]);
 
 /** A database fetched from the archive into a temporary file, which `close` deletes. */

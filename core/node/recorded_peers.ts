@@ -3,8 +3,8 @@ import { type NodeIdentity, writeNodeIdentity } from "../log/node_identity.ts";
 import type { NodeRuntimeOptions } from "./node_runtime_options.ts";
 
 /**
- * Keeps `node.json` up to date. It records the other nodes' addresses, for starting without a usable log, and
- * which versions may open the data directory.
+ * Keeps `node.json` up to date. The file records which versions may open the data directory. It also records
+ * the other nodes' addresses, which this node needs if it starts without a usable Raft log.
  */
 export class RecordedPeers {
   readonly #options: Pick<NodeRuntimeOptions, "disk" | "events" | "addresses">;

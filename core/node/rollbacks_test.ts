@@ -30,7 +30,7 @@ Deno.test("a rollback gives the name to the past state, keeps the current state 
   await bench.insert(5);
   await bench.expect({ main: [1, 2, 4, 5], attempt: [1, 3] });
   strictEqual(await idOf("main"), id);
-  // A client that cached the name's change index must see that it changed.
+  // A client that cached the change index for this name must see a new value.
   strictEqual(cluster.node(1).changeIndex("attempt"), undo.index);
   await cluster.close();
 });

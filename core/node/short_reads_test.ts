@@ -4,7 +4,7 @@ import { metric, NodeCluster, type NodeTuning } from "../../tests/support/node_c
 import type { QueryRequest } from "../service/sql.ts";
 
 const BY_ID = "SELECT v FROM t WHERE id = ?";
-/** More runs than a query needs to qualify for running inline. */
+/** More than enough runs for a query to qualify for inline execution. */
 const RUNS = 10;
 
 async function withRows(

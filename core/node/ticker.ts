@@ -8,7 +8,7 @@ const TICK_MS: Milliseconds = 10;
 export interface Waiting {
   /** The number of waiting requests. */
   readonly waitingCount: number;
-  /** Fails requests that have timed out or that are waiting for a lost majority. */
+  /** Fails requests that have timed out or that are waiting for a majority that is no longer reachable. */
   sweep(): void;
 }
 

@@ -4,8 +4,8 @@ import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 
 /**
- * The databases that exist at a log index. The catalog replaces the entries that created them once those are
- * compacted.
+ * The databases that exist at a log index. Once the entries that created these databases are compacted, the
+ * catalog takes their place.
  */
 export interface Catalog {
   readonly index: LogIndex;

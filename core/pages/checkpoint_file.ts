@@ -32,9 +32,9 @@ export interface CheckpointCopy {
   readonly positions: ArrayLike<LogPosition>;
   readonly checksums: ArrayLike<number>;
   /**
-   * The file's current checkpoint record. It gives the number of valid pages, which the file may exceed after
-   * a crash, and whether they have checksums. Missing checksums are computed from the file. Without a record,
-   * no page is valid.
+   * The file's current checkpoint record. It gives the number of valid pages and whether they have checksums.
+   * After a crash, the file may have more pages than that. Missing checksums are computed from the file.
+   * Without a record, no page is valid.
    */
   readonly record: CheckpointMeta | undefined;
 }
@@ -91,7 +91,10 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
   await disk.syncDirectory("db");
 }
 
-/** Releases the space used by an incomplete copy, for the log and for writes that shrink databases. */
+/**
+ * Releases the space used by an incomplete copy, so that it is available for the log and for writes that
+ * shrink databases.
+ */
 function giveBack(file: DiskFile, { record, pageSize }: CheckpointCopy, sums: SumsCopy | undefined): void {
   const size = (record?.pageCount ?? 0) * pageSize;
   if (file.size() > size) file.truncate(size);

@@ -14,7 +14,8 @@ export interface CheckpointMeta {
   readonly hasSums?: boolean;
   /**
    * The target index of the latest copy that was started, by default `index`. The `.db` file may contain
-   * pages this new, so older views are unavailable. Later views read those pages from the log.
+   * pages from as late as this index, so older views are unavailable. Later views read those pages from the
+   * log.
    */
   readonly copiedThrough?: LogIndex;
 }

@@ -48,7 +48,10 @@ export class DatabaseNames {
     );
   }
 
-  /** Whether the files of another database have this database's name. Case is ignored, as some file systems ignore it. */
+  /**
+   * Whether another database's files use this database's name. The comparison ignores case, because some file
+   * systems do.
+   */
   isFileNameTaken(database: Database): boolean {
     const folded = database.name.toLowerCase();
     const named = [folded, ...this.#spellings.get(folded) ?? []].flatMap((name) => this.get(name) ?? []);

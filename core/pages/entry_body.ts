@@ -76,7 +76,10 @@ export interface PagesBody {
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
-  /** Whether this entry starts a transaction, which aborts any incomplete one that a failed leader left. */
+  /**
+   * Whether this entry starts a transaction. Starting one aborts any incomplete transaction left by a failed
+   * leader.
+   */
   readonly first: boolean;
   readonly last: boolean;
   /** The database's page count after the transaction. It is 0 unless `last` is set. */

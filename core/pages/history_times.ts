@@ -12,7 +12,7 @@ const STEP_MS_MIN = 10;
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
   readonly #times: Milliseconds[] = [];
-  /** For each remembered time: the time of the last entry before the next one. */
+  /** For each sample, the time of the last entry before the next sample. */
   readonly #endTimes: Milliseconds[] = [];
   readonly #countMax: number;
   #stepMs = STEP_MS_MIN;
@@ -89,20 +89,23 @@ export class HistoryTimes {
     return from === undefined ? undefined : { from, to: this.#indexes[at] };
   }
 
-  /** Returns a time at which the latest change is entry `index` or a later one, or undefined if none is known. */
+  /** Returns a time by which entry `index` had been written, or undefined if no such time is known. */
   notBefore(index: LogIndex): Milliseconds | undefined {
     const at = countWhere(this.#indexes, (each) => each <= index) - 1;
     return at < 0 || this.#indexes[at] === index ? this.#times[Math.max(at, 0)] : this.#endTimes[at];
   }
 
-  /** The latest remembered time that is not after the entry at `index`; undefined if the entry is older than all of them. */
+  /**
+   * Returns the time of the latest sample at or before entry `index`, or undefined if the entry is older than
+   * all samples.
+   */
   notAfter(index: LogIndex): Milliseconds | undefined {
     return this.#times[countWhere(this.#indexes, (each) => each <= index) - 1];
   }
 
   #thinOut(): void {
     this.#stepMs *= 2;
-    // Each time that is kept absorbs the next one.
+    // Each sample that is kept takes over the end time of the next sample, which is discarded.
     this.#endTimes.forEach((endMs, i, all) => all[i] = all[i + 1] ?? endMs);
     for (const list of [this.#indexes, this.#times, this.#endTimes]) {
       const kept = list.filter((_, i) => i % 2 === 0);

@@ -9,15 +9,15 @@ export interface PageVersion {
 }
 
 /**
- * The position of a page that reads as zeros, because it has not been written since the database last shrank
- * below it.
+ * A special position for a page that reads as zeros, because the database shrank to exclude the page and the
+ * page has not been written since.
  */
 export const ZERO_PAGE = -1;
 const ZEROS: PageVersion = { position: ZERO_PAGE, checksum: 0 };
 
 /** Each version is stored as three numbers: index, position and checksum. */
 const VERSION_LENGTH = 3;
-/** Pages examined per added version, which removes checkpointed pages incrementally. */
+/** The number of pages to examine for each added version. This removes checkpointed pages incrementally. */
 const CLEANED_PER_VERSION = 2;
 
 /**
@@ -36,7 +36,7 @@ export class PageIndex {
    * (promise 4).
    */
   #shrinks: number[] = [];
-  /** The checkpoint index. Versions through it are ignored, because the `.db` file has them. */
+  /** The checkpoint index. Versions at or before this index are ignored, because the `.db` file has them. */
   #fileIndex: LogIndex;
   /** A cursor that cycles through the pages for incremental cleanup. */
   #cleaning = this.#versions.entries();
@@ -80,8 +80,8 @@ export class PageIndex {
   }
 
   /**
-   * Returns the latest version at or before `at`, whose position may be ZERO_PAGE, or undefined if the page
-   * is in the `.db` file.
+   * Returns the page's latest version at or before `at`, or undefined if the page is in the `.db` file. The
+   * version's position may be ZERO_PAGE.
    */
   find(pageNumber: PageNumber, at: LogIndex): PageVersion | undefined {
     const versions = this.#versions.get(pageNumber) ?? [];
@@ -96,8 +96,8 @@ export class PageIndex {
   }
 
   /**
-   * Returns the smallest page count to which the database shrank through `at`, or Infinity. File pages above
-   * it are stale.
+   * Returns the smallest page count to which the database shrank at or before `at`, or Infinity. Pages beyond
+   * that count in the `.db` file are stale.
    */
   smallestPageCount(at: LogIndex): number {
     let smallest = Infinity;

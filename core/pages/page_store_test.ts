@@ -239,7 +239,8 @@ Deno.test("PageStore: the log may begin inside a transaction of a dropped databa
   bench.store.publish(dropped);
   strictEqual(bench.store.find("a"), undefined);
 
-  // Once a transaction has started in the log, later ones must be complete.
+  // Once the log contains the start of one transaction, every later transaction must have its first entry
+  // too.
   const other = new Bench(new PageStore([], catalog));
   other.index = 3;
   other.append(first);

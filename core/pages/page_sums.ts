@@ -65,8 +65,8 @@ export function decodeSumsHeader(bytes: Uint8Array): number {
 }
 
 /**
- * Reads page checksums, and caches blocks until `close`. Until then, it does not notice if a checkpoint
- * replaces the file. That is safe because the changed pages are still read from the log.
+ * Reads page checksums and caches them in blocks until `close`. The reader does not notice if a checkpoint
+ * replaces the file in the meantime. That is safe because the changed pages are still read from the log.
  */
 export class PageSumReader {
   readonly #disk: Disk;

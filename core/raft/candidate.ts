@@ -65,8 +65,8 @@ function askForVotes(state: RaftState, candidacy: Candidacy): void {
 }
 
 /**
- * Resends pre-vote requests if leases are enabled. A node ignores them while it is bound by a lease, which
- * may have expired by now.
+ * Resends pre-vote requests if leases are enabled. A voter ignores these requests while it is bound by a
+ * lease, and that lease may have expired by now.
  */
 export function askAgain(state: RaftState): void {
   const { candidacy, options } = state;

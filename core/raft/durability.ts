@@ -11,9 +11,9 @@ interface Outstanding {
 }
 
 /**
- * Tracks how much of this node's log, term and vote is durable. Each numbered output records where the log
- * ended. Replacing an entry lowers that index in all earlier outputs, so a late sync can never mark a
- * different entry at the same index as durable (the ABA problem of asynchronous appends).
+ * Tracks how much of this node's log, term and vote is durable. Each numbered output records the log's last
+ * index at that time. Replacing an entry lowers the recorded index of all earlier outputs, so a late sync can
+ * never mark a different entry at the same index as durable (the ABA problem of asynchronous appends).
  */
 export class Durability {
   #outstanding: Outstanding[] = [];

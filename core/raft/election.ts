@@ -42,7 +42,7 @@ function hadRecentLeaderContact(state: RaftState): boolean {
   return state.leaderId !== 0 && state.electionElapsed < state.options.electionTicks;
 }
 
-/** Responds to those messages from an older term whose sender would otherwise be stuck. */
+/** Responds to a message from an older term if its sender would otherwise be stuck. */
 function handleOlder(state: RaftState, message: Message): void {
   const { id, term, outbox } = state;
   const to = message.from;

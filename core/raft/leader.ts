@@ -224,7 +224,7 @@ export class Leader {
     if (leftMs === 0) return undefined;
     this.#state.leaseReadCount++;
     this.#renewalWanted = true;
-    // This flag spares most reads a second clock lookup.
+    // With this flag, most reads avoid a second clock lookup.
     this.#mayBeDue = leftMs <= this.#lease.lastsMs / 2;
     return commitIndex;
   }
@@ -241,7 +241,8 @@ export class Leader {
     const follower = this.#progress.get(id);
     if (follower?.state !== "replicate") return;
     follower.becomeProbe(follower.match + 1);
-    // A read round may be waiting for this follower, so let the others confirm it instead.
+    // A read round may be waiting for this follower, so send heartbeats to let the other followers confirm
+    // the round.
     this.#heartbeatDue = true;
   }
 
@@ -362,10 +363,10 @@ export class Leader {
   }
 
   /**
-   * Recomputes the lease from the promises of a quorum of the current membership, regardless of the
-   * membership under which they were made. The leader always counts, because it steps down before it votes
-   * for another node. A leader that is not a voter gets no lease, because an election could succeed without
-   * it.
+   * Recomputes the lease from the promises of a quorum of the current membership, even if those promises were
+   * made under an earlier membership. The leader always counts toward the quorum, because it steps down
+   * before it votes for another node. A leader that is not a voter gets no lease, because an election could
+   * succeed without it.
    */
   #countPromises(): void {
     const { membership, id: self } = this.#state;

@@ -25,8 +25,9 @@ const SHARE = 0.9;
 
 /**
  * The leader's side of a lease. An attempt is a read round whose heartbeats request promises. If a quorum
- * grants them, the lease counts from the start of the round, which precedes every such promise. Attempts are
- * at least half a lease apart, which renews a lease in time and keeps failed attempts cheap.
+ * grants them, the lease is measured from the start of the round, which is earlier than any of those
+ * promises. Attempts are at least half a lease apart. This is often enough to renew a lease in time, and it
+ * limits the cost of failed attempts.
  */
 export class Lease {
   readonly #options: LeaseOptions | undefined;
@@ -85,14 +86,17 @@ export class Lease {
     return options.ms;
   }
 
-  /** Returns the time from which the promise in a response counts, or -Infinity if it does not count. */
+  /**
+   * Returns the start time of the promise in a response, or -Infinity if the promise does not count toward
+   * the lease.
+   */
   countsFromMs(readRound: number, promisedMs: Milliseconds): Milliseconds {
     const options = this.#inUse;
     if (options === undefined || promisedMs < options.ms || readRound < this.#round) return -Infinity;
     return this.#beganMs;
   }
 
-  /** @param fromMs the time from which the promises of a current quorum count */
+  /** @param fromMs the start time of the promises made by a current quorum */
   granted(fromMs: Milliseconds): void {
     if (this.#options !== undefined) this.#untilMs = fromMs + lastsMs(this.#options);
   }
@@ -162,8 +166,8 @@ export class LeasePromise {
   }
 
   /**
-   * The time until all followers that made the same promise are free, whichever received the request first.
-   * It is 0 if this node is already free.
+   * The time until this promise has expired on all followers that made it, regardless of which follower
+   * received the request first. It is 0 if this node's promise has already expired.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.isBinding ? Math.max(this.leftMs, this.#ms) : 0;

@@ -154,7 +154,8 @@ Deno.test("Lease: it needs a quorum of the current membership, and both majoriti
     id: 2,
   }]);
   bench.node.run();
-  // The old voters 1, 2 and 3 have a majority of promises, but the new voters 1, 3, 4 and 5 need three.
+  // A majority of the old voters (1, 2 and 3) has promised, but the new voters (1, 3, 4 and 5) require three
+  // promises.
   strictEqual(bench.hasLease, false);
   bench.pass(USED_MS);
   bench.readInRound(2, [4, 5]);

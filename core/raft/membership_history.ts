@@ -64,8 +64,8 @@ export class MembershipHistory {
   committed(commitIndex: LogIndex): void {
     if (this.#unsearched !== undefined) {
       const { to } = this.#unsearched;
-      // Committed entries can be compacted at any time. They are not needed, because each membership entry
-      // includes its predecessor.
+      // Committed entries can be compacted at any time. There is no need to search them, because each
+      // membership entry includes the preceding membership.
       this.#unsearched = commitIndex < to ? { from: commitIndex + 1, to } : undefined;
       if (this.#unsearched !== undefined) return;
     }

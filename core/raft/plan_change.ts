@@ -37,8 +37,8 @@ export type MembershipChange =
   | { readonly kind: "assign"; readonly id: NodeId; readonly role: AssignableRole }
   | { readonly kind: "remove"; readonly id: NodeId }
   /**
-   * Changes a member's addresses. `gone` is a member that has vacated the new address. It is given the old
-   * address until it announces its own.
+   * Changes a member's addresses. `gone` is another member that previously used the new address. It is
+   * assigned this member's old address until it announces its own.
    */
   | MemberAddresses & {
     readonly kind: "set_addresses";

@@ -39,7 +39,7 @@ export class Progress {
   responseCount = 0;
   /** The latest read round that the follower confirmed. */
   readRound = 0;
-  /** The time from which the follower's latest lease promise counts. See lease.ts. */
+  /** The start time of the follower's latest lease promise. See lease.ts. */
   promisedFromMs: Milliseconds = -Infinity;
   /** The highest commit index sent to the follower. */
   commitSent: LogIndex = 0;
@@ -79,8 +79,8 @@ export class Progress {
   }
 
   /**
-   * Starts making the follower a spare. If it is replicating, it first receives the remaining entries,
-   * including its new role, and `becomeSpare` follows.
+   * Starts making the follower a spare. A follower that is replicating first receives the remaining entries,
+   * including the entry with its new role. `becomeSpare` is called after that.
    */
   dismiss(): void {
     if (this.state !== "replicate") this.becomeSpare();

@@ -81,8 +81,8 @@ export class Raft {
   }
 
   /**
-   * On the leader, the term of the last entry before its own term. No leader of a term in between has
-   * committed anything.
+   * On the leader, the term of the last entry before the current term. No leader between that term and the
+   * current one has committed anything.
    */
   get termBefore(): Term {
     return this.#state.leading?.termBefore ?? this.lastTerm;
@@ -197,7 +197,7 @@ export class Raft {
     return this.#state.leading?.readNow();
   }
 
-  /** Whether the next output would renew the lease, following a lease read. */
+  /** Whether a read was served under the lease and the next output would renew the lease. */
   get isLeaseRenewalDue(): boolean {
     return this.#state.leading?.isLeaseRenewalDue ?? false;
   }
@@ -231,9 +231,9 @@ export class Raft {
   }
 
   /**
-   * The time until all followers' lease promises have expired, or 0 if this node is not bound by one. A
-   * driver that knows that the leader is down should wait this long, because `campaign` has no effect on a
-   * bound node.
+   * The time until all followers' lease promises have expired, or 0 if this node is not bound by a promise.
+   * If the driver knows that the leader is down, it should wait this long, because `campaign` has no effect
+   * while the node is bound.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.#state.promise.allFreeAfterMs;
@@ -254,8 +254,9 @@ export class Raft {
   }
 
   /**
-   * Returns the latest committed membership, encoded. It is also valid for compacting the log at any earlier
-   * index, because the remaining log contains the later changes, each with its predecessor.
+   * Returns the latest committed membership, encoded. The result is also valid for compacting the log at any
+   * earlier index, because the remaining log contains the later membership entries, and each includes the
+   * preceding membership.
    */
   committedMembership(): Uint8Array {
     const { memberships, commitIndex } = this.#state;

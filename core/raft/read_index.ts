@@ -16,8 +16,8 @@ interface Round {
 }
 
 /**
- * Maximum number of concurrent read rounds. Overlapping rounds spare a new read a full round trip, and the
- * cap limits heartbeat traffic.
+ * Maximum number of concurrent read rounds. Because rounds can overlap, a new read need not wait for the
+ * previous round trip to finish. The cap limits heartbeat traffic.
  */
 const ROUNDS_IN_FLIGHT_MAX = 4;
 

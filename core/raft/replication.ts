@@ -28,7 +28,7 @@ export function replicate(state: RaftState, follower: Progress): void {
   }
 }
 
-/** Whether the follower has committed entries that it has not been told about. */
+/** Whether the follower has entries that it does not yet know are committed. */
 export function isCommitNews(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }

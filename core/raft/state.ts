@@ -96,9 +96,9 @@ export class RaftState {
   }
 
   /**
-   * Whether the membership allows this node to campaign. A voter whose removal is uncommitted may have the
-   * only log that can win. It campaigns without counting its own vote, and steps down after committing the
-   * removal (thesis, 4.2.2).
+   * Whether the membership allows this node to campaign. A voter whose removal is uncommitted may be the only
+   * node with a log recent enough to win. Such a voter campaigns without counting its own vote, and steps
+   * down after committing the removal (thesis, 4.2.2).
    */
   get #mayLead(): boolean {
     const { id, memberships, commitIndex } = this;

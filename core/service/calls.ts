@@ -21,7 +21,7 @@ export interface Call {
  * proxy.
  */
 export interface Place {
-  /** The argument's position or the property's name. If undefined, the whole value is meant. */
+  /** The argument's position or the property's name. If undefined, the location is the whole value. */
   readonly at?: number | string;
   readonly kind: ObjectKind;
 }

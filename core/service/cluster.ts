@@ -27,11 +27,10 @@ export interface Cluster {
   /** Transfers leadership. Without `to`, a voter is chosen by weight and failure domain (`succession.ts`). */
   transferLeadership(to: NodeId | undefined, timeoutMs: Milliseconds): Promise<{ leaderId: NodeId }>;
   /**
-   * Makes the cluster the owner of its archive, provided that it was restored from that archive. The call is
-   * idempotent.
-   *
-   * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). If it is
-   * undefined, the cluster takes its own archive back from a copy or a later owner.
+   * Makes the cluster the owner of its archive, provided that the cluster was restored from that archive. The
+   * call is idempotent.
+   * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). If undefined, the
+   * cluster reclaims its own archive from a copy of the cluster or from a later owner.
    */
   takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover>;
   /**
@@ -55,9 +54,12 @@ export interface MemberStatus extends MemberAddresses {
    * the leader.
    */
   readonly matchIndex: LogIndex | undefined;
-  /** The number of entries by which the member trails the leader. Undefined if `matchIndex` is, and for spares. */
+  /**
+   * The number of entries by which the member trails the leader. Undefined for spares and whenever
+   * `matchIndex` is undefined.
+   */
   readonly lag: number | undefined;
-  /** The time since the leader's last contact with the member, capped at the time since it became leader. */
+  /** The time since the leader's last contact with the member, capped at the time since the leader was elected. */
   readonly lastContactMs: Milliseconds | undefined;
   /**
    * Why the member is not participating, if the responding node or the leader knows: it has a different
@@ -70,7 +72,7 @@ export interface MemberStatus extends MemberAddresses {
 export interface ArchiveTakeover {
   /** The name of the cluster's archive, if it has one. */
   readonly archive: string | undefined;
-  /** Whether this is the archive that was restored, and the cluster now continues it. */
+  /** Whether the cluster was restored from this archive and now continues to write to it. */
   readonly isContinued: boolean;
 }
 
@@ -105,7 +107,7 @@ export interface ClusterStatus {
 export interface ArchiveStatus {
   /** The value of `--archive`. */
   readonly url: string;
-  /** The archive's lag. All older changes are archived. */
+  /** The archive's lag. All changes older than this are archived. */
   readonly behindMs: Milliseconds;
   /** The number of databases that are being archived or waiting to be archived. */
   readonly waitingCount: number;

@@ -67,8 +67,8 @@ export interface Databases {
   /** Atomically creates a writable copy of a database. Fails with `database_exists` if the new name is taken. */
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
-   * Gives a database's name to one of its past states or to another database. In the same atomic step, the
-   * current database is renamed and keeps every acknowledged write.
+   * Rolls a database back by reassigning its name to one of its past states or to another database. In the
+   * same atomic step, the current database is renamed and keeps every acknowledged write.
    */
   rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
   /**
@@ -80,8 +80,8 @@ export interface Databases {
    */
   changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
   /**
-   * Returns the schema and row changes from another database or point in time to this one. Rows are matched
-   * by key.
+   * Returns the schema and row differences between this database and another database or point in time, which
+   * is the "before" side. Rows are matched by key.
    */
   diff(name: string, options: DiffOptions): Promise<DiffResponse>;
   /** Copies committed changes into this node's `.db` file. */
@@ -131,7 +131,10 @@ export interface RollbackAnswer {
   readonly index: LogIndex;
   /** The point in time that was restored. Omitted if the target is a database. */
   readonly shows?: PastMoment;
-  /** Differs from `keepAs` if that was generated and the request is a retry. */
+  /**
+   * The name under which the former database was kept. It differs from `keepAs` if that name was generated
+   * and the request is a retry.
+   */
   readonly keptAs?: string | undefined;
 }
 
@@ -167,8 +170,8 @@ export interface DiffResponse {
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
   readonly fields: EncodedFields;
   /**
-   * The rows that `fields` counts but omits, in chunks with `table` and `rows`. Both states are held until
-   * the iteration finishes or is closed.
+   * The rows that are counted in `fields` but not included there. Each chunk has `table` and `rows`. Both
+   * database states stay open until the iteration finishes or is closed.
    */
   readonly rest: AsyncIterableIterator<EncodedFields>;
 }
@@ -180,7 +183,10 @@ export interface PastMoment {
   /** The log index, or 0 if another program archived the state. */
   readonly index: LogIndex;
   readonly source: "log" | "archive";
-  /** The archive files that were corrupt or missing. With them, a later state might have been available. */
+  /**
+   * The archive files that were corrupt or missing. Had they been intact, a later state might have been
+   * available.
+   */
   readonly damaged: readonly string[];
 }
 
@@ -205,7 +211,7 @@ export interface DatabaseDescription {
   readonly checkpointIndex: LogIndex;
   /** The log index of the upload or restore that created the database. Omitted if it was created empty. */
   readonly uploadedIndex?: LogIndex;
-  /** Set if a rollback kept this database when it gave its name to another one. */
+  /** Set if a rollback replaced this database and kept it under another name. */
   readonly isUndone?: true;
   /** The oldest point in time that the responding node can read. Older versions omit it. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };

@@ -9,7 +9,7 @@ import type { Sql } from "./sql.ts";
 
 /** A request with an idempotency key, other than a SQL write. */
 export interface KeyedRequest {
-  /** The database that the request changes, or "" for the cluster. Each has its own keys. */
+  /** The database that the request changes, or "" for the cluster. Keys are scoped to this value. */
   readonly database: string;
   readonly key: string;
   /** The operation and its arguments. It is stored with the key, and a retry must have the same string. */
@@ -43,7 +43,7 @@ const REMOVE_EXCESS = `DELETE FROM ${TABLE} WHERE rowid IN
 const KEPT_MS = LIMITS.idempotencyKeyHours * 3_600_000;
 /**
  * The time limit for storing a response, which is long enough for an election. A node that has just removed
- * itself from the cluster waits for all of it.
+ * itself from the cluster always waits until this limit expires.
  */
 const RECORD_MS_MAX = 5_000;
 

@@ -93,8 +93,8 @@ export interface QueryAnswer {
    */
   readonly index: LogIndex;
   /**
-   * The result includes everything committed at least this long before the query ran. Infinity if that is not
-   * known yet.
+   * The result includes everything that was committed at least this long before the query ran. The value is
+   * Infinity if the node does not know its staleness yet.
    */
   readonly ageMs: Milliseconds;
 }
@@ -207,9 +207,9 @@ export interface TransactionRunOptions {
  */
 export interface Transaction {
   /**
-   * Runs one statement. While the transaction holds the write lock, the fields are as for `execute`, and
-   * include rows for a plain query. Before that, they are as for a query. After a NodeError, check `isOpen`:
-   * as in SQLite, most errors leave the transaction open.
+   * Runs one statement. While the transaction holds the write lock, the result has the same fields as for
+   * `execute`, including the rows of a plain query. Before it takes the lock, the result has the same fields
+   * as for a query. After a NodeError, check `isOpen`: as in SQLite, most errors leave the transaction open.
    */
   run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields>;
   /** False after `commit`, `rollback`, a timeout, or the loss of the writer session or of leadership. */

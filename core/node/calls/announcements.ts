@@ -60,8 +60,9 @@ export class Announcements {
 
   /**
    * Called on every tick. A leader sends the membership to spares, because they do not receive the log. A
-   * leader or candidate also sends its address to nodes that run older versions: they may have been down when
-   * it joined, and could not otherwise reply. Newer nodes learn the address from each connection.
+   * leader or candidate also sends its address to nodes that run older versions. Those nodes may have been
+   * down when this node joined, and would then have no address to reply to. Newer nodes learn the address
+   * from each connection.
    */
   sweep(): void {
     const { clock, nodeId: id, addresses: { raftAddress }, driver, versions, calls } = this.#deps;

@@ -18,7 +18,7 @@ import {
 export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
-  /** This node's handlers, which also serve its calls to itself. */
+  /** This node's handlers. They also serve the calls that this node makes to itself. */
   readonly handlers: PeerHandlers;
   readonly driver: Pick<Driver, "role" | "leader">;
   readonly known: Pick<KnownMembers, "httpAddressOf">;
@@ -33,9 +33,9 @@ const MEMBER_CALL_MS_MAX = 10_000;
 /** How long to wait before looking for a leader again. */
 const RETRY_MS = 20;
 /**
- * Extra time to wait after the time limit. The called node stops at the limit and knows whether anything was
- * logged. Without its response, a statement that timed out would look like a write with an unknown outcome,
- * which clients retry.
+ * Extra time to wait for a response after the time limit. The called node stops at the limit and reports
+ * whether anything was written to the Raft log. Without that response, a statement that timed out would look
+ * like a write with an unknown outcome, which clients retry.
  */
 const VERDICT_MS_MAX = 500;
 
@@ -95,7 +95,8 @@ export class MemberCalls {
   ): Promise<PeerMethods[M]["answer"]> {
     const { clock, quorum } = this.#deps;
     let unknown: NodeError | undefined;
-    // A "safe" error covers only the last attempt, so an earlier unknown outcome takes precedence.
+    // An error marked "safe" to retry describes only the last attempt, so an unknown outcome from an earlier
+    // attempt takes precedence.
     const ofAll = (last: NodeError): NodeError => last.retry === "safe" ? unknown ?? last : last;
     for (;;) {
       if (this.#isStopped) throw ofAll(new NodeError("stopping", "The node is stopping; nothing was logged"));

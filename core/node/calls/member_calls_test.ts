@@ -113,8 +113,8 @@ Deno.test("MemberCalls.atLeader() still reports an unknown outcome if the retry 
     bench.onSleep = () => end(bench);
     await rejects(bench.calls.atLeader("write", write, 100), { code: "commit_unknown" });
   }
-  // If the statement fails on retry, the first attempt did not commit. Otherwise the key would have replayed
-  // its response.
+  // If the statement fails on retry, the first attempt did not commit. Had it committed, the retry would have
+  // returned the stored response.
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("commit_unknown", "connection lost");

@@ -19,10 +19,10 @@ const EVERY_MS = 2_000;
 const RESPONSE_MS_MAX = 1_500;
 
 /**
- * Finds nodes whose addresses have changed, which can happen to all nodes at once after a restart. It asks
- * every address from `--join` and the Raft log which node is there and which peers that node can reach. The
- * responses are only hints: each connection still verifies the cluster id, the node ids, and the secret or
- * certificate.
+ * Finds nodes whose addresses have changed, which can happen to all nodes at once after a restart. It
+ * contacts every address from `--join` and the Raft log, and asks the node there for its identity and the
+ * peers that it can reach. The responses are only hints: each connection still verifies the cluster id, the
+ * node ids, and the secret or certificate.
  */
 export class MemberSearch {
   readonly #deps: MemberSearchDeps;
@@ -54,8 +54,8 @@ export class MemberSearch {
     const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
-    // A direct response overrides another node's report, because that node may be connected to a machine that
-    // is gone.
+    // A node's own response overrides what other nodes report about it, because they may still be connected
+    // to a machine that no longer exists.
     for (const [id, raftAddress] of new Map([...seen, ...met].map((peer) => [peer.id, peer.raftAddress]))) {
       if (missing.some((member) => member.id === id)) known.found({ id, raftAddress });
     }

@@ -31,7 +31,7 @@ export interface PeerMethods extends GroupMethods {
   cancel: { request: { database: string; id: string }; answer: CancelOutcome };
   /** The leader responds as soon as the write is queued. */
   write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteResponse };
-  /** Returns the leader's knowledge of a queued write. */
+  /** Returns the state of a queued write, as known to the leader. */
   queued_write: { request: { database: string; key: string }; answer: QueuedWriteState };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; answer: OwnTraffic };
@@ -67,7 +67,10 @@ export type TransactionCall =
     readonly options: SentTransactionOptions;
     /** The first statement. Older leaders ignore it and return no result for it, so the caller sends it again. */
     readonly first?: SentStatement | undefined;
-    /** Identifies the call, so that it can be stopped before the response delivers the transaction's id. */
+    /**
+     * Identifies the call, so that the caller can stop it before receiving the transaction's id in the
+     * response.
+     */
     readonly key?: number;
   }
   | { readonly step: "run"; readonly id: number } & SentStatement
@@ -95,7 +98,7 @@ export interface TransactionResponse {
   readonly isOpen: boolean;
   readonly error?: ErrorRecord;
   readonly fields?: EncodedFields;
-  /** The commit's log index once the transaction has committed, and `Transaction.shownIndex` before that. */
+  /** After the commit, the commit's log index. Before the commit, `Transaction.shownIndex`. */
   readonly index?: LogIndex | undefined;
 }
 
@@ -148,8 +151,9 @@ export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMet
 const UNKNOWN = "which this version lacks";
 
 /**
- * Whether the called node is too old to have the method. A method may itself fail with `not_found`, so the error also has the `field`
- * "method". It cannot use `unrecognized`, because a failure frame carries a fixed set of details.
+ * Whether the error means that the called node is too old to have the method. A method may itself fail with
+ * `not_found`, so this error is distinguished by having `field` set to "method". It cannot use the
+ * `unrecognized` detail, because a failure frame carries a fixed set of details.
  */
 export function isUnknownCall(error: unknown): boolean {
   if (!(error instanceof NodeError) || error.code !== "not_found") return false;

@@ -21,7 +21,7 @@ export interface QueuedWrite extends WriteRequest {
   readonly fromTerm?: Term | undefined;
 }
 
-/** The leader's knowledge of a write with an idempotency key. */
+/** The state of a write with an idempotency key, as known to the leader. */
 export interface QueuedWriteState {
   /** If this is false and the database does not have the key yet, the write will never be committed. */
   readonly isWaiting: boolean;
@@ -29,7 +29,7 @@ export interface QueuedWriteState {
   readonly error?: ErrorRecord | undefined;
 }
 
-/** The writes that this node, as leader of a term, has reported as not waiting. */
+/** The writes that this node reported as not waiting during one term as leader. */
 interface Announced {
   readonly term: Term;
   /** The value `all` means that there were too many to track. */
@@ -43,12 +43,11 @@ const NOTHING_YET = {
 };
 
 /**
- * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each has an idempotency
- * key, so the database records whether it committed. This class remembers why it failed.
- *
- * Once a write is reported as not done, it must never commit. A leader that makes such a report has committed
- * an entry in its term. A leader therefore accepts a handed-over write only if no other leader has committed
- * anything in between, and it has not itself reported on that key.
+ * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each write has an
+ * idempotency key, so the database records whether it committed. If it failed, this class remembers why. Once
+ * a write is reported as not done, it must never commit. Only a leader that has committed an entry in its
+ * term makes such a report. A leader therefore accepts a write from a former leader only if no other leader
+ * has committed anything in between, and it has not itself reported on that key.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
@@ -93,7 +92,7 @@ export class QueuedWrites {
   #checkHandover({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
     const { term, names } = this.#announcedInTerm();
     const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
-    // In the same term, the write comes from this node, which is about to transfer leadership.
+    // If the terms are equal, the write comes from this node, which is about to transfer leadership.
     if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
@@ -193,7 +192,7 @@ const MOVE_MS_MAX = 2_000;
 
 const NO_SHARE = { count: 0, bytes: 0 } as const;
 
-/** Writes without a token id, from admins and signed tokens, are counted by database. */
+/** Writes from admins and signed tokens have no token id, so they are counted per database. */
 function ownerOf({ tokenId, database }: WriteRequest): string {
   return tokenId ?? `/${database}`;
 }

@@ -115,7 +115,7 @@ export class HeldTransactions {
     const { remoteTransactionsMax: value } = LIMITS;
     const { tokenId } = own;
     const { size } = this.#held;
-    // Counting is only necessary once half of the capacity is in use.
+    // Count this token's transactions only if at least half of the capacity is in use.
     const ownCount = tokenId === undefined || size < value / 2
       ? 0
       : this.#held.values().reduce((count, each) => count + (each.tokenId === tokenId ? 1 : 0), 0);
@@ -155,8 +155,8 @@ export class HeldTransactions {
   }
 
   /**
-   * Removes transactions that have been unused beyond their time limit, which means that their nodes have
-   * disappeared.
+   * Removes transactions that have been idle for longer than their time limit, which means that the nodes
+   * that began them are gone.
    */
   async #dropForgotten(): Promise<void> {
     const sinceMs = this.#clock.nowMs() - LIMITS.transactionAloneMsMax;
@@ -182,8 +182,8 @@ export interface RemoteTransactionDeps {
 
 /**
  * A transaction that the leader holds for a client of this node. A `write` transaction begins immediately,
- * because it waits for the write lock. Any other begins with its first statement, in the same call.
- * Committing a transaction that only read does not wait for the leader.
+ * because it must wait for the write lock. Other transactions begin in the same call as their first
+ * statement. If a transaction only read data, its commit does not wait for the leader.
  */
 export class RemoteTransaction implements Transaction {
   readonly #deps: RemoteTransactionDeps;
@@ -322,8 +322,8 @@ export class RemoteTransaction implements Transaction {
 }
 
 /**
- * Returns the error for a lost response to a begin step. If the leader did begin a transaction, its time
- * limits end it.
+ * Returns the error to report when the response to a begin step is lost. If the leader did begin a
+ * transaction, that transaction eventually times out.
  */
 function notBegun(cause: NodeError): NodeError {
   const message = "Cannot begin a transaction: the leader did not respond; nothing was logged; try again";

@@ -47,9 +47,9 @@ export type Undecided = Exclude<SelfReport, { readonly kind: "member" }>;
 export type Reports = ReadonlyMap<string, SelfReport | undefined>;
 
 /**
- * Whether a report is outdated because its sender has since called with a different birth id, which means
- * that it lost its disk. Trusting such a report could start a bootstrap that no other node takes part in.
- *
+ * Whether a report is outdated. It is outdated if its sender has since called with a different birth id,
+ * which means that the sender lost its disk. Trusting such a report could start a bootstrap that no other
+ * node takes part in.
  * @param askers the nodes that have called this node since it sent its own request
  */
 export function isOutdated(report: SelfReport, askers: readonly Asker[]): boolean {
@@ -143,8 +143,9 @@ function stepOfEmpty(
 
 /**
  * The cluster starts once every initial node is known to have saved the initial membership. From then on, no
- * second cluster can be bootstrapped at these addresses while any of those disks survives. A node that starts
- * has already told all the others that it saved the membership, so they can proceed even if it fails.
+ * second cluster can be bootstrapped at these addresses as long as any of those nodes keeps its disk. Before
+ * a node starts, it has notified all the others that it saved the membership, so they can proceed even if
+ * that node fails.
  */
 function bootstrapStep(
   first: FirstMembership,

@@ -48,7 +48,7 @@ const PAUSE_MS = 200;
 const REPORT_AFTER_MS = 1_000;
 /** A follower redirects to the leader. If leadership moves again, the next round retries. */
 const HOPS_MAX = 2;
-/** Far more callers than one round ever has. */
+/** Maximum number of callers to remember, which is far more than a round ever has. */
 const ASKERS_MAX = 64;
 
 /** The identity fields that a node receives when it becomes a member. */

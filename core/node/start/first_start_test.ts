@@ -11,8 +11,8 @@ const OWN = "127.0.0.1:7001";
 const OTHER = "127.0.0.1:7002";
 
 /**
- * Starts the first of two initial nodes. The test plays the second, which has this birth id and saves the
- * first node's decision.
+ * Starts the first of two initial nodes. The test acts as the second node, which has the given birth id and
+ * saves the membership that the first node chooses.
  */
 async function found(disk: SimDisk, birthId: string): Promise<NodeIdentity> {
   const clock = new ManualClock();

@@ -43,8 +43,8 @@ export interface RecoveryPlan {
   readonly nodeId: NodeId;
   readonly role: MemberRole | undefined;
   /**
-   * The last entry known to have existed. Among several data directories, the one with the highest term, then
-   * index, has the most data.
+   * The last entry known to have existed. When comparing data directories, the one with the highest term has
+   * the most data, and the index breaks ties.
    */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -85,9 +85,9 @@ export interface Remains {
 }
 
 /**
- * Reads the data directory. It changes nothing, except to finish interrupted operations as any start would.
- *
- * @throws NodeError if the directory cannot be recovered or does not need to be
+ * Reads the data directory. It changes nothing, except that it finishes interrupted operations as a normal
+ * startup would.
+ * @throws NodeError if the directory cannot be recovered or does not need recovery
  */
 export async function readRemains(disk: Disk): Promise<Remains> {
   const identity = requireMember(disk);
@@ -133,8 +133,8 @@ export async function readRemains(disk: Disk): Promise<Remains> {
 }
 
 /**
- * Creates the new cluster. If this is interrupted, the node does not start until it has been run again.
- *
+ * Creates the new cluster. If recovery is interrupted, the node does not start until recovery has been run
+ * again.
  * @returns the id of the new cluster
  */
 export async function recoverData(disk: Disk, remains: Remains, random: Random): Promise<string> {
@@ -262,8 +262,8 @@ class Salvage {
   }
 
   /**
-   * Marks a database without files as lost if the entry that staged it is missing, because only that entry
-   * shows whether it is a branch.
+   * Marks a database as lost if it has no files and the entry that staged it is missing. Only that entry
+   * shows whether the database is a branch.
    */
   doubt({ id, visibleFrom }: CatalogDatabase): void {
     const database = this.#store.get(id);
@@ -324,8 +324,8 @@ function corruptIn(report: RecoveryReport, base: LogIndex, known: LogIndex): rea
 }
 
 /**
- * Builds a catalog record for a file whose creating entry is unreadable, and which would otherwise be
- * orphaned.
+ * Builds a catalog record for a database file that would otherwise be orphaned, because the entry that
+ * created the database is unreadable.
  */
 function adopt(
   { databaseId: id, name: file, pageSize }: StoredCheckpoint,

@@ -21,7 +21,7 @@ export class BusyDatabases {
   #sinceMs: Milliseconds;
   readonly #startMs: Milliseconds;
 
-  /** @param exists filters out missing databases, which clients can query under any number of names */
+  /** @param exists filters out nonexistent databases, because clients can send queries for any number of names */
   constructor(nowMs: Milliseconds, exists: (name: string) => boolean) {
     this.#sinceMs = this.#startMs = nowMs;
     this.#exists = exists;

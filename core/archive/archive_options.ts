@@ -11,7 +11,10 @@ export interface ArchiveOptions {
   readonly keepMs: Milliseconds;
   /** The request budget, shared by all databases. */
   readonly requestsPerSecond: number;
-  /** Specific to each node. Without it, a running copy is detected only after one of the two has archived a change. */
+  /**
+   * Locates this node's data directory. Without it, a running copy of the cluster is detected only after the
+   * copy or the original has archived a change.
+   */
   readonly sites?: Sites | undefined;
   /** Defaults to `PERIODS`. Tests use shorter periods. */
   readonly periods?: ArchivePeriods;

@@ -1,9 +1,9 @@
 import type { Milliseconds } from "../base/ids.ts";
 
 /**
- * The storage for an archive: write-once objects with names such as `shop/0009/NAME.ltx`. After retries,
- * every call rejects with NodeError `archive_failed` if the store is unreachable, denies the request or
- * returns an invalid response.
+ * The storage for an archive: write-once objects with names such as `shop/0009/NAME.ltx`. If the store is
+ * unreachable, denies the request or returns an invalid response, a call rejects with NodeError
+ * `archive_failed` once its retries are exhausted.
  */
 export interface ObjectStore {
   /** The name shown in messages: `s3://bucket/prefix` or a directory. */

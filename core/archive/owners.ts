@@ -11,14 +11,14 @@ import type { ObjectStore } from "./object_store.ts";
 import { isMark, isWriter, type Writer } from "./progress.ts";
 import { findNewest } from "./write/newest_file.ts";
 
-/** An owner note. The cluster in the latest one owns the archive. */
+/** An owner note. The cluster named in the latest note owns the archive. */
 export interface Owner {
   readonly number: number;
   readonly clusterId: string;
   /** The note exactly as it is stored. */
   readonly bytes: Uint8Array;
   readonly timeMs: Milliseconds;
-  /** Differs between notes, even if the archive was emptied and a number is used again. */
+  /** Uniquely identifies the note, even if the archive was emptied and the note's number was reused. */
   readonly key: string;
   /** Present if an operator took the archive over from another history. */
   readonly takeover?: Takeover;
@@ -34,8 +34,8 @@ export const TAKEOVER_COMMAND = "walraft take-archive";
 
 const VERSION = 1;
 /**
- * Maximum directories, and objects in each, searched for Litestream files. The store may hold millions of
- * unrelated objects.
+ * Maximum number of directories, and of objects per directory, that are searched for Litestream files. The
+ * store may hold millions of unrelated objects.
  */
 const LOOKED_AT_MAX = 100;
 
@@ -207,7 +207,10 @@ async function fingerprint(store: ObjectStore, owner: Owner | undefined): Promis
   return header === undefined ? undefined : `0-${crc32(header).toString(16)}`;
 }
 
-/** Writes the next owner note. @returns the resulting owner, which is another cluster if that one wrote first */
+/**
+ * Writes the next owner note.
+ * @returns the resulting owner, which is a different cluster if that cluster wrote its note first
+ */
 async function follow(
   store: ObjectStore,
   before: Owner | undefined,

@@ -1,6 +1,6 @@
 /**
- * A progress note, which records how complete the archive is for the next leader. README.md describes the
- * format.
+ * A progress note, which records how complete the archive is so that the next leader can resume. README.md
+ * describes the format.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import type { HistoryMark } from "./history/own_history.ts";
@@ -13,7 +13,10 @@ export interface Progress {
   /** Every change to every database up to this index is archived. */
   readonly index: LogIndex;
   readonly check: CheckProgress;
-  /** Set only by older releases, when a leader finds the archive ahead of its Raft log. They omit the remaining fields. */
+  /**
+   * Set only by older releases, when a leader finds that the archive is ahead of its Raft log. Those releases
+   * omit the remaining fields.
+   */
   readonly isForked?: true;
   /** The number of the owner note under which this note was written. */
   readonly owner?: number | undefined;

@@ -39,7 +39,10 @@ export interface RestoreDatabaseOptions {
 export interface RestoredDatabase extends LtxHeader {
   /** The names of corrupt or missing files, each with the reason. */
   readonly damaged: ReadonlyMap<string, string>;
-  /** Whether those files may have held a later state. False if other files covered the same changes. */
+  /**
+   * Whether the corrupt or missing files may have held a later state than the restored one. False if other
+   * files covered the same changes.
+   */
   readonly isOlder: boolean;
 }
 
@@ -128,7 +131,10 @@ interface Unpacked {
   readonly header: LtxHeader;
 }
 
-/** False if the file names the state that it extends, and the previous file holds a different one. */
+/**
+ * Whether a file can be applied after the previous file. Returns false only if the file's stamp names a base
+ * state that differs from the previous file's state.
+ */
 function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): boolean {
   // A merged file may overlap the previous file. Older releases omit the stamp when they write a snapshot of a stamped state.
   const isComparable = header.last === first - 1 &&

@@ -5,8 +5,8 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 export interface StoredFile extends ArchiveFile, ObjectInfo {}
 
 /**
- * The number of names that one list request returns. Most databases have fewer files and so need no listing
- * per level.
+ * The number of names that one list request returns. Most databases have fewer files, so their levels need
+ * not be listed separately.
  */
 const NAMES_PER_LISTING_MAX = 1_000;
 

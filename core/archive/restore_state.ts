@@ -19,9 +19,9 @@ export interface ArchivedState {
 /** The archive has no state of the database at the requested point in time. */
 export class NoState extends NodeError {
   /**
-   * `never` means that the archive has no file of the database. `dropped` and `later` mean that it had
-   * already been dropped or was created later. `lost` means that the state may have existed, but its files
-   * are expired, corrupt or missing.
+   * Why there is no state. `never`: the archive has no file of the database. `dropped`: the database had
+   * already been dropped. `later`: the database was created later. `lost`: the state may have existed, but
+   * its files are expired, corrupt or missing.
    */
   readonly reason: "never" | "dropped" | "later" | "lost";
 
@@ -115,8 +115,8 @@ export class StateSearch {
   }
 
   /**
-   * A foreign file is treated as the nearest earlier file of this history, which keeps times and indexes
-   * ascending.
+   * Returns the last file at or before `asOf`. The search substitutes the nearest earlier file of this
+   * history for each foreign file, so that times and indexes stay in ascending order.
    */
   async #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
     const ownUpTo = (file: StoredFile): Promise<StoredFile | undefined> =>
@@ -151,7 +151,7 @@ export class StateSearch {
   #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
     if (asOf === undefined) return true;
     if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
-    // Another cluster's files are always older, because this cluster took the archive over from it.
+    // Another cluster's files are always older, because that cluster owned the archive before this one.
     return clusterHash !== this.#clusterHash || index <= asOf.index;
   }
 
@@ -227,8 +227,8 @@ export class StateSearch {
   }
 
   /**
-   * Explains why no state is restorable. A dropped database's files expire one by one, so a partial set is
-   * not a loss.
+   * Explains why no state is restorable. A dropped database's files expire one by one, so an incomplete set
+   * of its files does not count as data loss.
    */
   async #whyNoWhole(files: readonly StoredFile[]): Promise<NoState["reason"]> {
     if (this.#files.damaged.size > 0) return "lost";

@@ -1,6 +1,7 @@
 /**
- * Converts between the JSON of a caller and the tagged JSON that modules and the built-in tables use. The node does this, so that it
- * also applies to modules that an earlier version deployed.
+ * Converts between a caller's JSON and the tagged JSON that modules and the built-in tables use. The
+ * conversion runs in the node rather than in the module, so that it also applies to modules deployed by an
+ * earlier version.
  */
 import type { ProcedureCall } from "./call_statement.ts";
 import { NodeError } from "./errors.ts";
@@ -46,7 +47,7 @@ export function readCallInput(call: ProcedureCall, text: string, isForModule: bo
       throw new NodeError(error.code, `${start} ${error.message}`, error.details);
     }
     if (error instanceof SyntaxError) throw new NodeError("bad_request", `${start} is not valid JSON`);
-    // The reviver overflows the stack before the depth is checked.
+    // Any other error is a stack overflow in the reviver, which runs before the depth is checked.
     const { message, details } = tooDeep();
     throw new NodeError("bad_request", `${start} ${message}`, details, { cause: error });
   }
@@ -119,7 +120,7 @@ function convert(value: unknown, conversion: Conversion, depth: number): unknown
   const fields = content as JsonFields;
   for (const name of Object.keys(fields)) fields[name] = convert(fields[name], conversion, depth + 1);
   if (tag !== undefined || tagName(fields) === undefined) return value;
-  // Converting its content can turn a malformed tag into a valid one.
+  // Converting the object's fields can turn a malformed tag into a valid one.
   return conversion.escapes || validTag(fields) !== undefined ? changed({ object: fields }) : value;
 }
 

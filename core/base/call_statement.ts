@@ -52,7 +52,10 @@ export function callText(module: string, procedure: string, json?: "plain" | "ta
   return `CALL ${module}.${procedure}(${json === "plain" ? "?, 'plain'" : "?"})`;
 }
 
-/** The modules built into every database, each with the permission required to call its procedures that write. */
+/**
+ * The modules built into every database. Each maps to the permission that a caller needs for procedures that
+ * modify data.
+ */
 export const BUILT_IN_PERMISSIONS: ReadonlyMap<string, "write" | "schema"> = new Map([
   ["modules", "schema"],
   ["timers", "schema"],

@@ -1,8 +1,7 @@
 /**
- * Whether a client may take more of a resource that all clients share. Each must leave as much free as it holds, so one client
- * gets at most half.
- *
- * @param used by all clients
+ * Whether a client may take more of a resource that all clients share. Each client must leave as much
+ * capacity free as it holds, so no client gets more than half.
+ * @param used the amount that all clients hold together
  * @param own the part of `used` that this client holds
  */
 export function isWithinFairShare(capacity: number, used: number, own: number): boolean {

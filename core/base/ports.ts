@@ -81,8 +81,8 @@ export interface Transport {
   /** Traffic totals since startup. */
   readonly traffic: PeerTraffic;
   /**
-   * Gives this node its cluster identity and starts delivering to `handler`. Until then, the transport only
-   * serves calls from other nodes that are not members.
+   * Sets this node's cluster identity and starts delivering messages to `handler`. Until then, the transport
+   * serves only calls from nonmember nodes.
    */
   become(identity: MemberIdentity, handler: TransportHandler): void;
   send(message: Message): void;

@@ -14,9 +14,9 @@ export function toRows<Row>(fields: Uint8Array): Row[] {
 }
 
 /**
- * Whether a settings query failed only because nothing has been set: the database and its tables are created
- * on first use. A table with other columns belongs to a user, because version 0.1 did not reserve the
- * database name.
+ * Whether a settings query failed only because nothing has been set yet. The settings database and its tables
+ * are created on first use. A missing column also counts: such a table was created by a user under version
+ * 0.1, which did not reserve the database name.
  */
 export function isNothingSet(error: unknown): boolean {
   if (!(error instanceof NodeError)) return false;

@@ -11,7 +11,8 @@ export function truncate(text: string): string {
   const head = text.slice(0, LIMITS.messageLengthMax - TAIL_LENGTH - NOTE_LENGTH_MAX);
   const omitted = text.length - head.length - TAIL_LENGTH;
   const short = `${head} [… ${omitted} characters omitted …] ${text.slice(-TAIL_LENGTH)}`;
-  // Copied, because a slice keeps the whole string in memory. This also replaces a surrogate pair that was split.
+  // Copy the string, because a slice would keep the whole original in memory. The round trip also replaces a
+  // split surrogate pair.
   return new TextDecoder().decode(new TextEncoder().encode(short));
 }
 

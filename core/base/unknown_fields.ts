@@ -1,6 +1,6 @@
 /** Suggestions for misspelled field names. Nodes, the client and stored modules share this file. */
 
-/** A longer name is not a misspelling, and is truncated in messages. */
+/** A name longer than this is not treated as a misspelling and is truncated in messages. */
 export const FIELD_LENGTH_MAX = 100;
 
 /**

@@ -9,8 +9,8 @@ const ARRAYS = { u: Uint32Array, f: Float64Array, b: Uint8Array } as const;
 type ArrayType = keyof typeof ARRAYS;
 
 /**
- * A placeholder in the head: a typed array's type and part index, a number or bigint as a string, or the
- * entries of a record whose keys come from a client and may be arbitrary.
+ * A placeholder in the head. It holds a typed array's type and part index, or a number or bigint as a string,
+ * or the entries of a record with arbitrary client-supplied keys.
  */
 type Mark = [ArrayType, part: number] | ["number" | "bigint", digits: string] | [
   "record",

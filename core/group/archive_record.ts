@@ -13,7 +13,7 @@ export type ArchiveRecordDeps = Pick<
   "clusterId" | "disk" | "clock" | "log" | "store" | "onFatal"
 >;
 
-/** Delay before a save that failed on a full disk is retried. */
+/** Delay before retrying a save that failed because the disk was full. */
 const RETRY_MS = 1_000;
 
 /** Keeps this node's record of its archive in step with the Raft log and saves it in the data directory. */

@@ -27,7 +27,10 @@ const FIRST_RESPONSES_MS_MAX = 500;
 const FLUSH_MS_MAX = 5_000;
 /** A stopping node waits this long for the store to record that it has stopped. */
 const RELEASE_MS_MAX = 2_000;
-/** A node that lacks the Raft log, such as a spare, cannot use the epochs. They are sent to it again after this long. */
+/**
+ * Delay before the epochs are resent to a node that could not use them because it lacks the Raft log, such as
+ * a spare.
+ */
 const EPOCHS_RETRY_MS = 60_000;
 /** A healthy archive lags by up to this many intervals: one spent waiting and one spent uploading. */
 const USUAL_INTERVALS = 2;
@@ -41,7 +44,10 @@ export class ArchiveService {
   /** Undefined if this node has no archive. */
   readonly archiver: Archiver | undefined;
   readonly #record: ArchiveRecord | undefined;
-  /** On the leader: the range that each node last reported, and when it may be sent the epochs. */
+  /**
+   * On the leader: the index from which each node last reported knowing the epochs, and the earliest time to
+   * send it more.
+   */
   readonly #ranges = new Map<NodeId, { readonly knownFrom: LogIndex; nextMs: Milliseconds }>();
   /** On the leader: the nodes that have a different archive or none. */
   readonly #others = new Map<NodeId, string | null>();
@@ -101,7 +107,8 @@ export class ArchiveService {
     if (archive === undefined || history === undefined) return false;
     const { store, sites } = archive;
     if (fingerprint !== undefined) {
-      // A copy that restores from the original's archive has the owner's id, but does not become the writer.
+      // A copy of a cluster that restores from the original's archive has the same cluster id as the owner,
+      // but must not become the writer.
       if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
         return false;
       }
@@ -147,14 +154,15 @@ export class ArchiveService {
     this.archiver?.stop();
   }
 
-  /** Stops, and records that in the archive and in the data directory. */
+  /** Stops archiving, and records the stop in the archive and in the data directory. */
   async close(): Promise<void> {
     const wasStopped = this.#isStopped;
     this.stop();
     if (this.archiver === undefined || wasStopped) return;
     const timeout = Promise.withResolvers<void>();
     const cancel = this.#deps.clock.after(RELEASE_MS_MAX, timeout.resolve);
-    // Without the release, a node that is moved to another host waits before it archives.
+    // Release the archive. Otherwise, if this node is moved to another host, it must wait before it can
+    // archive again.
     await Promise.race([this.archiver.release().catch(() => {}), timeout.promise]);
     cancel();
     await this.#record?.close();
@@ -197,7 +205,7 @@ export class ArchiveService {
     return { site, knownFrom: history.knownFrom, epochs: withEpochs ? history.epochs : undefined };
   }
 
-  /** Keeps the lag from restarting at 0 if all nodes restart while the store fails. */
+  /** Saves the archive lag, so that it is not reset to 0 if all nodes restart during a store outage. */
   #rememberLag(memory: ArchiveMemory, { behindMs, intervalMs, problem }: ArchiveStatus): void {
     const isBehind = problem !== undefined || behindMs > USUAL_INTERVALS * intervalMs;
     memory.behindSinceMs = isBehind ? this.#deps.clock.wallMs() - behindMs : undefined;

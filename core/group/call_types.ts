@@ -11,8 +11,8 @@ import type { ArchiveStatus } from "../service/cluster.ts";
 export interface ArchiveReport {
   readonly status: ArchiveStatus;
   /**
-   * The archive's progress note confirms that it is complete up to this index, so earlier change records can
-   * be dropped.
+   * The archive is complete up to this index according to its progress note, so nodes can stop tracking
+   * earlier changes.
    */
   readonly notedIndex: LogIndex;
   /** Older releases neither send nor read the remaining fields. */
@@ -31,7 +31,7 @@ export type ArchiveResponse = string | null | { readonly url: string; readonly h
 export interface SharedHistory {
   readonly site: Site | undefined;
   readonly knownFrom: LogIndex;
-  /** Sent only if the two nodes know different ranges. */
+  /** Sent only if the two nodes know the epochs for different ranges of the Raft log. */
   readonly epochs?: readonly Epoch[] | undefined;
 }
 
@@ -52,7 +52,7 @@ export interface RollbackNames {
   readonly keepAs: string;
   /** The database that receives `name`. If omitted, a staged database receives it. */
   readonly to?: string | undefined;
-  /** The database that must still have `name`. Older leaders ignore this field. */
+  /** If set, `name` must still refer to the database with this id. Older leaders ignore this field. */
   readonly expectedId?: DatabaseId | undefined;
 }
 

@@ -191,7 +191,10 @@ export class Driver {
     this.#afterAppend(output);
   }
 
-  /** Retries the stalled append. It must write the same entries, because some of them may survive a crash. */
+  /**
+   * Retries the stalled append. The retry must write the same entries, because some entries from the failed
+   * attempt may be on disk and survive a crash.
+   */
   #retry(): void {
     this.#guard(() => {
       const output = this.#stalled as Output;

@@ -29,8 +29,8 @@ const TIDY = { sql: "CALL modules.tidy()", parameters: [] };
 
 /**
  * One node's replica of a Raft group: the log, its databases, the membership and the leadership. This class
- * routes events to the components and fixes their order. A component knows only the components passed to its
- * constructor.
+ * routes events to the components and determines the order in which they run. A component knows only the
+ * components passed to its constructor.
  */
 export class Group implements DriverListener {
   readonly options: GroupOptions;
@@ -56,7 +56,8 @@ export class Group implements DriverListener {
 
   constructor(options: GroupOptions) {
     this.options = options;
-    // The group's data is passed by name, so that each call shows which of it the component uses.
+    // Keep `disk`, `log` and `store` out of `shared`, so that each constructor call shows which of them the
+    // component uses.
     const { disk, log, store, ...shared } = options;
     const versions = this.versions = new MemberVersions(options.beganWithFirstRelease);
     const known = this.known = new KnownMembers(shared, versions);

@@ -32,9 +32,9 @@ export interface GroupMethods {
    */
   write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
-   * A batch that runs with foreign keys off but must not violate any, or a write whose response format
-   * version 0.1 lacks. That version would skip the check or crash the writer's SQLite instance. The separate
-   * method name makes it reject the write.
+   * A batch that runs with foreign keys off but must not violate any, or a write with a response format that
+   * version 0.1 lacks. Version 0.1 would skip the foreign key check or crash the writer's SQLite instance, so
+   * a separate method name makes it reject the write.
    */
   write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
@@ -53,8 +53,8 @@ export interface GroupMethods {
   /** `isUndone` marks the database as the copy preserved by a rollback. Older leaders ignore the field. */
   import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; answer: LogIndex };
   /**
-   * Fails if the database being replaced changed after `since`. Older nodes would skip that check, so it has
-   * its own method name.
+   * Fails if the database being replaced changed after `since`. This is a separate method because older nodes
+   * would skip that check.
    */
   import_finish_unchanged: {
     request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
@@ -87,8 +87,8 @@ export interface GroupMethods {
   /** Returns the term and hash of the entry at an index, for resolving a fork. */
   log_mark: { request: { index: LogIndex }; answer: LogMark | null };
   /**
-   * Reports that the two nodes' logs differ at an index. `isOwn` means that a majority contradicts the
-   * caller, which is stopping.
+   * Reports that the two nodes' logs differ at an index. `isOwn` means that the caller is stopping because a
+   * majority contradicts its log.
    */
   fork_suspected: { request: { index: LogIndex; isOwn?: boolean }; answer: null };
   /** Returns one log entry, or null if the node does not have it. */

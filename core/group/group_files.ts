@@ -47,7 +47,7 @@ export interface GroupFilesOptions {
   /** Maximum total size of the entries in one append message. Defaults to `LIMITS.appendBytesMax`. */
   readonly appendBytesMax?: number;
   readonly archive?: ArchiveOptions;
-  /** Recovers durable entries that the local log has lost from the other nodes. */
+  /** Fetches from the other nodes any durable entries that the local log has lost. */
   readonly rebuild: (hardState: HardStateFile, corruption: DamageError) => Promise<void>;
 }
 
@@ -72,8 +72,8 @@ export async function beginGroup(
 }
 
 /**
- * Opens a group's files. It also writes, because everything that it reads must be made durable. It is safe to
- * call again.
+ * Opens a group's files. This also writes to disk, because everything that it reads must be made durable. It
+ * is safe to call again.
  */
 export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupFiles> {
   const { disk, leaseMs = 0 } = options;

@@ -129,20 +129,21 @@ function snapshotHandlers(
         snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
       if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
-        // An election may be impossible without the caller. It can safely resume from any published state
-        // that covers its lost log.
+        // There is no leader, and an election may be impossible without the caller's vote. The caller can
+        // safely resume from any published state that covers its lost log.
         requirePublished(store, atLeast);
         return begin(atLeast);
       }
       mustLead(driver, "send a snapshot");
-      // A participating node must not wait for confirmation, because the leader may need its acknowledgement
-      // to confirm anything. Nor may it wait for a large transaction to end: if that transaction's leader
-      // died, ending it may require this node's acknowledgement.
+      // A node that is participating in Raft must not wait for the leader to confirm its commit index,
+      // because the confirmation may need that node's acknowledgement. It must not wait for a large
+      // transaction to end either: if the leader that started the transaction died, ending it may also need
+      // that node's acknowledgement.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       mustLead(driver, "send a snapshot");
-      // Entries beyond this log were never committed, so any that the caller lost there can be safely
-      // discarded.
+      // Entries beyond the end of this leader's log were never committed, so the caller does not need to
+      // recover them.
       return begin(Math.max(confirmed, Math.min(atLeast, driver.raft.lastIndex)));
     },
     snapshot_pages: (request) => snapshots.pages(request),
@@ -154,8 +155,8 @@ function snapshotHandlers(
 }
 
 /**
- * Checks membership by id, which is never reused. A node that lost its log is not participating yet, and its
- * connection does not identify its cluster.
+ * Checks membership by node id, because ids are never reused. A node that lost its log is not participating
+ * in Raft yet, so its connection does not identify its cluster.
  */
 function requireMember({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;

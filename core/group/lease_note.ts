@@ -8,9 +8,8 @@ export const LEASE_NOTE_PATH = "raft/leases";
 export const LEASE_NOTE = new TextEncoder().encode("1\n");
 
 /**
- * Durably records that this node grants leases, before it grants the first one. The marker remains when
- * leases are turned off. That is when it matters, because the previous run may have granted a lease that this
- * run does not know about.
+ * Durably records that this node grants leases, before it grants the first one. The marker is kept when
+ * leases are turned off, because the previous run may have granted a lease that is still in effect.
  * @returns whether a previous run may have granted leases
  */
 export async function noteLeases(disk: Disk, isOn: boolean): Promise<boolean> {

@@ -41,8 +41,8 @@ export class SettingsReader<Row> {
 
   /**
    * Rereads the rows if the settings changed. Call after each publish, before responding to clients. Also
-   * call on every tick, because after a failed read, outdated quotas could reject every write and so prevent
-   * any further publish.
+   * call on every tick to retry a failed read. Otherwise, outdated quotas could reject every write, and no
+   * further publish would trigger the retry.
    */
   refresh(): void {
     const index = this.#changed();
@@ -53,8 +53,8 @@ export class SettingsReader<Row> {
   }
 
   /**
-   * Returns the index of the newest unread change to the settings, if there is one, or 0 if the settings
-   * database was dropped.
+   * Returns the index of the newest unread change to the settings, 0 if the settings database was dropped, or
+   * undefined if nothing changed.
    */
   #changed(): LogIndex | undefined {
     const database = this.#deps.store.find(SETTINGS_DATABASE);

@@ -83,7 +83,7 @@ export class DailyCheck {
       Math.abs(this.#deps.clock.wallMs() - beganMs) >= this.#deps.periods.checkMs;
   }
 
-  /** The verification failure found by the running check, or else by the last one. */
+  /** The verification failure found by the running check or, if there is none, by the previous check. */
   get flaw(): string | undefined {
     return this.progress.running?.flaw ?? this.progress.flaw;
   }
@@ -212,16 +212,17 @@ export class DailyCheck {
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // In this order, an interruption always leaves the drop note in place, and any remaining snapshot still
-    // has all later files.
+    // Delete in this order so that, after an interruption, the drop note still exists and any remaining
+    // snapshot still has all of its later files.
     const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
     const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);
     await archiveOf(name).remove([...snapshots, others, drops], true);
   }
 
   /**
-   * Uses the earliest of three times, so that one clock running far ahead cannot expire files. A directory
-   * store shares the leader's clock, so the previous check's start serves as the third.
+   * The retention settings and the current time. To keep a clock that is far ahead from expiring files, the
+   * time is the earliest of the leader's clock, the store's clock, and two check periods after the previous
+   * check began. The third bound is needed because a directory store shares the leader's clock.
    */
   get #keeping(): Keeping {
     const { clock, lease, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;

@@ -41,7 +41,7 @@ Deno.test("DailyCheck verifies changed databases daily and each unchanged databa
     const { databases } = await archiving.check();
     ok(databases as number <= 6, `${databases} in one day`);
     ok(archiving.wallMs - archiving.status.provenMs! < 60_000);
-    // A restore reads a header and then whole files. The patrol reads only one header.
+    // A restore reads a header and then whole files, whereas the patrol reads only a single header.
     const restored = names.filter((name) =>
       archiving.store.requests.filter((request) => request.startsWith(`get ${name}/`)).length > 1
     );

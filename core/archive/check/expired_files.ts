@@ -4,8 +4,8 @@ import { type ArchiveFile, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 
 /**
- * A file is never written before the time of its state, so a file written before some time holds a state from
- * before that time.
+ * An archive file with its listing data. The state in a file is never newer than the time at which the file
+ * was written.
  */
 export type ListedFile = ArchiveFile & ObjectInfo;
 

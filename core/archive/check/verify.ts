@@ -45,7 +45,7 @@ export async function findVerificationFailure(
   try {
     const begun = await restore(deps, options);
     state = await archive.updateAndOpen(find);
-    // The database was dropped or replaced in the meantime. The next check covers its successor.
+    // The database was dropped or replaced in the meantime. The next check covers any replacement.
     if (state === undefined || state.view.database.visibleFrom !== visibleFrom) return undefined;
     if (typeof begun === "string") return begun;
     const { last, index, clusterHash } = state.header;

@@ -10,12 +10,15 @@ export interface ArchiveMemoryDeps {
   readonly log: CommittedLog & { lastIndex(): LogIndex };
 }
 
-/** Enough for every node of a large cluster to have moved once. */
+/** Maximum number of sites remembered. It is enough for every node of a large cluster to have moved once. */
 const MEMBER_SITES_MAX = 64;
-/** Nodes recompute the start of the lag from each report; smaller differences are not worth a disk write. */
+/**
+ * Nodes recompute the start time of the archive lag from each report. A change smaller than this is not worth
+ * a disk write.
+ */
 const LAG_PRECISION_MS = 5_000;
 
-/** The local record in memory. Its owner saves it whenever `isDirty` is set. */
+/** The in-memory form of the local record. The caller must save it whenever `isDirty` is set. */
 export class ArchiveMemory {
   readonly #deps: ArchiveMemoryDeps;
   readonly history: OwnHistory;
@@ -55,7 +58,7 @@ export class ArchiveMemory {
     };
   }
 
-  /** Whether the site is this node's, or belongs to a node that it has been connected to. */
+  /** Whether the site belongs to this node or to a node that this node has been connected to. */
   isMemberSite(site: Site): boolean {
     return [this.#deps.site, ...this.#memberSites].some((known) =>
       known !== undefined && isSameSite(known, site)
@@ -72,7 +75,10 @@ export class ArchiveMemory {
     return this.#notedIndex;
   }
 
-  /** The index changes with every note, so later values are saved only along with other changes. */
+  /**
+   * Only the first value triggers a save, because the index changes with every progress note. Later values
+   * are saved along with other changes.
+   */
   set notedIndex(index: LogIndex) {
     this.isDirty ||= this.#notedIndex === undefined;
     this.#notedIndex = index;

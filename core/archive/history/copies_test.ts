@@ -38,7 +38,10 @@ async function expectConflict(cluster: CopiedCluster, reason: RegExp): Promise<v
   ok(cluster.events("archive_conflict").length > 0);
 }
 
-/** The copy starts while the original is stopped, which looks like a move, and archives a change of its own. */
+/**
+ * Starts a copy of the cluster while the original is stopped, so that the copy looks like a moved cluster.
+ * The copy then archives a change of its own.
+ */
 async function overtaken(
   size: number,
 ): Promise<{ original: CopiedCluster; copy: CopiedCluster; wallMs: number }> {

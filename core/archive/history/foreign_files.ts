@@ -37,8 +37,8 @@ export async function foreignFiles(
 }
 
 /**
- * Returns the last owner and its ancestors. A takeover excludes the owners between the new owner and its own
- * most recent ancestor.
+ * Returns the last owner and its ancestors. After a takeover, the result omits any owners that came between
+ * the new owner and its most recent ancestor.
  */
 function lineOf(owners: readonly Owner[]): Owner[] {
   let line: Owner[] = [];

@@ -10,7 +10,10 @@ export interface HistoryMark {
   readonly hash: number;
 }
 
-/** Consecutive entries of one term: either those before its first data entry, or that entry and the rest of the term. */
+/**
+ * A run of consecutive entries in one term. A term has up to two epochs: the entries before its first data
+ * entry, and all remaining entries.
+ */
 export interface Epoch {
   readonly first: LogIndex;
   readonly last: LogIndex;
@@ -36,12 +39,15 @@ export interface CommittedLog {
 export type Verdict = "own" | "foreign" | "unknown";
 
 /**
- * Maximum number of epochs kept. Each term has two, of about 70 bytes each. Forgetting one costs a full
- * upload of each database that has been idle since.
+ * Maximum number of epochs kept. Each term has two epochs of about 70 bytes each. When an epoch is discarded,
+ * every database that has been idle since that epoch must be uploaded in full.
  */
 const EPOCHS_MAX = 4_096;
 
-/** Remembers enough of the Raft log to recognize its marks after compaction. All nodes derive the same epochs. */
+/**
+ * Remembers enough of the Raft log to recognize this cluster's history marks after the log is compacted. All
+ * nodes derive the same epochs.
+ */
 export class OwnHistory {
   readonly #log: CommittedLog;
   readonly #onChange: () => void;
@@ -146,7 +152,10 @@ export class OwnHistory {
     };
   }
 
-  /** A mark beyond the published index is foreign, so the caller must have caught up with the cluster. */
+  /**
+   * Decides whether a mark belongs to this cluster's history. A mark beyond the published index counts as
+   * foreign, so the caller must catch up with the cluster first.
+   */
   judge({ index, epoch, hash }: HistoryMark): Verdict {
     if (index > this.#log.publishedIndex()) return "foreign";
     const own = this.markAt(index);

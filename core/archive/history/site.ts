@@ -15,7 +15,7 @@ export interface Site {
   readonly mounts: string;
 }
 
-/** The port that locates data directories. */
+/** The interface to the operating system for locating data directories. */
 export interface Sites {
   /** The site of this node's data directory. */
   own(): Site;

@@ -34,7 +34,7 @@ export interface Stamp {
   readonly hash: number;
   /** The id (see `stateIdOf`) of the state before `first`, or 0 if the file contains every page. */
   readonly base: number;
-  /** Whether the writer follows this level-0 file with a snapshot of the same number. */
+  /** Whether the writer stores a snapshot with the same number after this level-0 file. */
   readonly hasSnapshot: boolean;
 }
 
@@ -57,9 +57,9 @@ const MAGIC = 0x4c54_5831; // "LTX1"
 /** The flag that omits database checksums. Litestream cannot merge files that have them. */
 const NO_DATABASE_CHECKSUM = 2;
 /**
- * The WAL offset that means "start of the WAL", without which stock Litestream does not continue an archive.
- * In its header layout, the WAL offset and size are at byte 48, the two salts at 64, and an unused node id at
- * 72.
+ * The WAL offset that means "start of the WAL". Stock Litestream requires this value to continue an archive.
+ * In Litestream's header layout, the WAL offset and size are at byte 48, the two salts at 64, and an unused
+ * node id at 72.
  */
 const WAL_BEGIN = 32;
 

@@ -94,7 +94,10 @@ export class LtxReader {
     return true;
   }
 
-  /** Verifies the file checksum. The page index serves random access, so it is read here only for the checksum. */
+  /**
+   * Verifies the file checksum. The page index is needed only for random access, so it is read here only to
+   * compute the checksum.
+   */
   #checkEnd(): undefined {
     const rest = this.#size - this.#start - this.#at;
     if (rest < TRAILER_BYTES) throw damaged("it is truncated");

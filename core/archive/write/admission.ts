@@ -37,13 +37,13 @@ export interface Admitted {
   readonly notes: readonly ProgressNote[];
   readonly progress: Progress;
   /**
-   * Whether the last writer was an unknown node that did not release the archive. If so, its note may not
-   * cover its last files.
+   * Whether the last writer was an unknown node that did not release the archive. If so, that node's progress
+   * note may not cover the last files that it wrote.
    */
   readonly wasAbandoned: boolean;
 }
 
-/** Another cluster or a copy of this one is using the archive, or may be. */
+/** Thrown if another cluster, or a copy of this cluster, is or may be using the archive. */
 export class ArchiveInUse extends NodeError {
   constructor(message: string) {
     super("archive_failed", message);
@@ -51,21 +51,24 @@ export class ArchiveInUse extends NodeError {
 }
 
 /**
- * In multiples of `leaseRenewalMs`. A running writer renews its note once per period, so it has stopped if
- * the note stays unchanged for this long.
+ * A writer is considered stopped if its progress note stays unchanged for this many renewal periods
+ * (`leaseRenewalMs`). A running writer renews its note once per period.
  */
 const UNRESPONSIVE_PERIODS = 3;
 /**
- * In multiples of `leaseRenewalMs`. A note older than this is expired and need not be watched. The margin
- * allows for clock skew between the store and this node.
+ * A progress note older than this many renewal periods is expired and need not be watched. The margin allows
+ * for clock skew between the store and this node.
  */
 const EXPIRED_PERIODS = 15;
 /**
- * Renewals that prove that a writer is alive. A single new note could be a request that was in flight when
- * its writer died.
+ * The number of renewals needed to prove that a writer is alive. A single new note could come from a request
+ * that was in flight when the writer died.
  */
 const RENEWALS_MIN = 2;
-/** The previous leader may replace its note while the notes are listed. The listing then has the removed note, or neither note. */
+/**
+ * Maximum attempts to list the progress notes. If the previous leader replaces its note during a listing, the
+ * result may contain only the removed note, or neither note.
+ */
 const LISTINGS_MAX = 2;
 
 interface Watched {
@@ -143,16 +146,18 @@ export class Admission {
     }
   }
 
-  /** @returns the part of the progress that holds for this cluster's history */
+  /** @returns the part of the progress that is valid for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Older releases write no marks. An outdated copy that runs one also flags the note, which does not concern the note's author.
+    // Older releases write no history marks. An outdated copy of the cluster that runs such a release also
+    // sets `isForked` in the note. The cluster that wrote the note can ignore that flag.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
       throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
     }
-    // A copy that wrote no files did no harm, but its indexes beyond the last file are not this cluster's.
+    // A copy that wrote no files did no harm, but any index that it recorded beyond the last file does not
+    // refer to this cluster's log.
     const isShared = await this.judge(complete) !== "foreign";
     const index = isShared ? progress.index : Math.min(progress.index, reach.index);
     return { ...progress, index, reach: progress.reach ?? history.markAt(reach.index) };
@@ -198,7 +203,7 @@ export class Admission {
 }
 
 /**
- * Returns the owner's last progress note. After a takeover, the owner note substitutes until the first
+ * Returns the owner's last progress note. After a takeover, the owner note is used instead until the first
  * progress note is written.
  */
 function progressUnder(

@@ -40,12 +40,16 @@ const VALID = 10;
  * a different owner.
  */
 const PREDECESSORS_MAX = 16;
-/** Databases inspected before an abandoned archive is continued: a few seconds of requests. The rest are inspected when they change, and by the patrol. */
+/**
+ * Maximum number of databases inspected before writing resumes in an abandoned archive. This many take a few
+ * seconds. The rest are inspected when they change or when the patrol reaches them.
+ */
 const INSPECTED_MAX = 100;
 
 /**
- * A leader's permission to write to the archive: its cluster owns the archive, and no other node has written a progress note since the
- * leader's last one. Each renewal writes a note, which also shows copies of this cluster that the archive is in use.
+ * A leader's permission to write to the archive. The leader holds it while its cluster owns the archive and
+ * no other node has written a progress note since the leader last wrote one. Each renewal writes a note,
+ * which also shows copies of this cluster that the archive is in use.
  */
 export class ArchiveLease {
   readonly #deps: ArchiveLeaseDeps;
@@ -181,7 +185,10 @@ export class ArchiveLease {
     this.#predecessors.set(key, true);
   }
 
-  /** Call before writing a state. The first file of an epoch waits for a note, so that a copy finds the fork without reading files. */
+  /**
+   * Call before writing a state. A progress note is written before the first file of each epoch, so that a
+   * copy of the cluster can detect the fork without reading files.
+   */
   async announce(mark: HistoryMark): Promise<void> {
     if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;
     const isAnnounced = (): boolean => {
@@ -196,7 +203,10 @@ export class ArchiveLease {
     return this.#inTurn(() => this.#renew(work ?? this.progress));
   }
 
-  /** Records that this node has stopped, so that its directory can be moved without a pause. Also works after `end`. */
+  /**
+   * Records that this node has stopped, so that archiving resumes without delay if its data directory is
+   * moved. It can also be called after `end`.
+   */
   release(work: Work): Promise<void> {
     this.end();
     return this.#inTurn(async () => {

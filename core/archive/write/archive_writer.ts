@@ -38,14 +38,14 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
 }
 
 /**
- * The patrol interval, in multiples of `leaseRenewalMs`. A small cluster notices a database's deleted files
- * within a minute.
+ * The patrol interval, in multiples of `leaseRenewalMs`. In a small cluster, deleted archive files are
+ * detected within a minute.
  */
 const PATROL_PERIODS = 2;
 
 /**
- * A leader's archiving work under one lease: it uploads changes and verifies what was uploaded. No request
- * waits for it.
+ * Uploads changes and verifies the uploads on the leader, for the duration of one archive lease. Client
+ * requests never wait for this work.
  */
 export class ArchiveWriter {
   readonly lease: ArchiveLease;
@@ -111,7 +111,10 @@ export class ArchiveWriter {
     return this.check.flaw ?? this.#recentLoss?.text;
   }
 
-  /** A loss is repaired within seconds, but stays visible for one check period so that it is noticed. */
+  /**
+   * Lost files are replaced within seconds, but the loss is reported for one check period so that operators
+   * notice it.
+   */
   get #recentLoss(): Loss | undefined {
     const { clock, periods: { checkMs } } = this.#deps;
     return clock.wallMs() - (this.#loss?.wallMs ?? -Infinity) < checkMs ? this.#loss : undefined;
@@ -119,7 +122,8 @@ export class ArchiveWriter {
 
   async #onLoss(database: string): Promise<void> {
     const { lease, clock, events } = this.#deps;
-    // If the whole archive was emptied, this ends the lease, and the next lease reports that instead.
+    // If the whole archive was emptied, the renewal ends the lease, and the loss is reported under the next
+    // lease instead.
     await lease.renew();
     lease.requireValid();
     const wallMs = clock.wallMs();

@@ -15,8 +15,8 @@ export interface ArchiverDeps
 /** The interval at which a stopping node checks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
 /**
- * How often a locked-out cluster checks for a takeover or for the other writer's next note, in multiples of
- * `leaseRenewalMs`.
+ * How often a cluster that is locked out of the archive checks for a takeover or a new progress note from the
+ * other writer, in multiples of `leaseRenewalMs`.
  */
 const LOCKED_OUT_PERIODS = 1 / 4;
 

@@ -25,8 +25,9 @@ export interface Mark {
 }
 
 /**
- * Budgeted requests per database and round above which the extra header read is affordable. A busy database
- * needs 1.4, or 2.4 with that read. The rest is for the lease and the daily check.
+ * The extra header read is made only if the budget allows at least this many requests per database in each
+ * round. A busy database needs 1.4 requests, or 2.4 with that read. The rest is for the lease and the daily
+ * check.
  */
 const SPARE_REQUESTS_PER_NAME = 4;
 
@@ -143,7 +144,7 @@ export class Backlog {
       this.doneCount++;
     } catch (error) {
       due.backoff.failed(this.#deps.clock.nowMs(), error);
-      // Replace any entry from a later round, because this one covers more changes.
+      // Replace any queue entry from a later round, because the entry being requeued covers more changes.
       this.#queue.set(name, due);
     }
     this.#running.delete(name);

@@ -28,7 +28,7 @@ interface Noted {
   timeMs: Milliseconds;
 }
 
-/** Records that a name became unused, rather than passing to another database in the same step. */
+/** Records that a database was dropped and no other database took its name in the same step. */
 export interface Drop {
   readonly name: string;
   readonly index: LogIndex;
@@ -104,8 +104,8 @@ export class ChangedPages implements PageChanges {
   }
 
   /**
-   * Returns a superset of the changes after an archived index, or undefined if they are unknown. Later
-   * changes are tracked separately until `archived` is called.
+   * Returns a superset of the changes made after an archived index, or undefined if they are unknown. Changes
+   * made after this call are tracked separately until `archived` is called.
    */
   since(id: DatabaseId, index: LogIndex): Changes | undefined {
     const noted = this.#databases.get(id);

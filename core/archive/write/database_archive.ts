@@ -28,7 +28,10 @@ export interface DatabaseArchiveDeps {
   readonly clock: Clock;
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];
-  /** Every database that already had its name at this index has files in the archive. */
+  /**
+   * Returns an index such that every database that existed under its current name at that index has files in
+   * the archive.
+   */
   readonly archivedIndex: () => LogIndex;
   /** Whether the request budget allows reading the previous file's header before each write. */
   readonly hasSpareRequests: () => boolean;
@@ -48,8 +51,8 @@ export interface ArchivedView {
 }
 
 /**
- * Maximum races lost for the next file number. Leader changes cannot explain more, so another cluster must be
- * writing.
+ * Maximum number of times that this writer may lose the race for the next file number. Leader changes cannot
+ * cause more losses, so beyond this another cluster must be writing.
  */
 const LOST_NAMES_MAX = 10;
 
@@ -151,8 +154,8 @@ export class DatabaseArchive {
   }
 
   /**
-   * Like `noteDrop`, for a name with no database and no known drop. Databases that a restore skipped are left
-   * alone.
+   * Like `noteDrop`, but for a name that has no database in the cluster and no recorded drop. Databases that
+   * a restore skipped are not marked as dropped.
    */
   noteUnknownDrop(): Promise<void> {
     return this.#inTurn(async () => {
@@ -285,7 +288,7 @@ export class DatabaseArchive {
     if (files.every(({ isComplete }) => isComplete)) view.close();
     await lease.announce(markOf(header));
     for (const file of files) {
-      // Only the first file's name is contested.
+      // Writers compete only for the name of the first file in the plan.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
@@ -299,7 +302,8 @@ export class DatabaseArchive {
     const { number, header: before } = newest;
     const { id, pageSize } = view.database;
     const { index, pageCount } = fileShapeOf(view);
-    // Neither time precedes the last change, so a restore never includes changes made after its target time.
+    // Both candidate times are at or after the last change, so a restore never includes changes made after
+    // its target time.
     const changedMs = Math.min(
       changed.timeOf(id, index) ?? Infinity,
       pages.times.notBefore(index) ?? clock.wallMs(),
@@ -326,9 +330,9 @@ export class DatabaseArchive {
   }
 
   /**
-   * Corrects a logged time that is far in the future. The log keeps the latest time that any leader's clock
-   * has shown, so one bad clock would otherwise postdate all later files and restores would skip them. A
-   * local clock that is behind the archive is not trusted.
+   * Replaces a logged time that is far in the future with the local time, unless the local clock is behind
+   * the archive. The Raft log keeps the latest time that any leader's clock has shown. Without this
+   * correction, one bad clock would postdate all later files, and restores would skip them.
    */
   #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
     const nowMs = this.#deps.clock.wallMs();
@@ -346,8 +350,8 @@ export class DatabaseArchive {
     const next = { level: 0, first: last, last };
     if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
-      // Writers compete for every number except the first at level 0, so writing only a snapshot could give a
-      // number two states.
+      // Writers claim every file number after 1 by writing its level-0 file. Writing only a snapshot could
+      // therefore give two different states the same number.
       return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
     }
     // Only a state that is verified as this cluster's own may be extended.

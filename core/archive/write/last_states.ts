@@ -12,7 +12,7 @@ interface Held {
 }
 
 /**
- * Keeps databases readable that were dropped or replaced before their last changes were archived. That final
+ * Keeps a database readable if it was dropped or replaced before its last changes were archived. Its final
  * state is the one that users most often want to restore.
  */
 export class LastStates {
@@ -33,8 +33,8 @@ export class LastStates {
   }
 
   /**
-   * Archives the held states of a name, oldest first. @param write its `find` returns undefined once the
-   * state has been released
+   * Archives the held states of a name, oldest first.
+   * @param write archives one state; its `find` argument returns undefined once that state has been released
    */
   async write(name: string, write: (find: () => Database | undefined) => Promise<void>): Promise<void> {
     for (const held of this.#held) {

@@ -54,7 +54,8 @@ export class MergeWindows {
       this.#windows.set(level, { after: number, base: stateId, pages: new PageSet() });
       // Skip a range that a lower-level file already covers.
       if (window === undefined || number - window.after <= longest) return;
-      // The previous file's state lasted a long time, so a merged file must not replace it.
+      // The previous file's state was current for longer than a window, so it must stay restorable and is not
+      // merged away.
       if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
       merged.push({ level, first: window.after + 1, last: number, base: window.base, pages: window.pages });

@@ -8,7 +8,10 @@ export interface PatrolDeps {
   readonly pages: Pick<PageStore, "visible">;
   readonly clock: Clock;
   readonly periodMs: Milliseconds;
-  /** Every database that already had its name at this index has files in the archive. */
+  /**
+   * Returns an index such that every database that existed under its current name at that index has files in
+   * the archive.
+   */
   readonly archivedIndex: () => LogIndex;
   /** Compares the newest files of a database with what is expected. */
   readonly inspect: (name: string) => Promise<void>;
@@ -19,7 +22,10 @@ const INSPECTED_PER_PERIOD = 2;
 /** Names per list request. The period is lengthened so that listing averages one request per period. */
 const NAMES_PER_REQUEST = 1_000;
 
-/** Finds databases whose files were deleted or extended by another writer, even if the databases are idle. */
+/**
+ * Finds databases whose archive files were deleted or to which another writer added files, even if the
+ * databases are idle.
+ */
 export class Patrol {
   readonly #deps: PatrolDeps;
   #nextMs: Milliseconds;

@@ -5,7 +5,7 @@ import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../obje
 
 /** The number of objects that S3 lists or deletes per request. */
 const OBJECTS_PER_REQUEST = 1_000;
-/** Maximum length of one timer, so that waiting does not delay shutdown for longer. */
+/** Maximum duration of one timer, which bounds how long a wait for the budget can delay shutdown. */
 const WAIT_MS_MAX = 250;
 
 /**

@@ -83,7 +83,10 @@ export class BranchCopies {
     await this.#running?.done;
   }
 
-  /** Whether the branch still needs a copy. A dropped branch does if other branches were created from it. */
+  /**
+   * Whether the branch still needs to be copied. Even a dropped branch must be copied if other branches were
+   * created from it.
+   */
   #isWanted(branch: Database): boolean {
     const { store } = this.#deps;
     if (store.get(branch.id) !== branch || branch.id > store.publishedIndex) return false;
@@ -93,8 +96,8 @@ export class BranchCopies {
   async #copy(branch: Database, source: Database): Promise<void> {
     const { disk, store, pool, checkpoints, clock, events, onPublished } = this.#deps;
     const startMs = clock.nowMs();
-    // The source may be checkpointed up to the branch's entry during the copy, which still reads those pages
-    // from the log.
+    // Pin the Raft log, because the copy keeps reading pages from it even if the source is checkpointed up to
+    // the branch's entry in the meantime.
     const hold = source.holdLog({ holdsFrom: source.oldestPosition ?? Infinity });
     try {
       this.#requireFreeSpace(branch);

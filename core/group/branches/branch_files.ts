@@ -8,8 +8,8 @@ import { sumFile } from "../../pages/page_sums.ts";
 import { fileNameFor, removeFiles } from "../storage/checkpoints.ts";
 
 /**
- * Returns the temporary file name of a copy. It is not a valid database name, and startup removes files that
- * have no metadata.
+ * Returns the temporary file name of a copy. The name cannot collide with a database name. Startup removes
+ * any leftover file, because it has no metadata.
  */
 function draftName({ id }: Database): string {
   return `~${id}`;

@@ -31,7 +31,7 @@ const PAUSE_MS = 1_000;
  */
 export class ForkJudge {
   readonly #deps: ForkJudgeDeps;
-  /** The last log entry found on disk at startup. Cleared once it is known to match the leader's. */
+  /** The last log entry found on disk at startup. Cleared once it is known to match the leader's entry. */
   #unchecked: { readonly index: LogIndex; readonly mark: LogMark } | undefined;
   #judging = false;
   #notBeforeMs = -Infinity;
@@ -54,8 +54,8 @@ export class ForkJudge {
     const { nodeId, log } = this.#deps;
     const { index, mark } = this.#unchecked;
     const now = this.mark(index);
-    // A leader is checked by its followers. Any appended or replaced entry was already checked against the
-    // log before it.
+    // No check is needed on a leader, because its followers check its log. Nor is one needed after an entry
+    // was appended or replaced, because that already verified the preceding log.
     if (leader === nodeId || log.lastIndex() > index || now === null || !isSame(now, mark)) {
       this.#unchecked = undefined;
     } else this.#start(() => this.#compare(leader, index, now));
@@ -80,7 +80,7 @@ export class ForkJudge {
           ),
         );
       case "chain_broken":
-        // The message is inconsistent in itself, so this node's log is not at fault.
+        // The message contradicts itself, so this node's log is not at fault.
         return this.#start(() => this.#report(leader, index));
       case "hash_differs":
       case "committed_entry_differs":

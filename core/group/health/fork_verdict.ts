@@ -25,7 +25,10 @@ export interface LogMark {
   readonly committed: boolean;
 }
 
-/** The responses by node id. A mark is null or absent if the node was unreachable or its log lacks the index. */
+/**
+ * The responses by node id. A mark is null or absent if the node was unreachable or its log has no entry at
+ * the index.
+ */
 export type LogMarks = Readonly<Record<NodeId, LogMark | null>>;
 
 export type ForkVerdict =

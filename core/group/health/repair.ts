@@ -70,8 +70,8 @@ export class Repair {
   }
 
   /**
-   * Starts a repair unless it is already tracked. Reports beyond the tracking limit are dropped and will
-   * recur.
+   * Starts a repair unless it is already tracked. If too many repairs are tracked, the report is dropped; the
+   * corruption will be reported again.
    */
   #once(what: string, work: () => Promise<boolean>): void {
     const { clock, events, onFatal } = this.#deps;
@@ -133,7 +133,10 @@ export class Repair {
     return outcome === "repaired";
   }
 
-  /** Writes the fetched page, or returns false if it is not the lost version. No checkpoint may be running. */
+  /**
+   * Writes the fetched page, or returns false if it is not the version that was corrupted. No checkpoint may
+   * be running.
+   */
   async #putPage(
     database: Database,
     pageNumber: PageNumber,
@@ -148,9 +151,9 @@ export class Repair {
     const sum = crc32(bytes);
     const file = disk.openFile(databaseFile(fileName), "write");
     try {
-      // A page from another index is accepted only if it matches the stored checksum or the bytes on disk.
-      // Matching bytes from a lagging node prove nothing, because a lost write could have left the same stale
-      // page here.
+      // A page from a different index than the checkpoint's is accepted only if it matches the stored
+      // checksum, or if it is from a later index and matches the bytes on disk. A match with a lagging node's
+      // page proves nothing, because a lost write could have left the same stale page on this node.
       const isVerified = sum === expected || index === checkpoint.index ||
         (index > checkpoint.index && isAt(file, bytes, pageNumber));
       if (!isVerified) return false;

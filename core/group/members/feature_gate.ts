@@ -12,8 +12,8 @@ export interface FeatureGateDeps
 }
 
 /**
- * Delay after the last branch or rollback before its entry is compacted away. More frequent branching leaves
- * the log at its usual length.
+ * Delay after the last branch or rollback before its entry is compacted away. If branches are created more
+ * often than this, no early compaction happens and the log keeps its usual length.
  */
 const KEPT_MS = 600_000;
 
@@ -79,8 +79,8 @@ export class FeatureGate {
   }
 
   /**
-   * The index through which the log should be compacted, however short it is, so that older versions can open
-   * it again.
+   * The index through which the log should be compacted, even if the log is short, so that older versions can
+   * open it again.
    */
   get outdatedIndex(): LogIndex | undefined {
     const { index, sinceMs } = this.#last;

@@ -17,7 +17,10 @@ type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "o
 export class KnownMembers {
   readonly #options: KnownMembersOptions;
   readonly #versions: MemberVersions;
-  /** The nodes that stopped because a majority contradicted their logs. A node is removed when it reconnects. */
+  /**
+   * The nodes that stopped because a majority contradicted their logs. A node leaves this set when it
+   * reconnects.
+   */
   readonly forked = new Set<NodeId>();
   #reported: { readonly index: LogIndex; readonly membership: Membership } | undefined;
   /** The actual addresses of nodes that were found somewhere other than their logged address. */
@@ -50,7 +53,10 @@ export class KnownMembers {
     );
   }
 
-  /** Records the address at which a node responded. It overrides the logged address until that address changes. */
+  /**
+   * Records the address at which a node responded. This address is used until the node's address in the Raft
+   * log changes.
+   */
   found({ id, raftAddress }: PeerAddress): void {
     const insteadOf = this.#logged.find((member) => member.id === id)?.raftAddress;
     if (

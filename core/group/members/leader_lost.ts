@@ -47,13 +47,14 @@ export class LeaderLost {
   }
 
   /**
-   * Campaigns after the delay. If this node has voted in a newer term by then, it waits again: that candidate
-   * may already have won, and another campaign would depose it.
+   * Campaigns after the delay. If this node has voted for another candidate in a newer term by then, it waits
+   * again, because that candidate may already have won and a new campaign would depose it.
    */
   #waitForTurn(term: Term, pauseMs: Milliseconds): void {
     const { raft, driver, clock } = this.#deps;
     clock.after(pauseMs, () => {
-      // Ask the core directly. The first candidate barely waits, so the driver's view may be stale.
+      // Ask the Raft core directly. The first candidate's delay is so short that the driver may not have seen
+      // the latest state yet.
       if (this.#isStopped || raft.status().leader !== 0) return;
       if (raft.term !== term) return this.#waitForTurn(raft.term, ELECTION_MS);
       raft.campaign();

@@ -2,8 +2,8 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
 /**
- * How long a lower-weight voter must stay caught up. This excludes a machine that fails soon after every
- * start.
+ * How long a lower-weight voter must stay caught up before it becomes the leader. This rules out a machine
+ * that fails soon after every start.
  */
 const WELL_MS: Milliseconds = 60_000;
 /**
@@ -12,8 +12,8 @@ const WELL_MS: Milliseconds = 60_000;
  */
 const REST_TIMES = 60;
 /**
- * Maximum delay for open transactions, in multiples of `WELL_MS` (ten minutes). No transaction lasts longer
- * (`transactionAloneMsMax`).
+ * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS` (ten minutes). No
+ * transaction lasts longer (`transactionAloneMsMax`).
  */
 const HELD_TIMES = 10;
 

@@ -70,8 +70,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Waits until the members that the new node would replace stop responding. One that still responds is a
-   * different machine and must not be removed.
+   * Waits until the members that the new node would replace stop responding. A member that keeps responding
+   * is a different machine and must not be removed.
    */
   async #untilUnresponsive(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
@@ -362,7 +362,7 @@ export class MemberAdmin {
       }
       const changes = plan(driver.raft.membership);
       if (changes.length === 0) {
-        // The entry that makes this change unnecessary may not be committed yet.
+        // The earlier entry that made this change unnecessary may not be committed yet.
         await writes.barrier(deadlineMs);
         return [];
       }

@@ -65,8 +65,8 @@ export class MemberVersions {
   /**
    * Returns the reason why no system table may be created now, or undefined if all nodes support system
    * tables.
-   * @param areReachable whether some database already has one. If so, a node that has not connected must
-   * support them, because an older version would not start
+   * @param areReachable whether some database already has a system table. If so, nodes that have not
+   * connected are assumed to support system tables, because an older version would fail to start
    */
   systemTablesRejection(areReachable: boolean): string | undefined {
     return this.#rejection("procedures", RUNS_PROCEDURES, areReachable);
@@ -74,9 +74,9 @@ export class MemberVersions {
 
   /**
    * Returns the reason why no rollback or branch entry may be logged now, or undefined if all nodes can read
-   * one.
-   * @param areReachable whether the log already has one. If so, a node that has not connected has confirmed
-   * its support before
+   * such entries.
+   * @param areReachable whether the log already has such an entry. If so, nodes that have not connected are
+   * known to have confirmed their support earlier
    */
   featureGateRejection(areReachable: boolean): string | undefined {
     return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);

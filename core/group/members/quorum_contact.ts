@@ -18,8 +18,8 @@ export interface QuorumContactDeps
  */
 const SILENCE_MS_MIN = 2_500;
 /**
- * Within this many election timeouts, every voter that lost its leader has campaigned and had a response from
- * every live node.
+ * Within this many election timeouts, every voter that lost its leader will have campaigned and received a
+ * response from every live node.
  */
 const ELECTION_TIMEOUTS = 2.5;
 
@@ -38,7 +38,10 @@ export class QuorumContact {
   /** The last tick by which a majority had responded. */
   #responded = 0;
   #isLost = false;
-  /** On the leader: since when it has expected responses from each node. A follower receives none from the others. */
+  /**
+   * The time since which the leader has been expecting responses from each node. It is used only on the
+   * leader, because followers receive no responses from other nodes.
+   */
   #expectedSince = new Map<NodeId, number>();
   /** Nodes that were logged as unreachable, with the tick at which they stopped responding. */
   readonly #unreachable = new Map<NodeId, number>();
@@ -64,7 +67,10 @@ export class QuorumContact {
     events.event(isLost ? "quorum_lost" : "quorum_regained", isLost ? { silent: this.#unresponsive } : {});
   }
 
-  /** The leader logs each node that stops responding. It logs the node's return even if it no longer leads by then. */
+  /**
+   * The leader logs each node that stops responding. It also logs when that node responds again, even if it
+   * is no longer the leader by then.
+   */
   #logReachability(): void {
     const { driver: { leader }, nodeId, known: { current: { members } }, events, tickMs } = this.#deps;
     const expected = leader === nodeId ? members : [];

@@ -19,9 +19,9 @@ const SILENCE_MS = 5_000;
 
 /**
  * Detects that this node was removed while it was unreachable, in which case it receives no further messages.
- * A node that has long been without a leader asks the other nodes in turn whether it is still a member. It
- * may not know the current leader, so any node responds after catching up to the commit index. Ids are never
- * reused, so removal is permanent and the node exits.
+ * After a long time without a leader, this node asks the other nodes in turn whether it is still a member.
+ * Because it may not know the current leader, any node can respond, after first catching up to the commit
+ * index. Ids are never reused, so removal is permanent and a removed node exits.
  */
 export class RemovalCheck {
   readonly #deps: RemovalCheckDeps;

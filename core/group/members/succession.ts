@@ -10,7 +10,7 @@ import type { MemberTraits } from "../../raft/membership.ts";
  * next one starts.
  */
 const STEP_MS = 40;
-/** Maximum random jitter. Clocks and connections vary by about this much anyway. */
+/** Maximum random jitter. Clock and network timing vary by about this much anyway. */
 const SPREAD_MS = 10;
 /**
  * A voter within this many entries of the tip catches up quickly. This matters because writes wait during a

@@ -39,7 +39,10 @@ export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIn
   return found;
 }
 
-/** The time of a published entry. If the Raft log no longer has the entry, an earlier time close to it, or undefined. */
+/**
+ * Returns the time of a published entry. If the Raft log no longer has the entry, returns a slightly earlier
+ * time, or undefined if none is known.
+ */
 export function timeAt(index: LogIndex, store: PageStore, log: Log): Milliseconds | undefined {
   const earlierMs = store.times.notAfter(index);
   const [entry] = index < log.firstIndex() || index > log.lastIndex()

@@ -3,9 +3,10 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 
 /**
- * Whether the state that a name had at an index is hidden from a token. A dropped database leaves the Raft log's history, but
- * one that a rollback renamed stays readable under its former name, even after that name was dropped and reused.
- *
+ * Whether a token must be denied access to the database that had this name at `index`, because the name was
+ * dropped before the token was created. A dropped database normally disappears from the Raft log's history.
+ * However, a database that a rollback renamed stays readable under its former name, even after that name was
+ * dropped and reused.
  * @param tokenCreatedMs undefined for an admin
  */
 export function isHiddenInLog(

@@ -18,11 +18,14 @@ interface Waiter {
   readonly reject: (error: NodeError) => void;
 }
 
-/** Delay before a rejected round is retried. An election lasts several of these. */
+/** Delay before a rejected round is retried. An election takes several times this long. */
 const RETRY_MS = 25;
 /** Initial timeout of a round. After it, the round's messages are assumed to be lost and the round is retried. */
 const ROUND_TIMEOUT_MS_MIN = 500;
-/** The messages may merely be slow, so each consecutive timeout doubles the next one, up to this limit. */
+/**
+ * Maximum timeout of a round. The timeout doubles each time a round times out, because the messages may
+ * merely be slow.
+ */
 const ROUND_TIMEOUT_MS_MAX = 8_000;
 
 /**

@@ -132,8 +132,8 @@ export class ReadPath {
   }
 
   /**
-   * Waits until this node has copied the branch. A branch becomes visible once a majority has it, which may
-   * exclude this node.
+   * Waits until this node has copied the branch. A branch becomes visible once a majority has copied it, and
+   * this node may not be part of that majority.
    */
   async copied(name: string, deadlineMs: Milliseconds): Promise<void> {
     const { store, watch } = this.#deps;
@@ -183,8 +183,8 @@ export class ReadPath {
   }
 
   /**
-   * Like `openPages`, but embeds the module code that databases share within this cluster, so the file works
-   * in another cluster.
+   * Like `openPages`, but embeds any shared module code in the file, so that the file also works in another
+   * cluster.
    */
   async openFile(name: string, at: LogIndex | undefined, deadlineMs: Milliseconds): Promise<FileView> {
     const { pool } = this.#deps;
@@ -197,7 +197,8 @@ export class ReadPath {
         toRows(bytes).length === 0 ? undefined : await pool.pagesWithCode(view),
       );
     } catch (error) {
-      // Still return the pages, because a database that SQLite cannot read needs a backup most of all.
+      // Return the pages anyway, because a backup is especially important for a database that SQLite cannot
+      // read.
       if (error instanceof NodeError && error.code === "sql_error") return new FileView(view, pool);
       view.close();
       throw error;

@@ -18,8 +18,8 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
-    // At startup, the last entries may not be known to be committed yet, although the files may already have
-    // their new name.
+    // At startup, this node may not know yet that the last entries are committed, even though the files
+    // already have their new name.
     if (database.isBeingRenamed) return;
     removeFiles(disk, to);
     await disk.syncDirectory("db");
@@ -30,7 +30,8 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   for (const database of store.misnamed) {
     const { name, id, fileName } = database;
     const to = `${name}~${id}`;
-    // A change of case needs two steps: on a case-insensitive file system, both names are the same files.
+    // A rename that changes only the case needs two steps, because on a case-insensitive file system both
+    // names refer to the same files.
     if (to.toLowerCase() === fileName.toLowerCase()) await move(database, `${name}-~${id}`);
     await move(database, to);
   }
@@ -55,8 +56,8 @@ export async function finishRenames(disk: Disk): Promise<void> {
 }
 
 /**
- * Completes renames to `NAME~ID`. Such a file without a `.meta` file belongs to the `.meta` file with that id
- * whose data file is missing.
+ * Completes renames to `NAME~ID`. If such a file has no `.meta` file under that name, it belongs to the
+ * `.meta` file that has the same id and lacks a data file.
  */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));

@@ -26,7 +26,7 @@ Deno.test("names that differ only in case get separate files, even in the same c
   await bench.checkpoint("Main");
   await create(bench, "Shop", 4);
   await create(bench, "shop", 5);
-  // Stopping checkpoints both in one round.
+  // Stopping the node checkpoints both databases in one round.
   await bench.stop(1);
   deepStrictEqual(bench.files(1).length, 4);
   await bench.cluster.boot(1);

@@ -60,8 +60,8 @@ const WINDOW_STEP_MS = 1_000;
 
 /**
  * Decides how much of the Raft log to keep. Segments are deleted oldest first, once they are fully
- * checkpointed and no open view, retention window or lagging node needs them. At the size limit, those three
- * needs are overridden.
+ * checkpointed and no open view, retention window or lagging node needs them. At the size limit, checkpointed
+ * segments are deleted even if they are still needed for those purposes.
  */
 export class Retention {
   readonly #deps: RetentionDeps;
@@ -115,8 +115,8 @@ export class Retention {
   }
 
   /**
-   * Returns how many of the oldest segments must be deleted for older versions to read the log, or 0 while
-   * the retention window still needs them.
+   * Returns how many of the oldest segments must be deleted before older versions can read the log. Returns 0
+   * while the retention window still needs those segments.
    */
   #withGatedEntries(list: readonly SegmentInfo[]): number {
     const { featureGate: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
@@ -234,8 +234,8 @@ export class Retention {
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {
-      // An earlier attempt may have saved the base while the log was still waiting to record that the next
-      // segment is durable.
+      // The base may already be saved. An earlier attempt may have saved it while the log had yet to record
+      // that the next segment is durable.
       if ((hardState.base?.index ?? 0) < through) {
         await this.#saveCatalog();
         await hardState.saveBase({ index: through, term, hash, membership: raft.committedMembership() });

@@ -37,8 +37,8 @@ const ATTEMPTS_MAX = 20;
 const ATTEMPT_PAUSE_MS = 200;
 
 /**
- * Installs a snapshot on a node whose missing entries the leader has compacted away. The node keeps serving
- * its old state while it fetches the databases, and then switches over in one step.
+ * Installs a snapshot on a node that needs entries that the leader has already compacted away. The node keeps
+ * serving its old state while it fetches the databases, and then switches over in one step.
  */
 export class SnapshotInstall {
   readonly #deps: SnapshotInstallDeps;
@@ -148,9 +148,9 @@ export class SnapshotInstall {
   }
 
   /**
-   * Whether the snapshot is unnecessary because another leader has since appended its last entry. A longer
-   * log with a different entry at that index is discarded, because nothing from there on was committed (Raft
-   * paper, section 7).
+   * Whether the snapshot is unnecessary because this node has since received the snapshot's last entry from
+   * another leader. If the log has a different entry at that index, it is discarded even if it is longer,
+   * because nothing from that entry on was committed (Raft paper, section 7).
    */
   #holds({ index, term }: SnapshotMetadata): boolean {
     const { log, store } = this.#deps;

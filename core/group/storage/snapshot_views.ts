@@ -33,8 +33,8 @@ export class SnapshotViews {
 
   /**
    * Call once, in the same turn as the constructor. Always call `close` afterward, even on failure.
-   * @param isOlder whether the receiver predates rollbacks. It would keep and overwrite the files of a
-   * renamed database, so a rename counts as a change
+   * @param isOlder whether the receiver runs a version without rollbacks. Such a version would keep and
+   * overwrite the files of a renamed database, so a rename is reported to it as a change
    * @throws NodeError if the snapshot should be retried
    */
   async open(clock: Clock, isOlder: boolean): Promise<SnapshotDatabase[]> {
@@ -83,7 +83,7 @@ export class SnapshotViews {
 /** An uncopied branch with no writes is read from its source. A branch with writes must be copied first. */
 function openPresent(database: Database): Opened {
   const { id, origin, published } = database;
-  // The branch's drop is committed, although this node has not learned that since it restarted.
+  // The entry that drops the branch is committed, but this node has not relearned that since its restart.
   if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
   const source = published === 0 ? origin?.source : undefined;
   const view = source === undefined ? database.openView() : source.openView(id);

@@ -26,8 +26,8 @@ export interface RestoredFile {
 }
 
 /**
- * How an upload treats an existing database of the same name: it either replaces it if unchanged since an
- * index, or renames it.
+ * What an upload does with an existing database of the same name. Given an index, it replaces the database
+ * only if the database has not changed since that index. Given `keepAs`, it renames the database.
  */
 export type Replacing = LogIndex | { readonly keepAs: string };
 

@@ -20,8 +20,8 @@ const MARK =
   `UPDATE ${TABLE} SET unused_ms = iif(${IS_USED}, NULL, ?) WHERE ${IS_USED} = (unused_ms IS NOT NULL)`;
 const REMOVE = `DELETE FROM ${TABLE} WHERE unused_ms < ?`;
 /**
- * Deletes a database's oldest unused code once it exceeds its byte allowance. The list is read only if there
- * is an excess.
+ * Deletes a database's oldest unused code once the database exceeds its byte allowance. The system table list
+ * is read only in that case.
  */
 const REMOVE_SURPLUS = `DELETE FROM ${TABLE} WHERE rowid IN (
   SELECT id FROM (
@@ -69,8 +69,8 @@ export class ModuleCode {
   }
 
   /**
-   * Returns the statements that store a database's code if it is missing. The list must already record the
-   * database's use of it.
+   * Returns the statements that store a database's module code if it is missing. The system table list must
+   * already record that the database uses the code.
    */
   adding(database: string, modules: readonly SharedModule[]): Statement[] {
     if (modules.length === 0) return [];

@@ -29,8 +29,8 @@ const FIRST = `SELECT database FROM ${TABLE} LIMIT 1`;
 /** Maximum number of databases whose rows the leader caches to avoid redundant writes. */
 const KNOWN_MAX = 10_000;
 /**
- * Interval between the leader's cleanups of the list. A new leader delays its first one because it has more
- * urgent work.
+ * Interval between the leader's cleanups of the list. A new leader delays its first cleanup because it has
+ * more urgent work.
  */
 const TIDY_MS = 600_000;
 const FIRST_TIDY_MS = 60_000;
@@ -133,8 +133,8 @@ export class SystemTableList {
   }
 
   /**
-   * Call after logging such a change. Once it commits, any tables other than `names` are removed from the
-   * list.
+   * Call after logging a change to a database's system tables. Once the change commits, any tables other than
+   * `names` are removed from the list.
    * @param committed rejects if the outcome is unknown
    */
   keep(database: string, names: readonly string[], committed: Promise<LogIndex>): void {
@@ -147,7 +147,7 @@ export class SystemTableList {
       await this.#write([{ sql: REMOVE, parameters: [database, JSON.stringify(names)] }]);
       this.#known.set(database, toKey(names));
     }).catch((error) => {
-      // A leftover row only costs an extra check of the database and blocks a downgrade.
+      // A leftover row is tolerable: it only causes an extra check of the database and blocks a downgrade.
       this.#deps.events.event("own_tables_not_unlisted", { database, error: String(error) });
     });
   }
@@ -190,7 +190,8 @@ export class SystemTableList {
   }
 
   /**
-   * Lists the system tables that a database has after a change made outside walraft's SQL sessions.
+   * Reads a database's system tables and adds them to the list. Call after a change made outside walraft's
+   * SQL sessions.
    * @param name the name to list the database under
    * @returns the table names
    * @throws NodeError

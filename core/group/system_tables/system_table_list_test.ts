@@ -103,7 +103,7 @@ Deno.test("a deployment is rejected, naming the node, while some node may not su
   );
   deepStrictEqual(await cluster.rows(2, "SELECT name FROM sqlite_schema"), [["t"]]);
 
-  // The version of a node that has been down since the leader started is unknown.
+  // The leader does not know the version of a node that has been down since the leader started.
   cluster.network.versions.delete(3);
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);

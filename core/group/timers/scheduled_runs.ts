@@ -26,7 +26,10 @@ const REMOVE =
   "DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers')";
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
-/** Shorter waits are not recorded, because checking the database costs less than recording each run. */
+/**
+ * A run that is due sooner than this is not recorded, because checking the database costs less than recording
+ * each run.
+ */
 const WORTH_MS = 600_000;
 /**
  * Records are buffered for this long. If a leader crash loses them, the next leader just checks those

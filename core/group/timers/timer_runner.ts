@@ -170,7 +170,8 @@ export class TimerRunner {
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      // The timers of a rolled-back copy do not run, because they continue in the database that replaced it.
+      // Timers do not run in the copy preserved by a rollback, because they continue to run in the database
+      // that replaced it.
       const isUndone = store.find(timed.name)?.isUndone === true;
       waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
       timed.failureCount = 0;

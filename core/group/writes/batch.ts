@@ -75,9 +75,9 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Handles a batch of which nothing was logged. A lone write that crashed its executor or timed out fails.
-   * With several writes the culprit is unknown, so each is retried alone. A batch that was only waiting for
-   * the executor is retried as a whole.
+   * Handles a batch that failed before anything was logged. If a batch with a single write crashed its
+   * executor or timed out, that write fails. If the batch had several writes, the culprit is unknown, so each
+   * write is retried alone. A batch that was only waiting for the executor is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
     if (error instanceof NodeError) this.#fail(error);
@@ -150,7 +150,8 @@ export class Batch implements WriteLockHolder {
         else write.resolve({ result: this.#resultOf(write, outcome.value, replayed), ...fate });
         return;
       }
-      // A timeout can be returned unconfirmed: no time is left to confirm it, and it reveals no data.
+      // A timeout error is returned without confirming the state, because no time is left for that and the
+      // error reveals no data.
       const isCertain = !(fate instanceof NodeError) || outcome.error.code === "statement_timeout";
       write.reject(isCertain ? fromErrorRecord(outcome.error) : asNotLogged(fate));
     };

@@ -45,7 +45,7 @@ export class CatalogChanges {
   readonly #deps: CatalogChangesDeps;
   readonly #log: LeaderLog;
   /**
-   * The databases created implicitly by a write. One is removed from the set when a write succeeds or a
+   * The databases created implicitly by a write. A database leaves this set when a write to it succeeds or a
    * client creates it explicitly.
    */
   readonly #madeForWrites = new Set<DatabaseId>();
@@ -125,9 +125,9 @@ export class CatalogChanges {
   }
 
   /**
-   * Drops a database that was created for a write that failed, so that the failure changes nothing (promise 5).
-   *
-   * @returns false if an empty database that such a write created may remain
+   * Drops a database that was created implicitly by a failed write, so that the failure changes nothing
+   * (promise 5).
+   * @returns false if the empty database may still exist
    */
   async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<boolean> {
     const { store, writers } = this.#deps;
@@ -136,7 +136,7 @@ export class CatalogChanges {
     if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
     // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
-    // If other writes are waiting, the last of them decides.
+    // If other writes are waiting, the last of them decides whether the database is dropped.
     if (database.tipPageCount > 0 || writers.find(database.id)?.isIdle === false) return true;
     if (store.findAtTip(database.name) !== database) return true;
     return await this.drop(database.name, deadlineMs).then(() => true, () => false);
@@ -250,7 +250,8 @@ export class CatalogChanges {
     // Settings may still be being copied into the upload, and no write may follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was aborted`));
     const dropped = this.#proposeDrop(databaseId);
-    // A concurrent retry must find the upload closed, and not activate it after the drop.
+    // Append immediately, so that a concurrent retry finds the upload closed instead of activating it after
+    // the drop.
     this.#log.appendProposed();
     return await this.#log.committed(dropped, deadlineMs);
   }

@@ -8,8 +8,8 @@ import type { Clock } from "../../base/ports.ts";
 const WAIT_MS = 2;
 
 /**
- * Sends the commit index to followers when no new entries carry it. Notices are delayed because each costs
- * both sides a turn.
+ * Sends the commit index to followers when no new entries carry it. Notices are delayed because each one
+ * costs the leader and the follower an event loop turn.
  */
 export class CommitNotices {
   readonly #clock: Clock;

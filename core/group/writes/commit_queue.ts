@@ -123,7 +123,10 @@ export class CommitQueue {
     );
   }
 
-  /** Call when the entries up to `index` have been written to the log file. */
+  /**
+   * Returns a database's writes that are waiting for a commit. A write waits either for its own entry or for
+   * the state that it read.
+   */
   appended(index: LogIndex): void {
     this.#note("loggedMs", index);
   }

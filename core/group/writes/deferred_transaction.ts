@@ -188,8 +188,8 @@ export class DeferredTransaction implements Transaction {
    */
   async #revalidateReads({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
-    // Wait until everything that the writer sees is published. If that is in doubt, this transaction still
-    // has written nothing.
+    // Wait until everything that the writer sees is published. Even if that outcome is unknown, this
+    // transaction has definitely written nothing.
     try {
       await writes.barrier(deadlineMs);
     } catch (error) {
@@ -249,8 +249,8 @@ const QUERY_BYTES = 128;
 const UTF8 = new TextEncoder();
 
 /**
- * Returns undefined for an error that reveals nothing about the database. "No such table" does, and a client
- * may act on it.
+ * Returns the bytes that represent a query's outcome, or undefined for an error that reveals nothing about
+ * the database. An error such as "no such table" does reveal something, and a client may act on it.
  */
 function bytesOf(outcome: EncodedFields | NodeError): Uint8Array | undefined {
   if (!(outcome instanceof NodeError)) return outcome.bytes;

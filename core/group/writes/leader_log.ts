@@ -124,8 +124,8 @@ export class LeaderLog {
   }
 
   /**
-   * Resolves when a result that added no entry may be returned: the tip that its statement saw is committed,
-   * and this node's leadership is confirmed.
+   * Resolves when it is safe to return the result of a statement that logged nothing. That requires that the
+   * tip the statement saw is committed and that this node's leadership is confirmed.
    */
   async confirmed(at: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { raft } = this.#driver;

@@ -27,7 +27,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
   readonly #pending: PendingMount;
   readonly #writer: HeldWriter;
   #untilMs: Milliseconds;
-  /** The index and page 1 of the latest commit. */
+  /** The log index of the latest commit, and page 1 as of that commit. */
   #index: LogIndex = 0;
   #first: Uint8Array | undefined;
   #isCommitting = false;

@@ -268,8 +268,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   /**
-   * Handles a session that was lost or could not be opened. A transaction that the client has not received
-   * yet is retried, unless it caused the loss.
+   * Handles a session that was lost or could not be opened. If the transaction has not been returned to the
+   * client yet, it is retried, unless it caused the loss.
    */
   #onLost(error: Error): void {
     if (this.#phase === "over") return;

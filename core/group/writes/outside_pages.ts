@@ -46,8 +46,8 @@ export function checkOutsidePages(
   if (changed !== undefined) checkHeaderUnchanged(first, changed);
   const pageCount = changed === undefined ? Math.max(1, tipPageCount) : readUint32(changed, Header.pageCount);
   checkTransactionSize(frames.size, pageCount - tipPageCount, pageSize);
-  // A database's first write must store page 1, which clients have already seen, even if SQLite did not
-  // change it.
+  // A database's first write must store page 1 even if SQLite did not change it, because clients have already
+  // seen that page.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
   // SQLite omits pages that it added but does not use. Write zeros to replace any older versions in the log.
   for (let added = tipPageCount + 1; added <= pageCount; added++) {

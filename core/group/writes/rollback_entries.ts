@@ -61,7 +61,7 @@ export class RollbackEntries {
       [this.#findUndone(names), findStaged?.() ?? this.#findVisible(name, to ?? "")] as const;
     await this.check(names, deadlineMs);
     const [undone, next] = find();
-    // Either may be a branch that this node has not copied yet.
+    // Either database may be a branch that this node has not copied yet.
     await Promise.all([name, to ?? name].map((each) => reads.copied(each, deadlineMs)));
     const undoneTables = await systemTables.addFrom(undone, keepAs);
     const nextTables = await systemTables.addFrom(next, name);
@@ -78,8 +78,8 @@ export class RollbackEntries {
     if (to !== undefined && to !== keepAs) systemTables.keep(to, [], committed);
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
-    // Both databases accepted writes until the entry, so check them again. On failure, the next system table
-    // change repeats the check.
+    // Both databases accepted writes until the rollback entry, so check their system tables again. If this
+    // check fails, the next system table change repeats it.
     await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
@@ -116,7 +116,8 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    // The default name is exempt, so that the default quota cannot block the rollback of a larger database.
+    // Skip the quota check if `keepAs` is the default name, so that the default quota cannot block the
+    // rollback of a database that exceeds it.
     if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }

@@ -55,8 +55,8 @@ export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "fea
 }
 
 /**
- * The leader's entry point for all writes. On other nodes every call throws `not_leader`, except that
- * transactions that have only read so far run on any node with data.
+ * The leader's entry point for all writes. On other nodes, every call throws `not_leader`. The exception is a
+ * transaction that has not written yet, which can run on any node that has data.
  */
 export class WritePath {
   readonly commits: CommitQueue;
@@ -142,10 +142,13 @@ export class WritePath {
     }
   }
 
-  /** Drops the database if the failed write created it. Returns the error to throw, which mentions a database that may remain. */
+  /**
+   * Drops the database if the failed write created it. Returns the error to throw, which mentions the
+   * database if it may still exist.
+   */
   async #afterFailure(database: Database, error: unknown, deadlineMs: Milliseconds): Promise<unknown> {
     const isClean = await this.catalog.dropUnused(database, deadlineMs);
-    // Protocols and applications match SQLite's messages, so those stay unchanged.
+    // Leave SQLite's error messages unchanged, because protocols and applications match on their text.
     if (isClean || !(error instanceof NodeError) || error.details.sqlite_code !== undefined) return error;
     const message = `${error.message}. Database ${database.name} may have been created, and is empty`;
     return new NodeError(error.code, message, error.details, { cause: error });

@@ -24,9 +24,10 @@ export class ExecutorFile {
   constructor(dataDirectory: string, recordCount: number) {
     this.recordCount = recordCount;
     this.#file = Deno.openSync(`${dataDirectory}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
-    // A longer file of an earlier node is cleared completely: its process ids may belong to other programs by now.
+    // If an earlier node left a longer file, clear all of it, because its process IDs may belong to other
+    // programs by now.
     this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
-    // Sync the file, because its length identifies the versions that used the directory, even after a power
+    // Sync the file, because its length shows which versions have used the directory and must survive a power
     // failure.
     this.#file.syncDataSync();
   }

@@ -126,10 +126,11 @@ function connect(
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * A shell script that kills process `$0`. It exits with 0 if the process first used 0.2 s more CPU time,
- * which shows that the SQL was at fault: interruptible SQL notices its timeout sooner, however busy the
- * machine is. A process that is suspended or blocked on I/O does not use that much within 5 s. Without /proc,
- * the script exits with 1. A shell is needed because Deno requires all permissions to read /proc.
+ * A shell script that kills process `$0`. It exits with 0 if the process used another 0.2 s of CPU time
+ * before being killed. That shows that the SQL was at fault, because interruptible SQL notices its timeout
+ * sooner, even on a busy machine. A process that is suspended or blocked on I/O does not use that much CPU
+ * time within 5 s. Without /proc, the script exits with 1. A shell is needed because Deno requires all
+ * permissions to read /proc.
  */
 const END_HUNG = `first=
 for look in $(seq 50); do
@@ -174,7 +175,7 @@ function selfArguments(program: string, permissions: readonly string[]): string[
   const flags = ["--v8-flags=--max-semi-space-size=2", "--no-prompt", "--cached-only"];
   // A bundle has no dependencies.
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
-  // Without these flags, Deno would look for newer packages than the node has loaded.
+  // Without these flags, Deno would look for newer package versions than the ones that the node loaded.
   else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
   return ["run", ...flags, ...permissions, path];
 }

@@ -37,8 +37,8 @@ export const LIMITS: Readonly<Record<Limit, LimitText>> = {
 export const LIMIT_NAMES = Object.keys(LIMITS) as readonly Limit[];
 
 /**
- * A limit in the form. The kind `own` uses the number in `text`, and `all` inherits the default for all
- * databases.
+ * A limit as entered in the form. If its kind is `own`, the limit is the number in `text`. If its kind is
+ * `all`, it inherits the default for all databases.
  */
 export interface LimitField {
   readonly kind: "own" | "none" | "all";

@@ -93,7 +93,7 @@ function useExists(client: ViewProps["client"], name: string): boolean {
   useEffect(() => {
     client.databases({ level: "stale" }).then(
       (found) => setNames(new Set(found.map((database) => database.name))),
-      // Ignoring the error is safe: the upload fails rather than replace an existing database.
+      // Ignoring the error is safe, because the upload then fails instead of replacing an existing database.
       () => {},
     );
   }, [client]);

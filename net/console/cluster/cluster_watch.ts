@@ -19,7 +19,7 @@ export interface Sample {
 }
 
 export interface Watched {
-  /** `refused` means that the token was rejected, and `lost` that no node responds. */
+  /** `refused` means that the token was rejected. `lost` means that no node responds. */
   readonly connection: "connecting" | "connected" | "refused" | "lost";
   /** The error with which the token was rejected. */
   readonly refusal: WalraftError | undefined;
@@ -79,7 +79,7 @@ export class ClusterWatch {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Rewrites the URL to point to a reachable node if this browser cannot reach the node that it names. */
+  /** If this browser cannot reach the node in `url`, returns the same URL on a reachable node. */
   detour(url: string): string {
     const { picture, servedBy } = this.#current;
     const { origin, protocol, host } = new URL(url);
@@ -141,7 +141,8 @@ export class ClusterWatch {
       return info;
     }
     if (before === undefined) return "hidden";
-    // Followers consult the leader before responding, so a live follower can be blocked by a dead leader.
+    // A follower contacts the leader before reporting its status, so a dead leader can delay a live
+    // follower's response. Keep the follower's previous status in that case.
     if (isAlive) return before;
     return isWalraftError(response, "network_error") ? "gone" : "late";
   }
@@ -183,15 +184,16 @@ function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look):
 }
 
 /**
- * Finds problems to report. An unreachable node may only be restarting, so it counts only once the leader
- * reports it.
+ * Finds problems to report. A node that this page cannot reach may just be restarting, so it counts as a
+ * problem only after the leader also reports it as unreachable.
  */
 function troubleOf(
   { info, members }: ClusterPicture,
   replies: ReadonlyMap<number, Reply>,
   origin: string,
 ): Trouble[] {
-  // An address that only other nodes can reach is not a problem.
+  // Use only actual responses. A node that the other nodes can reach is not a problem, even if this browser
+  // cannot reach it.
   const responses = new Map(
     [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
   );

@@ -1,4 +1,7 @@
-/** Computes the shapes in a node's lane, a chart of its state and the log entries that it received over time. */
+/**
+ * Computes the shapes in a node's lane. A lane charts the node's state and the log entries that it received
+ * over time.
+ */
 import type { Sample } from "./cluster_watch.ts";
 
 export interface LaneSize {

@@ -39,7 +39,10 @@ export interface ClusterPicture {
   /** The status reported by the most up-to-date node. */
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
-  /** The node that the others report as leader, if this page gets no response from it. It may still be working. */
+  /**
+   * The ID of the reported leader, if this page gets no response from that node. The leader may still be
+   * working.
+   */
   readonly unreachableLeaderId: number | undefined;
   readonly members: readonly MemberPicture[];
   readonly voters: number;
@@ -86,8 +89,8 @@ export function toPicture(
 }
 
 /**
- * Picks the response with the highest term among those that name a leader. The leader's own wins a tie,
- * because it tracks replication.
+ * Picks the response with the highest term among those that name a leader. In a tie, the leader's response
+ * wins, because only the leader tracks replication progress.
  */
 function newestOf(responses: readonly ClusterInfo[]): ClusterInfo | undefined {
   const rank = ({ leaderId, nodeId, term }: ClusterInfo): number =>

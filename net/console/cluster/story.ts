@@ -48,7 +48,7 @@ export function extendStory(
   const id = now.leaderId ?? now.unreachableLeaderId;
   const { term } = now.info;
   const leader = id !== undefined && term > (story.leader?.term ?? -1) ? { id, term } : story.leader;
-  // A leader that is unreachable when it is first reported is announced once it responds.
+  // If a new leader is unreachable, do not record it yet, so that it is announced once it responds.
   const known = now.leaderId === undefined ? story.leader ?? leader : leader;
   if (before === undefined) return { ...story, leader: known, downSince };
   const lines = [...story.lines];
@@ -130,10 +130,9 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
 };
 
 /**
- * Reports an election only if the term has increased. A node that is leader of the same term before and after a gap was leader
- * throughout.
- *
- * @returns when this page stopped seeing a leader
+ * Reports an election only if the term has increased. If the same node leads in the same term before and
+ * after a gap in the responses, it never lost leadership.
+ * @returns the time when this page stopped seeing a leader
  */
 function describeLeader(
   { leader, leaderlessSince: since }: Story,

@@ -16,7 +16,10 @@ export interface Mismatch {
 /** `other` is a type that implies no format, such as UUID, ANY, or no type at all. */
 type ColumnKind = "integer" | "number" | "boolean" | "json" | "date" | "time" | "blob" | "other";
 
-/** The first match wins. Affinity is too coarse: POINT has integer affinity, and DATE, JSON and BOOLEAN share one. */
+/**
+ * Maps declared types to column kinds, using the first match. SQLite's affinity is too coarse for this
+ * purpose: POINT has integer affinity, and DATE, JSON and BOOLEAN all have numeric affinity.
+ */
 const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
   [/bool/i, "boolean"],
   [/json/i, "json"],
@@ -74,7 +77,7 @@ export function findMismatch(
     case "blob":
       return unless(false, "a blob", "Use pairs of hexadecimal digits, as in x'00ff'.");
     default:
-      // Codes such as 007 or 12e4 are converted to numbers.
+      // SQLite would convert codes such as 007 or 12e4 to numbers.
       return unless(
         number === undefined || numberText(number) === text.trim(),
         "stored exactly as typed",
@@ -126,7 +129,7 @@ const TIME = String.raw`([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)? ?(Z|[+-](0\d|
 const TIME_ONLY = new RegExp(`^${TIME}$`);
 const DATE = new RegExp(String.raw`^(\d{4}-\d\d-\d\d)([ T]${TIME})?$`);
 
-/** Accepts the formats of SQLite's date functions, for days that exist. */
+/** Whether the text is a valid calendar date in a format that SQLite's date functions accept. */
 function isDate(text: string): boolean {
   const day = DATE.exec(text)?.[1];
   return day !== undefined && new Date(`${day}T00:00Z`).toJSON()?.startsWith(day) === true;

@@ -72,7 +72,10 @@ export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
   );
 }
 
-/** Holds the text of each field. `found` has all current warnings, and `warnings` has the ones that are shown. */
+/**
+ * Holds the text of each field. `found` contains all current warnings, and `warnings` contains only the
+ * displayed ones.
+ */
 function useFields(table: Table) {
   const [typed, setTyped] = useState<ReadonlyMap<string, string>>(new Map());
   const [warnings, setWarnings] = useState<ReadonlyMap<string, InputWarning>>(new Map());

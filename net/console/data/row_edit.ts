@@ -13,7 +13,10 @@ export interface Row {
   readonly key: readonly SqlValue[];
   /** The values in column order. */
   readonly cells: readonly Cell[];
-  /** The stored bytes of lossy text in hexadecimal, by quoted column name. */
+  /**
+   * The stored bytes, in hexadecimal, of text values that did not decode losslessly. Keyed by quoted column
+   * name.
+   */
   readonly storedHex: ReadonlyMap<string, string>;
 }
 
@@ -22,7 +25,10 @@ export function isLossyText(cell: Cell | undefined): boolean {
   return typeof cell === "string" && cell.includes("\ufffd");
 }
 
-/** The result columns that `toRow` reads: the key, all columns, and the bytes of a key that may contain text. */
+/**
+ * Returns the result columns that `toRow` reads: the key, all table columns and, for a table without a rowid,
+ * the key's bytes in hexadecimal.
+ */
 export function rowColumns(table: Table): string[] {
   const key = rowKeyOf(table) ?? [];
   const keyBytes = table.hasRowid ? [] : key.map((column) => `hex(${column})`);
@@ -45,7 +51,7 @@ export interface CellUpdate {
 export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
   const same = asSeen(table, row);
   const name = quoteName(column);
-  // Lossy text never equals the stored value, so only its size and beginning are compared.
+  // Text that did not decode losslessly never equals the stored value, so compare only its size and prefix.
   const whole = before === undefined || isLossyText(before) ? [] : [toParameter(before)];
   const isWhole = whole.length === 0 ? "" : ` AND ${name} IS ?`;
   return {

@@ -36,8 +36,9 @@ export interface PageRequest {
 }
 
 /**
- * Returns statements to run in order until they have produced `limit` rows. Rows that tie with the anchor,
- * rows after it and NULLs are read separately, so that each statement scans a single index range.
+ * Returns statements to run in order until they have produced `limit` rows. Separate statements read the rows
+ * that tie with the anchor, the rows after it and the rows with a NULL sort value, so that each statement
+ * scans a single index range.
  */
 export function pageStatements(request: PageRequest): SqlStatement[] {
   const { order, anchor } = request;
@@ -86,7 +87,8 @@ function toStatement(
   const sorted = ` ORDER BY ${orderBy.map((column) => column + sort).join(", ")}`;
   const params = all.flatMap(({ params }) => params);
   if (orderBy === order.key) return { sql: `${select}${where}${sorted} LIMIT ${limit}`, params };
-  // Without an index, SQLite must sort every row, and sorting only the keys is several times faster.
+  // Sort only the keys in a subquery, then fetch the rows. Without an index, this is several times faster
+  // than sorting whole rows.
   const key = order.key.join(", ");
   const keys = `SELECT ${key} FROM ${table}${where}${sorted} LIMIT ${limit}`;
   // The unary "+" prevents SQLite from scanning a whole index to order the outer query.

@@ -1,4 +1,7 @@
-/** Runs a query. All table reads go through this function, so tests need neither a client nor a browser. */
+/**
+ * Reads schemas, rows and row counts. All queries go through a `ReadRows` function, so tests need neither a
+ * client nor a browser.
+ */
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
 import { cutColumn, fromCutColumn } from "./cut_columns.ts";
@@ -238,7 +241,7 @@ export interface RowCount {
   readonly precision: "exact" | "about" | "least";
 }
 
-/** Counting filtered rows requires reading them, so it stops at this limit. */
+/** Counting filtered rows requires reading them, so the count stops at this limit. */
 const FITTING_MAX = 100_000;
 /** An unfiltered count is much faster, so it is exact up to this limit and estimated above it. */
 const COUNTED_MAX = 2_000_000;

@@ -21,8 +21,9 @@ export function holdsText({ type }: Pick<TableColumn, "type">, { isStrict, befor
 }
 
 /**
- * Most columns convert text themselves, so they receive it unchanged. A column without affinity stores what it receives, so text
- * that looks like a number or a blob is converted here, unless it replaces text.
+ * Converts typed text to the value to store. Most columns receive the text unchanged, because SQLite converts
+ * it. SQLite does not convert values in a column without affinity, so this function converts text that looks
+ * like a number or a blob, unless the previous value was text.
  */
 export function fromTypedText(
   text: string,
@@ -46,7 +47,10 @@ export function fromTypedText(
 /** Limits how much of the input a warning quotes. */
 const QUOTED_MAX = 40;
 
-/** Returns what the user must confirm before the text is stored; undefined if it can be stored as typed. */
+/**
+ * Returns a warning that the user must confirm before the text is stored, or undefined if it can be stored as
+ * typed.
+ */
 export function checkTypedText(
   text: string,
   column: Pick<TableColumn, "name" | "type">,

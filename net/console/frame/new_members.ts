@@ -3,12 +3,15 @@
  * never allowed.
  */
 const KEY = "walraft-blocked";
-/** A page younger than this was probably opened during cluster bootstrap and has no state worth keeping. */
+/**
+ * A page loaded less than this long ago was probably opened during cluster bootstrap and has no state worth
+ * keeping.
+ */
 const YOUNG_MS = 60_000;
 
 /**
  * Reloads the page when a new node joins, because the Content Security Policy allows only the nodes that
- * existed at load time. A new, idle page reloads immediately. Otherwise the reload waits for the next
+ * existed at load time. A recently loaded, idle page reloads immediately. Any other page reloads on the next
  * navigation.
  */
 export function followNewMembers(): void {

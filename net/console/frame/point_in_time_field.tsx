@@ -125,7 +125,7 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
 }
 
 interface ChoicesProps {
-  /** The start of the available history. Earlier shortcuts are hidden. */
+  /** The start of the available history. Shortcuts to earlier times are hidden. */
   readonly oldest: Date | undefined;
   readonly onChoose: (input: string) => void;
 }

@@ -22,7 +22,7 @@ export interface CellText {
   readonly kind: "null" | "number" | "text" | "blob";
 }
 
-/** A reason not to store typed text without asking. */
+/** A warning that the user must see before typed text is stored. */
 export interface InputWarning {
   readonly text: string;
   /** False if the database would reject the value. */

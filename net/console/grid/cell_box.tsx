@@ -11,7 +11,10 @@ import { hexDump } from "./hex_dump.ts";
 import { imageType } from "./image_type.ts";
 import "./cell_box.css";
 
-/** Text from the field, which the column interprets, or an exact value from a button or a file. */
+/**
+ * Either typed text, which is converted according to the column's type, or an exact value from a button or a
+ * file.
+ */
 export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
 
 export interface CellBoxProps {

@@ -26,8 +26,8 @@ export interface DryRunResult {
 }
 
 /**
- * Sends one request, after confirmation if it drops something or changes every row of a table. The node's guard detects a missing
- * WHERE clause, so a harmless write takes a single request.
+ * Sends a request, first asking for confirmation if it drops something or changes every row of a table. The
+ * node's `guard` option detects a missing WHERE clause, so a harmless write needs only one round trip.
  */
 export async function sendConfirmed<Result extends DryRunResult>(
   statements: readonly ScriptStatement[],
@@ -40,7 +40,8 @@ export async function sendConfirmed<Result extends DryRunResult>(
       return await send({ guard: true });
     } catch (error) {
       if (!isWalraftError(error, "statement_refused")) throw error;
-      // If the guard was not the cause, the dry run fails with the same error.
+      // Assume that the guard rejected the statement. If the cause was something else, the dry run below
+      // fails with the same error.
       const index = error.details.statement_index ?? 0;
       destructive = statements.slice(index, index + 1);
     }
@@ -57,7 +58,7 @@ export async function sendConfirmed<Result extends DryRunResult>(
   return await send({});
 }
 
-/** Detects DROP and ALTER TABLE … DROP, which the guard allows. */
+/** Detects DROP and ALTER TABLE … DROP, which the node's `guard` option does not reject. */
 export function isDrop({ keyword, text }: ScriptStatement): boolean {
   if (keyword !== "ALTER") return keyword === "DROP";
   return someToken(text, (token, kind) => kind === "word" && /^drop$/i.test(token));

@@ -62,7 +62,8 @@ export function editorExtensions({ onChange, onRun }: EditorCalls): Extension {
       ...completionKeymap,
       ...historyKeymap,
       ...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"),
-      // Without an open completion, Tab leaves the editor, so keyboard users are not trapped.
+      // If no completion list is open, Tab moves the focus out of the editor, so keyboard users are not
+      // trapped.
       { key: "Tab", run: acceptCompletion },
     ]),
     EditorView.updateListener.of((update) => {

@@ -1,4 +1,4 @@
-/** Runs the statements of a script one by one, and BEGIN … COMMIT as one batch, as `walraft shell` does. */
+/** Runs a script's statements one by one, as `walraft shell` does. A BEGIN … COMMIT block runs as one batch. */
 import type { AsOf, Database, SqlRowArray, SqlStatement, StatementResult } from "../../client/mod.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { LastWrite } from "../../client/last_write.ts";
@@ -108,7 +108,8 @@ async function runAlone(
       const result = await database.query(capped, [], options);
       return toOutcome(statement, { ...result, changes: 0 }, result.timeMs);
     } catch (error) {
-      // After a SQL error, run the unwrapped statement so that the error offset matches the user's text.
+      // After a SQL error, rerun the statement without the row limit wrapper, so that the error offset
+      // matches the user's text.
       if (!isWalraftError(error, "sql_error")) throw toScriptError(error, statement);
     }
   }

@@ -26,7 +26,8 @@ export function ChangeList(
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
   const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, moment);
-  // During a pass the list only grows at its end, so entries do not move under the pointer.
+  // While summaries are being computed, stop at the first pending entry. The list then grows only at its end,
+  // so entries do not move under the pointer.
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
   const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
     .filter((entry) => !isIdle(entry, summaries) || isSelected(entry));

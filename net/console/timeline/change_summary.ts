@@ -6,14 +6,20 @@ import { toAsOf } from "./selected_time.ts";
 /** A comparison reads both sides in full, so larger databases are compared only on request. */
 export const AUTOMATIC_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Parts such as `task −6`. Empty if neither rows nor the schema changed, as after an idle timer run. Null if the comparison failed. */
+/**
+ * A list of descriptions such as `task −6`. It is empty if neither rows nor the schema changed, as when a
+ * timer had nothing to do. It is null if the comparison failed.
+ */
 export type Summary = readonly string[] | null;
 
 export interface TimelineEntry {
   readonly change: PastChange;
   /** Undefined for the oldest entry, which cannot be compared. */
   readonly before: PastChange | undefined;
-  /** Identifies both states, because the history merges entries as they age. */
+  /**
+   * A key that covers the states both before and after the change, because the history merges entries as they
+   * age.
+   */
   readonly key: string;
 }
 
@@ -64,14 +70,17 @@ export function isPending({ key, before }: TimelineEntry, summaries: Summaries):
   return before !== undefined && !summaries.has(key);
 }
 
-/** The newest change worth showing. Undefined if no change can be shown, so that the view opens on the present. */
+/**
+ * Returns the newest change worth showing. Returns undefined if there is none, in which case the view opens
+ * on the present.
+ */
 export function openingChange(
   entries: readonly TimelineEntry[],
   summaries: Summaries,
 ): PastChange | undefined {
   const entry = entries.find((each) => !isIdle(each, summaries));
   if (entry?.before === undefined) return undefined;
-  // After a run of idle entries, one without a summary is probably idle too.
+  // If all newer entries changed nothing and this entry has no summary, it probably changed nothing either.
   return entry === entries[0] || Array.isArray(summaries.get(entry.key)) ? entry.change : undefined;
 }
 
@@ -103,7 +112,7 @@ export async function* summarizeEntries(
   let [found, failures] = [0, 0];
   for (const { key, before, change } of entries.filter((each) => isPending(each, known)).slice(0, requests)) {
     const sides = { fromAsOf: toAsOf(before as PastChange), asOf: toAsOf(change) };
-    // The entry keeps its size as a label, and selecting it shows the error.
+    // If the comparison fails, the entry is labeled with its size, and selecting it shows the error.
     const summary = await compare(sides).then(summarize, () => null);
     if (signal.aborted) return;
     yield [key, summary];

@@ -19,13 +19,16 @@ interface PointInTimePanelProps
   /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;
   readonly before: PastChange | undefined;
-  /** True until the view has found the change to open on. */
+  /** True until the view has chosen which change to select initially. */
   readonly isSearching: boolean;
   /** Called after a rollback or restore has replaced the database. */
   readonly onReplaced: () => void;
 }
 
-/** `before` and `after` return to the state on that side of the selected change. `kept` undoes the last rollback. */
+/**
+ * The open dialog. `before` and `after` return to the state before or after the selected change. `kept`
+ * undoes the last rollback.
+ */
 type Open = "branch" | "before" | "after" | "kept";
 
 const formatChangeTime = ({ time }: PointInTime): string =>
@@ -96,7 +99,7 @@ interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "in
   readonly moment: PointInTime;
   /** The state to return to: `moment` itself, or the state before it. */
   readonly target: PointInTime;
-  /** Undefined if the present state cannot be kept, which requires a restore instead of a rollback. */
+  /** Undefined if the current state cannot be kept. In that case, a restore is needed instead of a rollback. */
   readonly keepAs: string | undefined;
   readonly onRolledBack: (keptAs: string) => void;
   readonly onClose: () => void;

@@ -37,7 +37,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   const entries = useMemo(() => toEntries(changes), [history.value]);
   const progress = useSummaries(database, entries, seen?.bytes);
   const { rest } = usePlace();
-  // A dropped database has no current state, so open on its last change.
+  // A dropped database has no current state, so select its last change initially.
   const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
   const moment = fromRest(rest, opening);
   const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));

@@ -89,7 +89,7 @@ export function readWrite(reader: TupleReader): WriteRequest {
   const idempotencyKey = reader.text("the idempotency key");
   const statements: CallStatement[] = [];
   const count = reader.count(STATEMENT_BYTES_MIN, "the number of statements");
-  // Count omitted SQL toward the limit, because a follower forwards the full text of every statement.
+  // Omitted SQL also counts toward the limit, because a follower forwards the full text of every statement.
   let bytes = reader.remaining;
   for (let index = 0; index < count; index++) {
     const previousSql = statements.at(-1)?.sql;
@@ -191,7 +191,7 @@ export function writeError(writer: TupleWriter, { error, retry, mayHaveCommitted
   writer.u32(mayHaveCommitted ? 1 : 0);
   writer.text(error.code);
   writer.text(error.message.replaceAll("\0", "\ufffd"));
-  // JSON escapes NUL characters, so the details need no replacement.
+  // Unlike the message, the details cannot contain a NUL character, because JSON escapes it.
   writer.text(JSON.stringify(error.details));
 }
 

@@ -23,9 +23,9 @@ import { TupleWriter } from "./tuple/tuple_writer.ts";
 const RESPONSE = { format: "dqlite_call", rowShape: "arrays" } as const;
 
 /**
- * Handles calls. Like HTTP requests, they work on any node and leave no state on the connection. They run
- * outside any transaction that dqlite requests opened on the same connection, so a write waits if that
- * transaction holds the write lock.
+ * Handles calls. Like HTTP requests, calls work on any node and leave no state on the connection. They run
+ * outside any transaction that standard dqlite requests opened on the same connection, so a write call waits
+ * if that transaction holds the write lock.
  */
 export class CallRequests {
   readonly #node: Sql;

@@ -57,9 +57,9 @@ export class ClusterRequests {
   }
 
   /**
-   * Succeeds without changes if the node is already a member, and fails otherwise. A walraft node joins on
-   * its own, with an assigned ID and the role that it was started with. Add cannot do this because it does
-   * not carry the node's Raft address.
+   * Succeeds without changes if the node is already a member, and fails otherwise. An Add request cannot add
+   * a node, because it does not carry the node's Raft address. Instead, a walraft node joins on its own, with
+   * an assigned ID and the role that it was started with.
    */
   async add({ nodeId, address }: AddRequest): Promise<Result> {
     const { members } = await this.#requireLeader();

@@ -1,6 +1,6 @@
 /**
- * Maps errors to dqlite failure codes. On some codes, go-dqlite discards its connection, finds the leader and
- * lets `database/sql` retry the statement without the application's knowledge. Those codes may be sent only
+ * Maps errors to dqlite failure codes. When go-dqlite receives certain codes, it discards its connection,
+ * finds the leader and lets `database/sql` silently retry the statement. The server may send those codes only
  * if nothing was written.
  */
 import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
@@ -165,8 +165,8 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
 }
 
 /**
- * Returns SQLite's code unless go-dqlite would retry on it. In that case, returns the primary code or
- * `fallback`.
+ * Returns SQLite's code, unless that code would make go-dqlite retry. In that case, returns the primary
+ * result code or `fallback`.
  */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;

@@ -20,7 +20,10 @@ export const ROWS_PART_BYTES = 64 * 1024;
 
 const UTF8 = new TextDecoder();
 
-/** A placeholder for results without columns, on which go-dqlite would loop forever. */
+/**
+ * A placeholder column for results that have no columns, because go-dqlite would loop forever on such a
+ * result.
+ */
 export const UNNAMED_COLUMN: readonly ResultColumn[] = [{ name: "", declaredType: undefined }];
 
 /** The data shared by all result parts of a statement, cached for the statement's lifetime. */

@@ -40,7 +40,7 @@ Deno.test("DqliteResultWriter encodes results without rows and without columns",
   deepEqual(encodeRows(plainColumns(["i", "s"]), []).map((part) => part.toHex()), [
     "0400000007000000020000000000000069000000000000007300000000000000ffffffffffffffff",
   ]);
-  // Without a column go-dqlite would read the end as a row.
+  // If the result had no columns, go-dqlite would read the end marker as a row.
   deepEqual(encodeRows(plainColumns([]), []).map(decodePart), [
     { kind: "rows", columns: [""], rows: [], isLast: true },
   ]);

@@ -165,8 +165,8 @@ export class SqlRequests {
   }
 
   /**
-   * Checks leadership before anything else, as dqlite does. An open transaction skips the check because it
-   * detects a lost leader itself.
+   * Returns the session after checking that this node is the leader, which dqlite also checks first. The
+   * check is skipped inside a transaction, because the transaction itself detects a loss of leadership.
    */
   #sessionOf(databaseId: Unsigned): Session {
     if (this.#session?.isAutocommit !== false) this.#requireLeader();
@@ -191,8 +191,8 @@ function rowsOf(fields: EncodedFields | undefined): Result {
 }
 
 /**
- * Replaces a retryable code, because retrying the whole SQL text would rerun statements that already
- * committed.
+ * Replaces an error code that clients would retry with one that they do not. Retrying the whole SQL text
+ * would rerun statements that already committed.
  */
 function notRetryable(error: unknown): unknown {
   const { code, message } = failureOf(error);

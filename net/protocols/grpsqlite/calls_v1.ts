@@ -27,13 +27,13 @@ interface PointInTime {
 }
 
 /**
- * A client process. The v1 VFS tracks one lease, one read timestamp and one cached page 1, however many files
- * are open.
+ * A client process. The v1 VFS tracks only one lease, one read timestamp and one cached copy of page 1,
+ * regardless of how many files are open.
  */
 class Process extends Client {
   /**
-   * The index of the last read per database, used for size requests, which carry no index. Unset between open
-   * and the first read.
+   * The log index of the last read from each database. Size requests use it because they carry no index of
+   * their own. A database has no entry between being opened and its first read.
    */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
   /** The index used for a size request that preceded any read, as happens in the first transaction after open. */
@@ -121,8 +121,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     const begun = sized?.database === database ? sized.index : undefined;
     const view = await process.view(database, leaseId, timeMillis || begun);
     const data = await view.read(offset, length);
-    // SQLite reads the header when it opens a file. Do not pin this version: the first transaction starts
-    // later and must see current data.
+    // SQLite reads the header when it opens a file. Do not pin later reads to this version, because the first
+    // transaction starts later and must see current data.
     if (offset === 0 && length === HEADER_BYTES) {
       process.lastRead.delete(database);
       return { data };
@@ -158,8 +158,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   /**
-   * Accepts only temporary files. After a failed batch, SQLite writes the pages individually and would treat
-   * success as a commit.
+   * Accepts writes only to temporary files. After a failed batch, SQLite writes the database pages one by
+   * one, and if those writes succeeded it would consider the transaction committed.
    */
   async Write({ offset, data, ...file }: RequestV1<"Write">, caller: Caller) {
     if (kindOf(file) !== "temporary") throw notInBatch();

@@ -46,7 +46,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
         leaseTtlMillis: LIMITS.pagesHoldMs,
       };
     } catch (error) {
-      // The client never receives this session ID, so it cannot close the session.
+      // After a failure, the client never receives the session ID and cannot close the session, so discard it
+      // here.
       this.clients.forget(session);
       throw error;
     }
@@ -67,8 +68,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     checkRange(offset, length, READ_AHEAD_BYTES_MAX);
     const client = await this.clients.find(file.session, caller);
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
-    // SQLite reads the header when it opens a file. Do not pin this version: the first transaction starts
-    // later and must see current data.
+    // SQLite reads the header when it opens a file. Do not pin later reads to this version, because the first
+    // transaction starts later and must see current data.
     const isOpening = offset === 0 && length === HEADER_BYTES;
     const response = { version: isOpening ? version : versionOf(index) };
     return await isChecksumOf(checksum, data)
@@ -93,8 +94,9 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   /**
-   * Checks that the writes change nothing, as when SQLite restores pages during a rollback. Otherwise the
-   * transaction is based on stale data: the client timed out on an earlier commit that later succeeded.
+   * Checks that the writes change nothing, as when SQLite restores pages during a rollback. Writes that do
+   * change something are based on stale data, because the client timed out on an earlier commit that later
+   * succeeded.
    */
   async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
@@ -118,7 +120,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     length: number,
   ): Promise<{ readonly data: Uint8Array; readonly index: LogIndex }> {
     const view = await client.view(databaseOf(database), lease, at);
-    // A short read signals the end of the file. The client would cache zero padding as real pages.
+    // Signal the end of the file with a short read instead of zero padding, which the client would cache as
+    // real pages.
     const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
     const { index } = view;
     if (lease !== "") showCounter(client.requireMount(lease).counterAt(index), data, offset);

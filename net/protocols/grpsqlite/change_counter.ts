@@ -1,7 +1,7 @@
 /**
  * Offset of the change counter on page 1 (https://sqlite.org/fileformat2.html#file_change_counter). Every
- * write transaction increments the value that it read, which reveals whether it started from the latest
- * state.
+ * write transaction increments the value that it read, so the new value shows whether the transaction started
+ * from the latest state.
  */
 const COUNTER_OFFSET = 24;
 /**

@@ -51,7 +51,10 @@ export class ClientTable<C extends Client> {
     return client;
   }
 
-  /** When the table is full, a token with many sessions loses its least recently used one, so that other clients keep theirs. */
+  /**
+   * If the table is full and `token` owns at least half of the sessions, evicts that token's least recently
+   * used session, so that other clients keep their sessions.
+   */
   #limitShare(token: string): void {
     const all = this.#clients.values();
     if (all.length < LIMITS.pagesClientsMax) return;

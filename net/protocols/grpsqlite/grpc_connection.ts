@@ -160,7 +160,8 @@ export class GrpcConnection implements ServedConnection {
       case "call": {
         if (event.streamId > this.#lastStreamId) return;
         const served = this.#serve(event);
-        // Wait for each rejection to be sent, so that they cannot accumulate if the client is not reading.
+        // Above the call limit, wait until each rejection is sent, so that rejections cannot accumulate if
+        // the client is not reading.
         return this.#servedCount > CALLS_MAX ? await served : undefined;
       }
       case "ping":

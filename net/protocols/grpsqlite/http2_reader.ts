@@ -44,8 +44,8 @@ const PREFACE = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const PREFIX_BYTES = 5;
 const BODY_BYTES_MAX = LIMITS.requestBodyBytesMax + PREFIX_BYTES;
 /**
- * Maximum number of partially received calls. The advertised limit is lower, but a client may not have
- * received it yet.
+ * Maximum number of partially received calls. The server advertises a lower limit, but a client may send
+ * calls before it receives that setting.
  */
 const CALLS_MAX = 256;
 /** Guards against CONTINUATION floods. The largest allowed header block fits in three full frames. */

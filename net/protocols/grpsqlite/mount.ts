@@ -12,9 +12,9 @@ import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse 
 const COMMITS_MAX = 3;
 
 /**
- * A database that one client has mounted for writing. A leader change ends the page writer, so the mount
- * opens another on the new leader. If another client wrote in the meantime, the mount is lost, because its
- * client's cached pages are stale.
+ * A database that one client has mounted for writing. A leader change closes the page writer, so the mount
+ * opens a new writer on the new leader. If another client wrote in the meantime, the mount is lost, because
+ * the mounting client's cached pages are stale.
  */
 export class Mount {
   readonly lease: string;
@@ -74,8 +74,8 @@ export class Mount {
   }
 
   /**
-   * Returns the change counter to show on page 1. An outdated index gets 0, so that a commit based on it is
-   * rejected.
+   * Returns the change counter to report on page 1. Returns 0 for an outdated index, so that a commit based
+   * on that index is rejected.
    */
   counterAt(index: LogIndex): number {
     return index === this.#index ? this.#counter : 0;

@@ -32,7 +32,7 @@ const RESPONSE = {
 const EMPTY = decodeMessage(REQUEST, new Uint8Array(0));
 const NOTHING = decodeMessage(RESPONSE, new Uint8Array(0));
 
-/** `commit` returns once the leader has logged the pages, and `settle` once a majority has them. */
+/** `commit` returns once the leader has logged the pages. `settle` returns once a majority has them. */
 export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
 export type WriterRequest = MessageOf<typeof REQUEST>;
 /** One or more whole pages to write to the database file. */
@@ -91,7 +91,7 @@ export class PageWriters {
       throw new NodeError("not_found", "The database is no longer mounted; mount it again");
     }
     const { writer } = mount;
-    // If the writer has closed, this throws the reason.
+    // If the writer has closed, `renew` throws the error that closed it.
     await writer.renew(LIMITS.pagesHoldMs);
     if (kind === "renew") return {};
     const pages = writes.flatMap((write) => pagesOf(write, writer.pageSize));

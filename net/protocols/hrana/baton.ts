@@ -15,7 +15,7 @@ const MAC_CHARACTERS = 22;
 
 /**
  * Signs batons with a per-process key and binds them to an owner. A client cannot forge a baton for another
- * client's stream or use one found in a log file.
+ * client's stream, or use another client's baton that it found in a log file.
  */
 export class BatonSigner {
   readonly #key: Uint8Array;

@@ -36,8 +36,8 @@ import type { HranaMessage, HranaService } from "./service.ts";
 const PATH =
   /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
 /**
- * The paths that result when a database URL lacks its trailing slash. They do not collide with API routes for
- * a database named `v2`.
+ * Matches the paths that a client requests when its database URL lacks the trailing slash. These paths do not
+ * collide with the API routes of a database named `v2`.
  */
 const PATH_WITHOUT_SLASH = /^\/v1\/databases\/(?:v[23]|v3-protobuf)\/(?:pipeline|cursor)$/;
 /** The base URL, which accepts WebSocket upgrades and `POST` requests with statements in plain JSON. */
@@ -139,7 +139,10 @@ const PROTOBUF_REQUESTS: Readonly<Record<string, (bytes: Uint8Array) => unknown>
 };
 const PROTOBUF = "application/x-protobuf";
 
-/** Requires the protobuf content type. Like JSON, it forces a CORS preflight for requests from web pages. */
+/**
+ * Requires the protobuf content type. Like the JSON content type, it forces a CORS preflight for requests
+ * from web pages.
+ */
 function readProtobuf(
   request: HttpRequest,
   space: BodySpace,

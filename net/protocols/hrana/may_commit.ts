@@ -12,8 +12,8 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
     for (const { sql, sql_id: id } of textsOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
-      // The SQL was stored earlier, on the node that holds the stream. It may write, but it cannot end an
-      // open transaction.
+      // Unknown SQL was stored earlier on the node that holds the stream. Assume that it writes. That can
+      // commit only outside a transaction, because the stored SQL cannot end the open one.
       if (text === undefined && !isInside) return true;
       for (const { kind, keyword } of statementsOf(text ?? "")) {
         if (kind === "commit") return true;

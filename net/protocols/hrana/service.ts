@@ -41,9 +41,10 @@ const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, remove
 const UTF8 = new TextEncoder();
 
 /**
- * Serves libSQL clients. A stream stays on the node where it started while it only reads. Any other request
- * is forwarded whole to the leader, which avoids a round trip per statement, and the stream then stays there.
- * A client can continue on any node, which forwards its requests to the node that holds the stream.
+ * Serves libSQL clients. As long as a stream only reads, it stays on the node where it started. Any other
+ * request is forwarded to the leader as a whole, which avoids a round trip per statement, and the stream then
+ * stays on the leader. A client can send its next request to any node, which forwards it to the node that
+ * holds the stream.
  */
 export class HranaService {
   readonly #node: Cluster & Sql;
@@ -119,8 +120,8 @@ export class HranaService {
   }
 
   /**
-   * Whether to run the message in a new stream on the leader. An existing local stream moves only if it has
-   * no state, and is then closed.
+   * Whether to run the message in a new stream on the leader. An existing local stream is replaced only if it
+   * has no state, in which case it is closed.
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     return this.#needsLeader(requestsOf(message)) &&
@@ -145,8 +146,8 @@ export class HranaService {
   }
 
   /**
-   * Closes a forwarded stream after its client disconnects, which the node that holds the stream cannot
-   * detect.
+   * Closes a forwarded stream after its client disconnects, because the node that holds the stream cannot
+   * detect the disconnect.
    */
   async #closeForwarded(message: HranaMessage, response: Uint8Array): Promise<void> {
     const baton = batonOf(response);

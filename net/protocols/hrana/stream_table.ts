@@ -31,14 +31,14 @@ export class StreamTable {
     this.#member = member;
     this.#clock = clock;
     this.#signer = new BatonSigner(random.bytes(KEY_BYTES));
-    // Start at a random ID as a second defense against batons issued before a restart matching another
-    // client's stream.
+    // Start at a random ID, so that a baton issued before a restart is unlikely to match another client's
+    // stream. This is a second line of defense after the baton's signature.
     this.#lastId = Math.floor(random.next() * 2 ** 40);
   }
 
   /**
-   * Must be called before a new stream runs anything. Each client must leave as many slots free as it holds,
-   * so a single client gets at most half of them and cannot lock out others.
+   * Must be called before a new stream runs anything. A client must leave at least as many slots free as it
+   * holds, so one client gets at most half of the slots and cannot lock out other clients.
    * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {

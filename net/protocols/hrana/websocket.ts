@@ -106,7 +106,7 @@ function keepAlive(socket: WebSocket): () => void {
   let isAlive = true;
   socket.on("pong", () => (isAlive = true));
   const timer = setInterval(() => {
-    // A paused socket would not read the pong.
+    // Skip the check while the socket is paused, because it could not read the pong.
     if (socket.isPaused) return;
     if (!isAlive) return socket.terminate();
     isAlive = false;

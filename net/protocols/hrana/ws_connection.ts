@@ -160,7 +160,7 @@ export class HranaConnection {
 
   async #respond(request: Request): Promise<Json> {
     await this.#client;
-    // Cleanup has already run, so anything that the request opened now would leak.
+    // After a disconnect, cleanup has already run, so anything that this request opened would leak.
     if (this.#gone.signal.aborted) {
       throw new NodeError("cancelled", "Cannot run the request: the client disconnected");
     }

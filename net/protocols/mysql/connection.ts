@@ -45,11 +45,12 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
 }
 
 const BEFORE_GREETING = -1;
-/** Without a password, some clients send this byte as the token and others send an empty token. */
+/** The single-byte token that some clients send when they have no password. Other clients send an empty token. */
 const NO_PASSWORD = 0;
 /**
- * MariaDB's client library sends this name when it could not load the authentication plugin, which happens when its threads connect
- * concurrently. It then expects a plugin switch and responds to it, even if the server requires no password.
+ * MariaDB's client library sends this plugin name when it could not load the authentication plugin, which
+ * happens when several threads connect concurrently. The client then expects a plugin switch request and
+ * responds to it, even if the server requires no password.
  */
 const PLUGIN_NOT_LOADED = "dummy_fallback_auth";
 

@@ -34,9 +34,9 @@ export const ValueType = {
 export type ValueType = (typeof ValueType)[keyof typeof ValueType];
 
 /**
- * A decoded value. `integer` and `unixTime` decode to a number if safe and to a bigint otherwise, `float` to
- * a number, `text` and `iso8601` to a string, and `blob` to a view of the input. Only the type code
- * distinguishes a whole-number float from an integer.
+ * A decoded value. `integer` and `unixTime` decode to a number, or to a bigint outside the safe integer
+ * range. `float` decodes to a number, `text` and `iso8601` to a string, and `blob` to a view of the input.
+ * Only the type code distinguishes a whole-number float from an integer.
  */
 export type WireValue = null | number | bigint | string | boolean | Uint8Array;
 

@@ -35,7 +35,7 @@ export class TupleWriter {
     return this.#length;
   }
 
-  /** Bytes that the buffer holds without growing. */
+  /** The number of bytes that the buffer can hold without growing. */
   get capacity(): number {
     return this.#bytes.byteLength;
   }
@@ -116,7 +116,8 @@ export class TupleWriter {
 
   /**
    * Writes a string that is already UTF-8, without validating it.
-   * @returns false, having written nothing, if it contains a NUL; the caller can send it as a blob instead
+   * @returns false if the string contains a NUL. Nothing is written in that case, and the caller can send a
+   * blob instead.
    */
   textBytes(utf8: Uint8Array): boolean {
     if (utf8.indexOf(0) !== -1) return false;

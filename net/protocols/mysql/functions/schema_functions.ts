@@ -1,4 +1,4 @@
-/** Functions that extract details from a CREATE TABLE statement that SQLite's pragmas do not report. */
+/** Functions that parse a CREATE TABLE statement to extract details that SQLite's pragmas do not report. */
 import {
   type DefinitionToken,
   definitionTokens,

@@ -172,7 +172,7 @@ function soundex(text: string): string {
   let last = SOUNDS[result];
   for (const letter of letters.slice(1)) {
     const code = SOUNDS[letter];
-    // H and W do not separate equal codes. In MySQL, vowels do not either.
+    // In Soundex, equal codes separated only by H or W are merged. MySQL also merges them across vowels.
     if (code === undefined) continue;
     if (code !== last) result += code;
     last = code;

@@ -8,7 +8,7 @@ export interface Packet {
 }
 
 const NOTHING = new Uint8Array(0);
-/** The most memory allocated for a packet before its bytes arrive, however large its announced length is. */
+/** The maximum memory allocated for a packet before its bytes arrive, regardless of its announced length. */
 const UNSENT_BYTES_MAX = 64 * 1024;
 
 /** Parses an arbitrarily chunked byte stream into payloads, reassembling any that span multiple packets. */

@@ -83,7 +83,10 @@ export class PacketWriter extends OutputBuffer {
     this.counted(UTF8.encode(text));
   }
 
-  /** Writes a string without a length. It ends with the packet or with a NUL that the caller adds. */
+  /**
+   * Writes a string without a length prefix. The string extends to the end of the packet or to a NUL that the
+   * caller adds.
+   */
   plain(text: string): void {
     this.append(UTF8.encode(text));
   }

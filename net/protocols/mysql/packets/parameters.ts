@@ -107,8 +107,8 @@ function readTime(reader: PayloadReader): string {
 }
 
 /**
- * Formats fractional seconds as clients do in literals, so that both forms compare equal. Whole milliseconds
- * get three digits.
+ * Formats fractional seconds the way clients write them in literals, so that a parameter equals the
+ * corresponding literal. Whole milliseconds get three digits.
  */
 function fraction(microseconds: number): string {
   return microseconds === 0 ? "" : `.${String(microseconds).padStart(6, "0").replace(/000$/, "")}`;

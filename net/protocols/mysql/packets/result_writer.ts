@@ -39,8 +39,8 @@ function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | u
 
 /**
  * Encodes a result as packets: columns, EOF, rows, EOF. Column types depend on the values, so the columns are
- * written once all rows are known. The packets assume a single statement outside a transaction; the
- * connection patches the sequence numbers and status otherwise.
+ * written once all rows are known. The sequence numbers and status assume a single statement outside a
+ * transaction. In other cases, the connection patches them.
  */
 export class MysqlResultWriter implements ResultWriter {
   readonly #isPrepared: boolean;
@@ -171,7 +171,10 @@ export class MysqlResultWriter implements ResultWriter {
   }
 }
 
-/** Hides SQLite's internal tables, which are the source of the `information_schema` tables. */
+/**
+ * Whether to report a column's source table. SQLite's internal tables, on which `information_schema` is
+ * built, are hidden.
+ */
 function isShown(origin: ColumnOrigin | undefined): boolean {
   return origin !== undefined && !/^(?:pragma|sqlite)_/.test(origin.table);
 }

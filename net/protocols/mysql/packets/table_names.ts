@@ -114,7 +114,8 @@ class Aliases {
     const same = aliases.length === 1
       ? aliases
       : aliases.filter((each) => each.table === table.toLowerCase());
-    // One `*` never repeats a column, so a repeated column belongs to the next alias.
+    // A `*` lists each column of a table once, so a column that appears again belongs to the table's next
+    // alias.
     const found = same.find((each) => this.#seen.get(each)?.has(own) !== true) ?? same[0];
     if (found === undefined) return table;
     this.#seen.set(found, (this.#seen.get(found) ?? new Set()).add(own));

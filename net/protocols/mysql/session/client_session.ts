@@ -417,8 +417,8 @@ export class ClientSession implements ServerFacts {
   }
 
   /**
-   * Runs a statement in the database that it names. In any database but the current one, it runs outside the
-   * client's transaction.
+   * Runs a statement in the database that it names. If that is not the current database, the statement runs
+   * outside the client's transaction.
    */
   async #runIn(
     statement: ClientStatement,
@@ -468,8 +468,8 @@ export class ClientSession implements ServerFacts {
   }
 
   /**
-   * Rejects writes to a system schema, where new tables would be invisible, unless a real database has that
-   * name.
+   * Rejects writes to a system schema, because new tables there would be invisible. The write is allowed if a
+   * real database has the same name.
    */
   async #requireDatabase(database: string): Promise<void> {
     if (await this.#deps.node.changeIndex(database) > 0) return;
@@ -500,7 +500,7 @@ export class ClientSession implements ServerFacts {
     return result;
   }
 
-  /** Cancels an autocommit write, which the cancel signal does not reach. */
+  /** Cancels an autocommit write. Such writes do not respond to the cancel signal. */
   async cancelWrite(): Promise<void> {
     await this.#writing?.cancelWrite();
   }

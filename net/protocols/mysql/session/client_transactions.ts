@@ -91,8 +91,8 @@ export class ClientTransactions {
   }
 
   /**
-   * Switches databases. A transaction that has only read restarts in the new database. One that has written
-   * prevents the switch, because its writes would be lost.
+   * Switches databases. An open transaction that has not written restarts in the new database. If the
+   * transaction has written, the switch is rejected, because its writes would be lost.
    */
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
@@ -150,7 +150,7 @@ export class ClientTransactions {
         if (/^'?(?:utf8(?:mb[34])?|ascii|binary|default)\b/i.test(value)) return;
         throw new MysqlFailure(1115, "42000", `Unknown character set: ${value}: use utf8mb4`);
       case "sql_mode":
-        // These modes change how string literals are delimited.
+        // Reject these modes, because they change how string literals are delimited.
         if (!/\b(?:ANSI|ANSI_QUOTES|NO_BACKSLASH_ESCAPES)\b/i.test(value)) break;
         throw new MysqlFailure(1231, "42000", `Variable 'sql_mode' can't be set to the value of '${value}'`);
       case "transaction":

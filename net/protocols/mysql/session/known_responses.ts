@@ -21,7 +21,7 @@ const KEY_LENGTH_MAX = 1_000;
 
 /**
  * Caches the result columns of prepared queries. Applications prepare the same queries repeatedly, and
- * describing one costs as much as running a query.
+ * determining a query's columns costs as much as running a query.
  */
 export class KnownResponses {
   /** Keyed by database and SQL text. */

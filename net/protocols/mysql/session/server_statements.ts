@@ -15,8 +15,8 @@ const DATABASE_STATEMENT =
  */
 export async function changeDatabases(node: Databases, text: string): Promise<boolean> {
   if (!await changeAtLeader(node, text)) return false;
-  // Database listings use local state, so wait for this node to catch up in case it is a follower. The change
-  // is committed even if this fails.
+  // Database listings use local state, which may lag on a follower, so wait for this node to catch up. Ignore
+  // errors, because the change is already committed.
   await node.listDatabases("linearizable", { limit: 1 }).catch(() => {});
   return true;
 }

@@ -56,7 +56,8 @@ export async function withinWait<Response>(
 async function endWait({ node, database, activityId, timeMs }: WriterWait): Promise<Milliseconds> {
   try {
     const { activities } = await node.activity(database);
-    // Queries that a write runs before it waits have a different id or none.
+    // A write may run preliminary queries before it waits. They do not match here, because they have a
+    // different id or none.
     const waiting = activities.find(({ id, state }) => id === activityId && state === "waits_for_writer");
     if (waiting === undefined) return POLL_MS;
     if (waiting.stateMs + SLACK_MS < timeMs) return timeMs - waiting.stateMs;

@@ -8,7 +8,10 @@ export interface Update {
 
 const AFTER_SET = new Set(["WHERE", "RETURNING", "FROM"]);
 const STRING = /^'(?:[^']|'')*'$/;
-/** Longer literals become parameters so that they are sent only once. */
+/**
+ * Literals longer than this become parameters, so that they are sent only once even though the rewrite
+ * repeats them.
+ */
 const LITERAL_LENGTH_MAX = 64;
 
 /**

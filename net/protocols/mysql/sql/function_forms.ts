@@ -7,7 +7,10 @@ import { MYSQL_FUNCTIONS, PREFIX } from "../functions/mysql_functions.ts";
 import { unsupported } from "../failure.ts";
 import { asOperand } from "./top_level.ts";
 
-/** The function's parameter count is the required number of arguments. A count of zero allows any number. */
+/**
+ * Translates a call's arguments to a SQLite expression. The call must have as many arguments as this function
+ * declares parameters. If it declares none, any number is allowed.
+ */
 export type Rewrite = (...values: readonly string[]) => string;
 
 /** Returns a call to one of walraft's MySQL functions. */

@@ -76,7 +76,10 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["YEAR", part("%Y")],
 ]);
 
-/** No build of SQLite accepts more arguments, and several times as many would overflow the stack. */
+/**
+ * The maximum argument count in any SQLite build. The limit also prevents a stack overflow, which would occur
+ * at several times this count.
+ */
 const ARGUMENTS_MAX = 32_767;
 
 /** @param name a key of `FUNCTIONS` */
@@ -126,8 +129,8 @@ function convert(...[value = "", binary]: readonly string[]): string {
 }
 
 /**
- * MySQL's FORMAT adds thousands separators to a number. SQLite's is `printf`, recognized by a string as its
- * first argument.
+ * MySQL's FORMAT adds thousands separators to a number, whereas SQLite's FORMAT is `printf`. A call whose
+ * first argument is a string is treated as SQLite's.
  */
 function format(...values: readonly string[]): string {
   if (values[0]?.trim().startsWith("'")) return `format(${values.join()})`;
@@ -169,8 +172,8 @@ function inDays(interval: string): string {
 }
 
 /**
- * Adds or subtracts an interval. A date shifted by whole days stays a date, because date and datetime strings
- * do not compare equal at midnight.
+ * Adds or subtracts an interval. A date shifted by whole days stays a date, because a date string does not
+ * equal the datetime string for midnight on that day.
  */
 function moved(dateTime: string, interval: string, direction: 1 | -1): string {
   const start = positionOf("INTERVAL", interval);
@@ -233,7 +236,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   "%T": "%H:%M:%S",
 };
 
-/** Uses `strftime` where possible. It lacks day names, month names and unpadded numbers. */
+/** Uses `strftime` unless the format needs day names, month names or unpadded numbers, which `strftime` lacks. */
 function dateTimeFormat(name: string, dateTime: string, format: string): string {
   const isKnown = /^\s*'(?:[^']|'')*'\s*$/.test(format) &&
     (format.match(/%./g) ?? []).every((letter) => Object.hasOwn(FORMATS, letter));

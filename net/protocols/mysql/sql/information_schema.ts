@@ -110,7 +110,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     TABLE_NAME: "of_table",
     COLUMN_NAME: "name",
     ORDINAL_POSITION: "position",
-    // SQLite reports a default as SQL text, whereas MySQL reports the value of a constant.
+    // SQLite reports a default as SQL text. If the default is a constant, MySQL reports its value instead.
     COLUMN_DEFAULT:
       `CASE WHEN upper(default_text) = 'NULL' THEN NULL WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size WHEN default_text LIKE '''%''' AND NOT is_computed THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''') ELSE default_text END`,
     IS_NULLABLE: "iif(is_filled OR is_rowid, 'NO', 'YES')",

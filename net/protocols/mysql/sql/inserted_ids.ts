@@ -19,13 +19,16 @@ export interface WrittenRow {
 }
 
 /**
- * In longer statements, only the first row is inspected. These are usually dumps, in which either all rows
- * have ids or none do.
+ * In a statement longer than this, only the first row is inspected. Such statements usually come from dumps,
+ * in which either all rows have ids or none do.
  */
 const TEXT_LENGTH_MAX = 10_000;
 const IS_GENERATED = /^(?:|NULL|DEFAULT|nullif\(0, 0 \* \?\d+\))$/i;
 
-/** Returns whether the server generates the id of each row. A single element applies to all rows. */
+/**
+ * Returns, for each row, whether the server generates its id. A result with a single element applies to all
+ * rows.
+ */
 export function leavesId(
   text: string,
   { columns, source, rest }: InsertHead,

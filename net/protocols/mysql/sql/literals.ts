@@ -22,7 +22,10 @@ export function toBinary(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
-/** Returns a string literal. SQLite would end a literal at a NUL, so such a string is cast from a blob. */
+/**
+ * Returns a string literal. A string that contains a NUL is written as a cast from a blob, because SQLite
+ * would end the literal at the NUL.
+ */
 export function quoted(value: string): string {
   if (value.includes("\0")) return `CAST(${blob(Buffer.from(value, "latin1"))} AS TEXT)`;
   return `'${value.replaceAll("'", "''")}'`;

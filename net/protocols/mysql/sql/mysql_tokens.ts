@@ -103,8 +103,8 @@ export class MysqlTokens {
   #isAhead = false;
   #position = 0;
   /**
-   * Whether the position is inside a comment such as `/*!50100`, whose contents that version and later ones
-   * execute.
+   * Whether the position is inside a version comment such as `/*!50100`. MySQL executes its contents if the
+   * server is at least that version.
    */
   #isInVersionComment = false;
 

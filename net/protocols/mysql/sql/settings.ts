@@ -54,7 +54,8 @@ export class Variables {
       throw new MysqlFailure(1193, "HY000", `Unknown system variable '${name}'`);
     }
     const initial = Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined;
-    // Expressions, such as one that appends to `sql_mode`, are also ignored.
+    // Ignore unsupported variables, oversized values and expressions, such as an expression that appends to
+    // `sql_mode`.
     if (initial === undefined || value.length > VALUE_LENGTH_MAX || value.startsWith("(")) return;
     if (value.toUpperCase() === "DEFAULT") this.#own.delete(name);
     else this.#own.set(name, typeof initial === "number" ? numberOf(value) ?? initial : value);

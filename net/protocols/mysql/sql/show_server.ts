@@ -25,7 +25,10 @@ const REPLICA = nothing(
 );
 const IN_DATABASE = "(?:\\s+(?:FROM|IN)\\s+(?<database>`(?:[^`]|``)+`|'(?:[^']|'')+'|[^\\s`'(),;.]+))?";
 
-/** The privileges that GRANT accepts, with MySQL's descriptions. Some tools fail if a context is missing. */
+/**
+ * The privileges that GRANT accepts, with MySQL's descriptions. Some tools fail if the Context column is
+ * missing.
+ */
 const PRIVILEGES: readonly (readonly [name: string, about: string, comment: string])[] = [
   ["Alter", "Tables", "To alter the table"],
   ["Create", "Databases,Tables,Indexes", "To create new databases and tables"],

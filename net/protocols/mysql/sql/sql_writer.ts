@@ -97,7 +97,10 @@ const ROWS = /^(?:|WITH|SELECT|INSERT|REPLACE|UPDATE|DELETE|CREATE)$/;
 const BEFORE_STRINGS = /^(?:N|DATE|TIME|TIMESTAMP)$/;
 const CHARACTER_SET = /^_(?:binary|utf8|utf8mb3|utf8mb4|latin1|ascii)$/i;
 const COLLATION = /^(?:utf8|utf8mb3|utf8mb4|latin1|ascii)_\w+$/i;
-/** Internal calls that stand for `->>`. A schema uses the operator instead, because clients see its text. */
+/**
+ * Matches the internal calls that stand for `->>`. Schema definitions use the operator, because clients see
+ * their text.
+ */
 const UNQUOTED = /^JSON_(?:TEXT|VALUE)_AT$/;
 const LOCKS: ReadonlySet<string> = new Set(
   "GET_LOCK RELEASE_LOCK IS_FREE_LOCK IS_USED_LOCK RELEASE_ALL_LOCKS".split(" "),
@@ -175,7 +178,7 @@ export class SqlWriter {
 
   /** Adds a SQLite statement to the translation. It takes the parameters written since the previous one. */
   add(text: string): void {
-    // Check the length first, so that an oversized string is never flattened.
+    // Check the length first, so that V8 never has to flatten an oversized concatenated string.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
     const own = this.prefix === "" || /^\s/.test(text) ? this.prefix + text : `${this.prefix} ${text}`;
     this.#written.push({ text: own.trim(), sources: this.#sources.all, into: this.into });
@@ -206,7 +209,7 @@ export class SqlWriter {
 
   /**
    * The database to run the statement in, or undefined for the client's current database. A statement can use
-   * only one, which SQLite calls `main`.
+   * only one database, which SQLite calls `main`.
    */
   get database(): string | undefined {
     const own = this.facts.database;
@@ -300,7 +303,7 @@ export class SqlWriter {
         return this.#blob(cursor, gap, Buffer.from(text, "hex"));
       case "number":
         this.hasLongNumbers ||= !isKept(text);
-        // Add a space after a parameter, or the digits would become part of its number.
+        // Add a space after a parameter such as `?1`, or these digits would extend the parameter number.
         return emit(cursor, cursor.last.startsWith("?") ? " " : gap, withoutZeros(text));
       case "parameter":
         return emit(cursor, gap, this.#sources.addValue(Number(text), token.dateTimeKind));
@@ -553,8 +556,8 @@ export class SqlWriter {
 }
 
 /**
- * Returns the error for a walraft function in a schema, which other clients and programs must be able to
- * evaluate.
+ * Returns the error for using a walraft-only function in a schema. Other clients and programs must be able to
+ * evaluate the schema.
  */
 function notInSchema(name: string): MysqlFailure {
   return unsupported(

@@ -78,8 +78,8 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   innodb_flush_log_at_trx_commit: 1,
   innodb_ft_min_token_size: 1,
   innodb_large_prefix: 1,
-  // This is shorter than `transactionIdleMsMax`, so that the waiter times out before the holder loses the
-  // write lock.
+  // This is shorter than `transactionIdleMsMax`, so that a waiting statement times out before an idle
+  // transaction loses its write lock.
   innodb_lock_wait_timeout: 5,
   innodb_page_size: 4_096,
   innodb_read_only: 0,

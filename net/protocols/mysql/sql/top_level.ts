@@ -49,7 +49,10 @@ export function positionOfAny(words: ReadonlySet<string>, text: string): number 
 /** Longer expressions are parenthesized without being examined, because each enclosing call would scan them again. */
 const EXAMINED_LENGTH_MAX = 1_000;
 
-/** An expression that is safe to place next to any operator: parenthesized, unless it is a single value or call. */
+/**
+ * Returns the expression in a form that is safe next to any operator. It is parenthesized unless it is a
+ * single value or call.
+ */
 export function asOperand(text: string): string {
   if (text.length > EXAMINED_LENGTH_MAX) return `(${text})`;
   const [first = "", second, ...rest] = chunksOf(text);

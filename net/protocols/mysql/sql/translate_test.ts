@@ -177,7 +177,8 @@ Deno.test("syntax that SQLite would interpret differently is rejected", () => {
     throws(() => new Script(text, FACTS).next(), { name: "MysqlFailure" });
   }
   strictEqual(toSqlite("SELECT ?1"), "SELECT ?1 1 AS `?1`");
-  // Every client would see the value of the client that created the object.
+  // These are rejected, because every client would see the USER() value of the client that created the
+  // object.
   for (const text of ["VIEW v AS SELECT USER()", "TABLE t (a TEXT DEFAULT (USER()))"]) {
     throws(() => toSqlite(`CREATE ${text}`), { number: 1235 });
   }

@@ -76,7 +76,7 @@ async function alterTable(
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
 }
 
-/** Checks that the referenced table exists, because SQLite would otherwise reject every later row. */
+/** Checks that the referenced table exists, because SQLite would otherwise reject every row inserted afterward. */
 async function requireReferencedTable(run: Run, constraint: string): Promise<void> {
   const tokens = definitionTokens(constraint);
   const at = tokens.findIndex(({ word }) => word === "REFERENCES");

@@ -26,7 +26,8 @@ export async function brokenReference(
   );
   if (keyword === "DELETE" || (keyword === "UPDATE" && own.length === 0)) {
     const others = references.filter(({ parent }) => isSame(parent));
-    // With several candidates, the failing key depends on the rows, and no name is better than a wrong one.
+    // If several foreign keys could have failed, the actual one depends on the rows. Omit the name rather
+    // than report a wrong one.
     const [only] = others.length === 1 ? others : [];
     return new MysqlFailure(1451, "23000", `Cannot delete or update a parent row: ${failed(database, only)}`);
   }

@@ -20,7 +20,7 @@ interface KnownDateTimes {
 /** Each node's cache of date and datetime columns, keyed by database and table name. */
 const DATE_TIMES = new WeakMap<Sql, Map<string, KnownDateTimes>>();
 
-/** Loads the table definitions that a statement's translation needs, and holds them until it finishes. */
+/** Loads the table definitions needed to translate a statement, and keeps them until the translation finishes. */
 export class KnownTables {
   readonly #node: Sql;
   readonly #dateTimes: Map<string, KnownDateTimes>;

@@ -196,7 +196,8 @@ export class RowWrites {
     const [first = false] = isGenerated;
     const isMixed = isGenerated.includes(!first);
     const isIgnored = IGNORES.test(text);
-    // Rows are tracked individually only for VALUES, because a query may produce any number of them.
+    // Rows are tracked individually only for INSERT … VALUES, because INSERT … SELECT may produce any number
+    // of rows.
     const isKnownByRow = columns[0]?.hasRowid === true && head.source === "VALUES" &&
       (isUpsert ||
         ((isMixed || (isIgnored && id !== undefined)) && positionOf("RETURNING", head.rest) < 0));

@@ -29,7 +29,10 @@ const COLUMNS = `SELECT x.name, x.type, x.pk = 1 AND l.wr = 0 AND upper(x.type) 
   FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x
   WHERE l.schema = 'main' AND l.type <> 'view' AND x.hidden = 0 ORDER BY x.cid`;
 
-/** @param level defaults to this node's local state, which can lack only very recent changes */
+/**
+ * @param level the read consistency level. The default reads this node's local state, which may miss very
+ * recent changes.
+ */
 export async function columnsOf(
   node: Sql,
   database: string,
@@ -161,8 +164,8 @@ const REFERRING = `SELECT f."table", s.name FROM sqlite_schema s JOIN pragma_for
   LIMIT 1`;
 
 /**
- * Rejects dropping or truncating a referenced table. SQLite would delete its rows first, and ON DELETE
- * CASCADE would delete the referencing rows.
+ * Rejects dropping or truncating a referenced table. SQLite would first delete the table's rows, and ON
+ * DELETE CASCADE would then delete the referencing rows too.
  * @throws MysqlFailure if another table references one of `tables`
  */
 export async function requireUnreferenced(

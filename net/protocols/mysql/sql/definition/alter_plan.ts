@@ -57,7 +57,7 @@ class Plan {
   #indexes: readonly IndexState[];
   /** The columns that have ON UPDATE CURRENT_TIMESTAMP. */
   #keepers: readonly string[];
-  /** The new foreign keys. MySQL creates an index for each one that lacks one. */
+  /** The new foreign keys. MySQL creates an index for every foreign key that has no index yet. */
   readonly #references: ConstraintText[] = [];
   /** The statements to run before and after the table is redefined. */
   readonly #before: PlannedStatement[] = [];
@@ -194,7 +194,10 @@ class Plan {
     this.#indexes = [...this.#indexes, { name: index, sql, isUnique, columns: names }];
   }
 
-  /** Drops an index that was created for a foreign key if the client adds one that covers the same columns. */
+  /**
+   * Drops an index that was created automatically for a foreign key, if the client adds an index that covers
+   * the same columns.
+   */
   #replaceOwnKeys(columns: readonly (string | undefined)[]): void {
     for (const { kind, name, columns: own } of this.#draft.constraints) {
       if (kind !== "FOREIGN" || name === undefined || !finds(columns, own)) continue;
@@ -289,8 +292,8 @@ class Plan {
   }
 
   /**
-   * Sets the next AUTO_INCREMENT value, if the table has such a column. SQLite stores the last value assigned
-   * and never reuses an existing id.
+   * Sets the next AUTO_INCREMENT value, if the table has an AUTO_INCREMENT column. SQLite stores the last
+   * assigned value instead of the next, and never reuses an existing id.
    */
   #countFrom(next: bigint): void {
     const { name } = this.#state;

@@ -144,8 +144,8 @@ export class TableDraft {
   }
 
   /**
-   * Whether the table generates ids. A plain INTEGER PRIMARY KEY, created by SQLite or an older walraft,
-   * reuses the ids of deleted rows, so this method also adds AUTOINCREMENT to it.
+   * Returns whether the table generates ids. If it has a plain INTEGER PRIMARY KEY (created by SQLite or an
+   * older walraft), also adds AUTOINCREMENT to that key, which would otherwise reuse the ids of deleted rows.
    */
   counts(): boolean {
     if (this.columns.some(isCounter)) return true;

@@ -81,7 +81,10 @@ export function inOrder(assignments: readonly Assignment[], tables: readonly Tok
 class Earlier {
   readonly #assigned = new Map<string, Assigned>();
   readonly #tables: ReadonlySet<string>;
-  /** The total number of substituted tokens. It is limited because each substitution can double the size. */
+  /**
+   * The total number of substituted tokens. It is limited because each substitution can double the size of an
+   * expression.
+   */
   #size = 0;
 
   constructor(tables: readonly Token[]) {

@@ -59,7 +59,8 @@ export function columnText(
       isUnique: false,
     };
   }
-  // SQLite generates values for an INTEGER key, but allows NULL in keys of other types.
+  // SQLite allows NULL in a primary key, so add NOT NULL. An INTEGER key does not need it, because SQLite
+  // generates a value instead.
   const isRowid = column.type?.tokens.length === 1 && column.type.name === "INTEGER" && key.length < 2;
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
@@ -69,8 +70,8 @@ export function columnText(
 }
 
 /**
- * Records the client's type as a constraint name when SQLite needs a different type. A client that reads back
- * a different type would recreate the column and lose its values.
+ * Records the client's type as a constraint name when SQLite needs a different type. Otherwise, a client that
+ * reads the schema back would see the wrong type and recreate the column, losing its values.
  */
 function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): string {
   const type = name === "SERIAL" ? "bigint" : name === "INTEGER" ? "int" : name.toLowerCase();
@@ -143,7 +144,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
       return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.group(size)})`];
     case "SET":
       return [`text${nameOfType(writer, type)} NULL`];
-    // With these type names, SQLite would convert a string of digits to a number.
+    // Use `blob`, because SQLite would convert a string of digits to a number under these type names.
     case "BINARY":
     case "VARBINARY":
       return [`blob${nameOfType(writer, type)} NULL`];
@@ -151,7 +152,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
   const own = tokens[0]!.word === "NATIONAL" ? tokens.slice(1) : tokens;
   const words = own.map((token) => token.kind === "group" ? writer.group(token) : token.text);
   if (size === undefined || further.length === 0) return [words.join(" ").replaceAll(" (", "(")];
-  // SQLite allows nothing after the size.
+  // SQLite allows no modifiers, such as UNSIGNED, after the size.
   const named = words.slice(0, own.indexOf(size)).join(" ");
   const signs = words.slice(own.indexOf(size) + 1).filter((word) => !/^ZEROFILL$/i.test(word));
   return [/INT$/.test(name) ? [named, ...signs].join(" ") : named + writer.group(size)];

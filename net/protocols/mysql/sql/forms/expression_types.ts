@@ -57,7 +57,8 @@ function typeOf(column: Tokens): string {
     return isFormatted ? "" : TYPES.get(name.word) ?? "";
   }
   const [first = []] = listOf(values.inner);
-  // For a plain column, only the values show whether it holds datetimes.
+  // If the argument is a plain column, its type is unknown. Assume datetime, which the actual values must
+  // then confirm.
   return first.some(({ kind }) => kind === "group") ? typeOf(first) : "datetime";
 }
 

@@ -95,7 +95,8 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return "";
     case "PROCEDURE":
       throw unsupported("SELECT … PROCEDURE");
-    // Row locks are unnecessary, because a transaction fails if data that it read changes before it writes.
+    // Row locks are unnecessary, because a transaction's write fails if the data that the transaction read
+    // has since changed.
     case "FOR":
     case "LOCK":
       return "";
@@ -137,7 +138,7 @@ function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string 
 export function withText(writer: SqlWriter, tokens: Tokens): string {
   const first = tokens[1]?.word === "RECURSIVE" ? 2 : 1;
   const queries = listOf(tokens.slice(first));
-  // Register all names first, because a query may refer to a later one.
+  // Register all names first, because a common table expression may refer to one that is defined later.
   for (const [name] of queries) {
     if (name !== undefined) writer.queries.add(plainName(name.text).toLowerCase());
   }

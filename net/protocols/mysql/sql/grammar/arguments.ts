@@ -28,7 +28,8 @@ const FORMS: ReadonlyMap<string, (inner: Tokens) => Call> = new Map<string, (inn
 ]);
 
 /**
- * Normalizes such a call to a function name and an argument list. Returns undefined for ordinary functions.
+ * Normalizes a call with keyword-separated arguments to a function name and an argument list. Returns
+ * undefined for ordinary functions.
  * @param name the uppercase function name
  */
 export function callOf(name: string, inner: Tokens): Call | undefined {
@@ -92,7 +93,8 @@ function trim(inner: Tokens): Call {
   const side = SIDES[what[0]?.word ?? ""];
   const removed = side === undefined ? what : what.slice(1);
   if (removed.length === 0) return { name: side ?? "TRIM", values: [text] };
-  // SQLite's trim() treats a longer string as a set of characters.
+  // Use SQLite's trim() only to remove a single character, because it treats a longer string as a set of
+  // characters.
   const isOne = removed.length === 1 && removed[0]!.kind === "string" && removed[0]!.text.length === 1;
   if (!isOne) return { name: "TRIM_TEXT", values: [[made("sqlite", `'${side ?? "TRIM"}'`)], removed, text] };
   return { name: side ?? "TRIM", values: [text, removed] };

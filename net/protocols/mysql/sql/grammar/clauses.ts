@@ -12,7 +12,10 @@ export interface Clause {
 
 export const NO_TOKENS: readonly Token[] = [];
 
-/** Keywords that begin a clause in a query or write. Some do so only if one of the listed words follows. */
+/**
+ * Keywords that begin a clause in a query or write. A keyword that maps to a list begins a clause only if one
+ * of the listed words follows it.
+ */
 const HEADS: ReadonlyMap<string, readonly string[] | undefined> = new Map([
   ...("SELECT FROM WHERE HAVING LIMIT UNION EXCEPT INTERSECT SET VALUES VALUE INTO RETURNING WINDOW DEFAULT " +
     "PROCEDURE").split(" ").map((word) => [word, undefined] as const),

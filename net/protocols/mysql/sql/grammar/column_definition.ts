@@ -149,8 +149,8 @@ export function columnOf(tokens: Tokens): ColumnDefinition {
 }
 
 /**
- * Rejects unknown words, because SQLite would accept any word as part of the type and treats any type
- * containing INT as an integer.
+ * Returns the end of the column type. Unknown words are rejected, because SQLite would accept any word as
+ * part of the type, and it treats any type that contains INT as an integer.
  */
 function endOfType(tokens: Tokens, name: Token): number {
   for (let at = 1;; at += 1) {

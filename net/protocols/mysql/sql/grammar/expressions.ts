@@ -28,7 +28,10 @@ const Level = {
   operand: 13,
 } as const;
 
-/** `==`, GLOB, MATCH, ISNULL, NOTNULL and arrows without a path are SQLite's syntax, which clients may also send. */
+/**
+ * The precedence of each operator. It includes SQLite-only syntax that clients may also send: `==`, GLOB,
+ * MATCH, ISNULL, NOTNULL and arrows without a path.
+ */
 const LEVELS: ReadonlyMap<string, number> = new Map(([
   [Level.or, "OR"],
   [Level.xor, "XOR"],
@@ -129,7 +132,7 @@ class ExpressionParser {
     return level === undefined ? undefined : { name, level, length: isDoubled ? 2 : 1 };
   }
 
-  /** Parses an operator and its right side. The left side is in the output, from `start`. */
+  /** Parses an operator and its right operand. The left operand is already in the output, beginning at `start`. */
   #operation({ name, level, length }: Operator, start: number, inputStart: number): void {
     if (name === "XOR") return this.#xor(start);
     if (name === "DIV") return this.#integerDivision(start);
@@ -154,7 +157,10 @@ class ExpressionParser {
     }
   }
 
-  /** SQLite has one level for all bitwise operators, and ranks comparisons differently than MySQL does. */
+  /**
+   * Parses a right operand. SQLite gives all bitwise operators the same precedence, and ranks comparisons
+   * differently than MySQL does.
+   */
   #rightSide(operatorLevel: number, levelMin: number): void {
     const start = this.#out.length;
     const level = this.#expression(levelMin);
@@ -176,7 +182,10 @@ class ExpressionParser {
     this.#rightSide(Level.comparison, Level.bitOr);
   }
 
-  /** `<=>` becomes IS, and SQLite's `2 IS TRUE` tests for truth instead of comparing with 1. */
+  /**
+   * Replaces a TRUE or FALSE operand with 1 or 0. `<=>` is translated to IS, and SQLite's `2 IS TRUE` would
+   * test for truth instead of comparing with 1.
+   */
   #booleanAsNumber(start: number): void {
     if (this.#out.length !== start + 1) return;
     let token = this.#out[start]!;
@@ -211,7 +220,7 @@ class ExpressionParser {
   /** `a - INTERVAL 1 DAY` is `DATE_SUB(a, INTERVAL 1 DAY)`. */
   #interval(start: number): void {
     const tokens = this.#tokens;
-    // The amount can be a call with the name of a unit: `INTERVAL QUARTER(a) QUARTER`.
+    // The amount can be a call to a function that is named like a unit, as in `INTERVAL QUARTER(a) QUARTER`.
     let unit = this.#at + 3;
     const isUnit = (): boolean => UNIT.test(tokens[unit]!.word) && tokens[unit + 1]?.kind !== "group";
     while (unit < tokens.length && !isUnit()) unit += 1;
@@ -276,7 +285,10 @@ class ExpressionParser {
     while (this.#word() === "COLLATE") this.#copy(2);
   }
 
-  /** Replaces two tokens: `->>` and its path, or JSON_UNQUOTE and its argument. */
+  /**
+   * Outputs the unquoted value at `path` in place of two input tokens: `->>` and its path, or JSON_UNQUOTE
+   * and its argument.
+   */
   #unquoted(document: Tokens, path: Tokens): void {
     this.#at += 2;
     const following = this.#tokens.slice(this.#at, this.#at + 2);
@@ -291,7 +303,7 @@ class ExpressionParser {
     this.#copy(1);
   }
 
-  /** Otherwise BINARY is a type or a column attribute. */
+  /** Whether BINARY is used as an operator here, rather than as a type or a column attribute. */
   #isBinaryOperator(): boolean {
     const before = this.#out.at(-1);
     const isValueExpected = !isOperandEnd(before) || KEYWORDS.has(before!.word);
@@ -303,7 +315,7 @@ class ExpressionParser {
     const pattern = this.#tokens[this.#at + 1]!;
     const isLiteral = pattern.kind === "string" && !/^(?:ESCAPE|COLLATE)$/.test(this.#word(2));
     if (before === "LIKE" && isLiteral) {
-      // SQLite's LIKE ignores case.
+      // Use GLOB for LIKE BINARY, because SQLite's LIKE ignores case.
       this.#out.splice(-1, 1, made("sqlite", "GLOB"), { ...pattern, text: globOf(pattern.text) });
       this.#at += 2;
       return;
@@ -312,7 +324,7 @@ class ExpressionParser {
     const start = this.#out.length;
     this.#expression(Level.operand);
     if (before === "REGEXP" || before === "RLIKE") {
-      // Functions receive no collation, but they compare bytes case-sensitively.
+      // A collation does not reach functions, but they compare byte strings case-sensitively.
       const value = this.#out.splice(start);
       for (const token of called("CAST", [...value, made("word", "AS"), made("word", "BINARY")])) {
         this.#out.push(token);

@@ -1,7 +1,7 @@
 /**
  * Translates JSON extraction. In MySQL, `a->'$.b'` yields the JSON value `"x"`, which still equals the string
- * `x`. SQLite has only strings, so the translation yields JSON for clients and JSON functions, and a plain
- * value in comparisons.
+ * `x`. SQLite has no JSON type, so the translation yields JSON text when the value goes to a client or a JSON
+ * function, and a plain value when it is compared.
  */
 import { listOf } from "./clauses.ts";
 import { primaryEnd } from "./operators.ts";

@@ -31,7 +31,10 @@ export interface ArchiveCost {
   /** CPU time per write, summed over all nodes and their executors. */
   readonly plainCpuMs: number;
   readonly archivingCpuMs: number;
-  /** Archive lag, sampled five times per second. This much data would be lost if all nodes failed. */
+  /**
+   * Archive lag, sampled five times per second. If all nodes failed, the writes from this period would be
+   * lost.
+   */
   readonly medianBehindSeconds: number;
   readonly longestBehindSeconds: number;
   readonly requestsPerSecond: number;
@@ -104,7 +107,7 @@ async function load(
     const writes = names.flatMap((name) => inTurn.map((leader) => insert(leader, name)));
     await Promise.all([...writes, sleep(STEP_MS)]);
     if (step % SAMPLE_STEPS > 0) continue;
-    // Scrape both clusters, so that both incur the cost.
+    // Fetch the metrics of both clusters, so that both pay the cost of serving them.
     const responses = await Promise.all(leaders.map((leader) => leader.request("GET", "/metrics")));
     behind.push(metricIn(responses.at(-1)?.body, "walraft_archive_behind_seconds") ?? NaN);
   }

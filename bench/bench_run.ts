@@ -38,8 +38,8 @@ export interface BenchRun {
   /** Time to append one page to a file and sync it. */
   readonly syncMs: number;
   /**
-   * Ratio between the native SQLite results from before and after the cluster's run, or null if it ran only
-   * once.
+   * Native SQLite is measured both before and after the cluster. This is the ratio between the two results,
+   * or null if it was measured only once.
    */
   readonly drift: number | null;
   readonly lifecycle: Lifecycle | null;

@@ -26,11 +26,11 @@ export interface ClusterBenchOptions {
   /** Selects the workloads to run. */
   readonly only?: (id: WorkloadId) => boolean;
   /**
-   * Defaults to the current version. Multiple versions alternate, and each result is the median of several
-   * rounds.
+   * Defaults to the current version. Multiple versions are measured alternately, and each result is the
+   * median of several rounds.
    */
   readonly versions?: readonly Version[];
-  /** Extra node options. `variant` labels them and is appended to the version's name. */
+  /** Extra node options. The results are labeled by appending `variant` to the version's name. */
   readonly flags?: readonly string[];
   readonly variant?: string;
 }
@@ -62,7 +62,7 @@ interface Running {
 
 /**
  * Runs each workload at each connection count on a new three-node cluster, with load from a separate process.
- * Each version has its own cluster, which is idle while another is measured.
+ * Each version has its own cluster, and only one cluster is under load at a time.
  */
 export async function measureCluster(
   options: ClusterBenchOptions,
@@ -143,7 +143,10 @@ export async function prepareTables(leader: NodeProcess, rows: number): Promise<
   return body.index;
 }
 
-/** Returns the step count at which the analytical query takes its target time on this machine when idle. */
+/**
+ * Returns the number of steps that makes the analytical query take its target time on this machine, without
+ * other load.
+ */
 async function calibrate(node: NodeProcess): Promise<number> {
   let fastestMs = Infinity;
   for (let round = 0; round < CALIBRATIONS; round++) {

@@ -75,8 +75,8 @@ interface Running {
 }
 
 /**
- * Measures each system whose program is on PATH. The systems alternate, so that background load affects them
- * equally, and each is idle while another is measured.
+ * Measures each system whose program is on PATH. The systems are measured alternately, so that background
+ * load affects them equally. Only one system is under load at a time.
  */
 export async function measureWire(
   systems: readonly WireSystem[],

@@ -26,7 +26,7 @@ export async function filesOfWrite(program?: string): Promise<string[]> {
       if (status !== 200) throw new Error(`Cannot insert: ${JSON.stringify(body)}`);
     }
   };
-  // Warm up, so that the statement runs inline and its session is open.
+  // Warm up, so that the statement runs on the main thread and its session is open.
   await insert();
   const files = await inspector.filesRun(INSERTS, insert);
   const { body } = await node.request("GET", "/v1/cluster");

@@ -1,8 +1,8 @@
 /**
  * An HTTP/1.1 load generator on raw sockets. Each connection sends a prepared request and waits for the full
- * response before sending the next. Because it shares CPUs with the server, it uses callbacks and one buffer
- * per connection instead of promises. That costs 14 µs per call, compared with 21 µs for `Deno.connect` and
- * far more for `fetch`.
+ * response before sending the next. Because the generator shares CPUs with the server, it avoids promises and
+ * uses callbacks and one buffer per connection. A call costs it 14 µs, compared with 21 µs for `Deno.connect`
+ * and far more for `fetch`.
  */
 import { connect, type Socket } from "node:net";
 
@@ -186,7 +186,10 @@ class LoadConnection {
   /** Number of response bytes still expected, or undefined until the headers are complete. */
   #missing: number | undefined;
 
-  /** @param onEnd receives the error, or undefined after a clean close; only its first call counts */
+  /**
+   * @param onEnd called with the error, or with undefined after a clean close. If it is called more than
+   * once, only the first call counts.
+   */
   constructor(
     { hostname, port }: LoadOptions,
     run: LoadRun,

@@ -99,7 +99,8 @@ export class Inspector {
     const message = { id, method, params };
     if (session === MAIN) this.#socket.send(JSON.stringify(message));
     else {
-      // The outer message's response only confirms forwarding, so it is ignored.
+      // The response to the outer message only confirms that the inner message was forwarded, so it is
+      // ignored.
       const wrapped = { sessionId: session, message: JSON.stringify(message) };
       this.#socket.send(
         JSON.stringify({ id: ++this.#lastId, method: "NodeWorker.sendMessageToWorker", params: wrapped }),

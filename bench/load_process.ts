@@ -58,8 +58,8 @@ async function run(load: Load, seed: number): Promise<LoadOutcome> {
 const SEED_STEP = 7_919;
 
 /**
- * Returns a connection's request generator. It cycles through the shapes by weight, from a seed-dependent
- * offset.
+ * Returns a connection's request generator. The generator cycles through the request shapes in proportion to
+ * their weights, starting at a position that depends on the seed.
  */
 function sender(shapes: readonly RequestShape[], seed: number): () => Uint8Array {
   const templates = shapes.map((shape) => new RequestTemplate(shape, seed));

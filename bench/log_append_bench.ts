@@ -146,9 +146,9 @@ async function syncedAppends(
 }
 
 /**
- * Measures whether zero-filling ahead of the log's end pays off, including the cost of the zeros. Two logs
- * alternate so that both see the same disk conditions. The mean exceeds the median because of a few slow
- * syncs, including those that write zeros.
+ * Measures whether it pays to write zeros ahead of the log's end, counting the time spent writing them. Two
+ * logs are measured alternately, so that both see the same disk conditions. The mean exceeds the median
+ * because of a few slow syncs, including those that write zeros.
  */
 async function fillAhead(root: string, bytes: number, syncs: number): Promise<LogBenchLine[]> {
   const kinds = [{ name: "none", fillAheadBytes: 0 }, { name: "1 MiB", fillAheadBytes: 1024 * 1024 }];

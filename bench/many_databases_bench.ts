@@ -67,8 +67,8 @@ export async function* benchManyDatabases(options: ManyBenchOptions): AsyncGener
 }
 
 /**
- * Runs a step and adds its duration, the peak memory of any node with its executors, and the longest event
- * loop delay since startup.
+ * Runs a step and adds three measurements to its result: the step's duration, the peak memory of any node
+ * (including its executors), and the longest event loop delay since startup.
  */
 async function watched(cluster: ProcessCluster, step: () => Promise<Figures>): Promise<Figures> {
   let mostBytes = 0;

@@ -24,10 +24,13 @@ export interface OverloadResult {
 const CONNECTIONS = 16;
 const COUNT =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) SELECT count(*) FROM n";
-/** About 2 ms and 20 ms of CPU time: too long for the main thread, and far below the limit for slow statements. */
+/**
+ * Row counts for queries that take about 2 ms and 20 ms of CPU time. Both queries are too slow for the main
+ * thread, but far below the threshold for slow statements.
+ */
 const ROWS = { usual: 5_000, larger: 50_000 };
 const LARGER_EVERY = 10;
-/** Executors live for seconds, so this interval misses none. */
+/** An executor runs for seconds, so sampling at this interval finds every executor. */
 const SAMPLE_MS = 100;
 /** Both limits keep a mistyped option from making the machine unusable. */
 const BUSY_MAX = 64;
@@ -52,7 +55,7 @@ export async function benchOverload(
     sql: "CREATE TABLE t (id INTEGER PRIMARY KEY)",
   });
   await using busy = await ServerProcesses.open("overload");
-  // Each process also exits when its time is up, in case this one is killed.
+  // Each busy process exits when its time is up, so that none keeps running if the benchmark is killed.
   const spin = `while ((SECONDS <= ${Math.ceil(seconds)})); do :; done`;
   for (let i = 0; i < busyCount; i++) {
     if (!busy.start("bash", ["-c", spin])) throw new Error("Cannot start busy processes: install bash");

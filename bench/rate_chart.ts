@@ -1,7 +1,10 @@
 import { type Bar, barChart, type BarPanel, type Series } from "./bar_chart.ts";
 import type { BenchLine } from "./bench_line.ts";
 
-/** The connection count to chart. Workloads that did not run with it use their closest count. */
+/**
+ * The connection count to chart. If a workload was not measured at this count, the closest measured count is
+ * used.
+ */
 const CONNECTIONS = 64;
 
 interface Group {

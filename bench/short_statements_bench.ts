@@ -10,7 +10,7 @@ const seeds = Number(Deno.args[0] ?? 200);
 const runs = await ShortRuns.open();
 let slowest: ShortRun | undefined;
 for (let seed = 1; seed <= seeds; seed++) {
-  // Take the best of three runs to exclude garbage collection pauses.
+  // Take the fastest of three runs, to exclude garbage collection pauses.
   const rounds = [await runs.run(seed), await runs.run(seed), await runs.run(seed)];
   for (const [i, run] of (rounds[0] as ShortRun[]).entries()) {
     const milliseconds = Math.min(...rounds.map((round) => (round[i] as ShortRun).milliseconds));

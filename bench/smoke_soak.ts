@@ -75,7 +75,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
   match(text, /^One write in ms: parse [0-9.]+, queue .* between members$/m);
   const { times } = profiles[0]!;
   ok(times !== undefined && times.logBytes > 100 && times.networkBytes > times.logBytes, text);
-  // The network stage can be zero, because followers may sync before the leader does.
+  // The time of the network stage can be zero, because followers may sync before the leader does.
   for (const [stage, ms] of Object.entries(times.stagesMs)) ok(stage === "network" ? ms >= 0 : ms > 0, text);
   for (const stage of ["parse", "log", "SQLite", "Raft"]) {
     match(text, new RegExp(`^\\| ${stage} `, "m"));
@@ -86,7 +86,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
 Deno.test("cluster_bench: dqlite's protocol and lease reads run without errors", async () => {
   const { lines } = await runBench({ ...SMOKE, only: /^walraft, (dqlite|leases)/ });
   const reads = lines.filter(({ system }) => system.endsWith("leases"));
-  // The three lease results are one over dqlite's protocol and two over HTTP (leader and follower).
+  // Three results use leases: one over dqlite's protocol, and two over HTTP (leader and follower).
   deepStrictEqual([lines.length, reads.length].map((count) => count / SMOKE.connections.length), [5, 3]);
   for (const line of lines) ok(line.operations > 0 && line.errors === 0, JSON.stringify(line));
 });

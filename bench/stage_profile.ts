@@ -1,7 +1,7 @@
 /**
- * Breaks down the time of a call, by default a write, in two runs. The first reads the leader's stage
- * counters. The second profiles all of the leader's threads and groups the samples by stage; it is separate
- * because profiling slows everything down. Disk sync time is measured on its own.
+ * Breaks down the time spent on a call (a write by default), using two runs. The first run reads the leader's
+ * stage counters. The second profiles all of the leader's threads and groups the samples by stage. The runs
+ * are separate because profiling slows everything down. Disk sync time is measured on its own.
  */
 import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS, prepareTables } from "./cluster_lines.ts";

@@ -1,6 +1,6 @@
 /**
- * One of the project's performance targets and how a run measured against it. Ratios compare results from the
- * same run.
+ * One of the project's performance targets, and a run's result for that target. Ratios compare results from
+ * the same run.
  */
 import type { BenchLine } from "./bench_line.ts";
 import type { Lifecycle } from "./lifecycle.ts";

@@ -69,7 +69,10 @@ export async function delaysOf(node: NodeProcess): Promise<Delays> {
   return { atMost: new Map(atMost), longestMs: Number(longest) * 1_000 };
 }
 
-/** Subtracts two histograms. `longestMs` is a lifetime maximum, so it may predate the interval. */
+/**
+ * Subtracts one histogram from another. `longestMs` is the maximum since startup, so that delay may have
+ * occurred before the measured interval.
+ */
 function since(before: Delays, after: Delays): Delays {
   const atMost = [...after.atMost].map(([bound, count]) =>
     [bound, count - (before.atMost.get(bound) ?? 0)] as const

@@ -16,7 +16,7 @@ export interface Version {
 const PRESENT = "walraft";
 const BEFORE = "walraft before";
 
-/** Each result is the round with the median rate out of this many. */
+/** The number of rounds per measurement. The round with the median rate is reported. */
 const ROUNDS = 3;
 
 /**
@@ -31,7 +31,7 @@ export function versionsOf(before: string | undefined): readonly Version[] {
 }
 
 /**
- * Measures the systems in turn for several rounds, and returns each one's median result with the errors of
+ * Measures the systems in turn for several rounds. Returns each system's median result, with its errors from
  * all rounds.
  */
 export async function inTurns<T>(

@@ -47,14 +47,14 @@ export interface Workload {
 }
 
 export interface WorkloadSizes {
-  /** Number of rows in the point read table, and initially in the indexed table. */
+  /** Number of rows in the point read table. The indexed table starts with the same number. */
   readonly rows: number;
   readonly rowsPerBatch: number;
   /** Number of rows per bulk load statement. */
   readonly rowsPerBulk: number;
-  /** Step count at which the analytical query takes 100 ms, or 0 before calibration. */
+  /** The number of steps that makes the analytical query take 100 ms, or 0 before calibration. */
   readonly analysisSteps: number;
-  /** The log index that reads at level `index` request. */
+  /** The log index to send with reads that use the `index` read level. */
   readonly index: number;
 }
 
@@ -82,8 +82,8 @@ export function fillPoint(rows: number): string[] {
 }
 
 /**
- * Returns the statements that fill the indexed table with keys distributed like those of the measured
- * inserts, so that the pages touched per insert do not depend on earlier measurements.
+ * Returns the statements that fill the indexed table. The keys have the same distribution as the measured
+ * inserts, so that the number of pages that an insert touches does not depend on earlier measurements.
  */
 export function fillIndexed(rows: number): string[] {
   const key = `1 + (i * 2654435761) % ${KEY_BELOW - 1}`;
@@ -218,7 +218,10 @@ function analysis(sizes: WorkloadSizes): Workload[] {
   ];
 }
 
-/** Scales a timed sample to the step count at which the analytical query takes ANALYSIS_MS. */
+/**
+ * Given that `steps` steps took `elapsedMs`, returns the number of steps that makes the analytical query take
+ * ANALYSIS_MS.
+ */
 export function analysisSteps(steps: number, elapsedMs: number): number {
   return Math.max(1, Math.round(steps * ANALYSIS_MS / Math.max(elapsedMs, 0.1)));
 }

@@ -6,7 +6,7 @@ export const WRITE_STAGES = ["parse", "queue", "sqlite", "log", "fsync", "networ
 
 export type WriteStage = typeof WRITE_STAGES[number];
 
-/** The mean cost of a write between two samples of the nodes' metrics. */
+/** The mean cost of the writes that ran between two samples of the nodes' metrics. */
 export interface WriteTimes {
   readonly writes: number;
   readonly stagesMs: Readonly<Record<WriteStage, number>>;
@@ -43,7 +43,7 @@ export function writeTimes(before: readonly string[], after: readonly string[]):
   };
 }
 
-/** Summarizes the stage times, their sum compared with the client's latency, and the byte counts. */
+/** Summarizes the time per stage and the byte counts, and compares the total time with the client's latency. */
 export function writeTimesText(
   { stagesMs, executorMs, logBytes, networkBytes }: WriteTimes,
   meanMs: number,

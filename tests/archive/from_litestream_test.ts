@@ -1,4 +1,7 @@
-/** Imports archives written by stock `litestream replicate` into a cluster, which then continues them. */
+/**
+ * Imports archives written by stock `litestream replicate` into a cluster, which then keeps writing to those
+ * archives.
+ */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { ProcessCluster } from "../cluster/process_cluster.ts";

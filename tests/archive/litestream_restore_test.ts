@@ -77,7 +77,7 @@ async function checkRestores(place: Place): Promise<void> {
     first.start();
     await cluster.ready();
   }
-  // Litestream cannot restore to a time after the last file, so archive one more.
+  // Litestream cannot restore to a time after the last archive file, so archive one more file.
   await archivedPointInTime(cluster, place.store);
   stop.abort();
   await writing;

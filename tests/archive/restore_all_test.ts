@@ -1,6 +1,6 @@
 /**
  * Tests disaster recovery with real processes: after all nodes are lost, one command restores everything to
- * new ones.
+ * new nodes.
  */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
@@ -26,7 +26,10 @@ import {
 } from "./restore_command.ts";
 
 const TOKEN = "the-token-of-the-admin-of-both-clusters";
-/** The code is long enough to be stored in the settings database, with only its hash in the user's database. */
+/**
+ * This module's code is long enough to be stored in the settings database. The user's database stores only
+ * the hash.
+ */
 const MODULE = {
   name: "shop",
   hash: "1",
@@ -88,7 +91,7 @@ Deno.test({
     await addItem(shop, "shop", "after");
     await archived(client, store);
     const after = new Date().toISOString();
-    // Litestream cannot restore to a time after the last file, so archive one more.
+    // Litestream cannot restore to a time after the last archive file, so archive one more file.
     await addItem(shop, "shop", "last");
     await archived(client, store);
     const replica =

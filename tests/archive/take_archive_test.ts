@@ -1,4 +1,4 @@
-/** Tests reclaiming an archive after a copy of the data directory has written to it. */
+/** Tests reclaiming an archive after a node started from a copied data directory has written to the archive. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";

@@ -3,7 +3,7 @@ import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 
 const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
-/** All that a machine has to have, see net/cli/README.md. There is no deno, node or npx among them. */
+/** The only programs that the executable requires (see net/cli/README.md). It does not need deno, node or npx. */
 const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
 
 /** A self-extracting executable, set up to run in an empty directory without Deno or Node. */
@@ -11,7 +11,7 @@ export interface BuiltExecutable {
   readonly path: string;
   /** The working directory, which is initially empty. */
   readonly workDirectory: string;
-  /** The complete environment of its processes. */
+  /** All environment variables of the processes that run the executable. */
   readonly env: Readonly<Record<string, string>>;
   /** Returns a command that runs the executable with piped output and no input. */
   command(args: readonly string[], more?: Readonly<Record<string, string>>): Deno.Command;

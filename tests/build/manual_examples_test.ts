@@ -4,7 +4,10 @@ import { buildPackage } from "../../net/cli/packaging/build_package.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { NewUser } from "./new_user.ts";
 
-/** The `sh` blocks of a page, in order. A `ts` block becomes a command that saves it under the name in its first line. */
+/**
+ * Returns a page's `sh` blocks, in order. Each `ts` block becomes a command that writes the block to the file
+ * named in its first line.
+ */
 async function commandsOf(path: string): Promise<string[]> {
   const page = await Deno.readTextFile(new URL(`../../${path}`, import.meta.url));
   return [...page.matchAll(/^```(sh|ts)\n(.*?)^```/gms)].map(([, language, text = ""]) =>
@@ -34,7 +37,8 @@ Deno.test(
       env,
     );
 
-    // The README's examples need the tutorial's cluster, which its last block stops.
+    // The README's examples need the tutorial's cluster, so they must run before the tutorial's last block
+    // stops it.
     const tutorial = await commandsOf("docs/getting-started.md");
     const readme = await commandsOf("README.md");
     ok(readme.length > 0, "the README has no examples");

@@ -7,8 +7,8 @@ const ROOT = new URL("../../", import.meta.url).pathname;
 /** Provides the system programs that npm, git and shells need. */
 const SYSTEM_PATH = "/usr/bin:/bin";
 /**
- * Variables to drop: the current user's directories and walraft settings. The rest may be needed to reach a
- * registry.
+ * Environment variables to remove: the current user's directories and walraft settings. The others are kept
+ * because npm may need them to reach a registry.
  */
 const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
 /** Only a hung process takes this long to start or exit. */

@@ -170,8 +170,8 @@ async function printedByPage(browser: string, directory: string, url: string): P
     return new Response();
   };
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, serve);
-  // The browser exits when its debugging pipe closes, which happens however the test ends. A signal would
-  // reach only Debian's wrapper script.
+  // The browser exits when its debugging pipe closes, and the pipe closes no matter how the test ends. A
+  // signal would not work, because it would reach only Debian's wrapper script.
   const child = new Deno.Command("sh", {
     args: [
       "-c",

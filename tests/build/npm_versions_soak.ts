@@ -1,4 +1,7 @@
-/** Runs the installation commands of `docs/getting-started.md` with each supported major version of npm. Each version builds 7 times. */
+/**
+ * Runs the installation commands in `docs/getting-started.md` with each supported major version of npm.
+ * walraft is built 7 times per npm version.
+ */
 import assert from "node:assert/strict";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 
@@ -46,7 +49,8 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
       if (args.includes(tarball)) args.push("--ignore-scripts", "--offline");
       await user.run("npm", args, args.includes(".") ? copy : project, env);
       const isGlobal = args.includes("--global");
-      // Import the client before running the command, because the first run could build it.
+      // Import the client first. Running the command could build the client, which would hide an incomplete
+      // installation.
       if (!isGlobal) {
         assert.equal(
           await user.run("node", ["--input-type=module", "-e", IMPORT], project, env),

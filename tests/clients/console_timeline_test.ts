@@ -43,7 +43,7 @@ Deno.test({
     await change(shop, `DELETE FROM "<b>item</b>" WHERE id > 2`);
     const endMs = Date.now() + 1_000;
     const page = await open(TOKEN);
-    /** A URL still identifies its state after the list has merged changes. */
+    /** The URL of a state. It keeps identifying that state after the list has merged changes. */
     let beforeDelete = "";
 
     await test.step("each change shows its rows, with markup escaped", async () => {

@@ -23,7 +23,7 @@ async function killEach(cluster: ProcessCluster, use: (killed: string) => Promis
 
 Deno.test({
   name: "clients behind HAProxy fail over when their node is killed",
-  // CI installs the program, so a missing one is a failure there.
+  // CI installs HAProxy, so in CI the test fails instead of being skipped if HAProxy is missing.
   ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
   fn: async () => {
     await using cluster = await MysqlCluster.of(3);

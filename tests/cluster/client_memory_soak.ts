@@ -11,9 +11,9 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const MIB = 1024 * 1024;
 const CLIENTS = 40;
-/** Produces a 50 MiB response that the client never reads, or 2 GB across all clients. */
+/** Produces a 50 MiB response that the client never reads. The responses for all clients add up to 2 GB. */
 const LONG_RESPONSE = `SELECT hex(zeroblob(${25 * MIB}))`;
-/** A value just below the request body limit, or 640 MB across all clients. */
+/** A value just below the request body limit. The values from all clients add up to 640 MB. */
 const LARGE = "x".repeat(LIMITS.requestBodyBytesMax - 1_000);
 /** Allows for the `ClientMemory` budgets, plus the two or three short-lived copies of some of those bytes. */
 const MEMORY_MIB_MAX = 1_500;
@@ -90,7 +90,7 @@ Deno.test("large requests and unread responses stay within the memory budgets on
     const client = await PacketClient.connect(ports.mysql);
     await client.logIn("anyone");
     await client.prepare("SELECT length(?)");
-    // The header addresses the first parameter of statement 1.
+    // The chunk's header selects the first parameter of statement 1.
     const chunk = new Uint8Array(10 * MIB);
     chunk[0] = 1;
     for (let count = 0; count < 5; count++) await client.send(commandOf(Command.sendLongData, chunk));

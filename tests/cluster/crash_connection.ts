@@ -191,7 +191,10 @@ export class CrashConnection {
     });
   }
 
-  /** Checks that a read at the last response's index, on any node, sees the rows acknowledged up to then. */
+  /**
+   * Checks that a read on any node, at the index of the last response, sees all rows that were acknowledged
+   * up to that index.
+   */
   async #readGroup(): Promise<void> {
     const { random } = this.#options;
     const group = this.#held.at(-1);

@@ -144,7 +144,10 @@ export class CrashFaults {
     this.#start(node);
   }
 
-  /** No write is acknowledged without a majority, so the starts are spaced by time instead of by writes. */
+  /**
+   * Separates the starts with delays. Waiting for writes would not work, because none is acknowledged without
+   * a majority.
+   */
   async #startInTurn(plan: RoundPlan, nodes: readonly NodeProcess[]): Promise<void> {
     const order = plan.choice % 5 < 2 ? nodes : [...nodes].reverse();
     for (const node of order) {
@@ -168,8 +171,8 @@ export class CrashFaults {
     const watches = others.map((node) => new DirectoryWatch(`${node.dataDirectory}/raft`, node));
     try {
       await this.#kill(first);
-      // Votes arrive within milliseconds. If the watch missed them, the election is over and acknowledged
-      // writes end the wait.
+      // Votes arrive within milliseconds, so the watchers may miss them. In that case the election is already
+      // over, and the wait ends once enough writes are acknowledged.
       const voted = Promise.race(watches.map((watch) => watch.changed));
       const voter = await this.#load.moreAcknowledged(SERVING_WRITES, voted) ?? others[0] as NodeProcess;
       await this.#kill(voter);

@@ -69,7 +69,7 @@ export class CrashLoad {
     for (const name of DATABASES) await client.database(name).batch(SCHEMA);
   }
 
-  /** Grows the log by about this many megabytes. Each database grows by only one megabyte. */
+  /** Grows the Raft log by about this many megabytes, but each database by only one megabyte. */
   async growLog(megabytes: number): Promise<void> {
     const client = connect(this.#urls);
     for (let i = 0; i < megabytes; i++) {

@@ -32,8 +32,8 @@ export interface DatabaseContent {
 }
 
 /**
- * Single increments with an idempotency key use `keyed`. Their outcome is always known, so its value must be
- * exact.
+ * The `keyed` counter is used by single increments that have an idempotency key. Their outcome is always
+ * known, so that counter's value must be exact.
  */
 export const COUNTERS = ["keyed", "plain", "batches"] as const;
 export type CounterName = typeof COUNTERS[number];

@@ -1,4 +1,4 @@
-/** `export` followed by `load`, against the SQLite build that a real node runs. */
+/** Tests `export` followed by `load`, with the SQLite build that a real node runs. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { connect, type Database, type SqlValue } from "../../net/client/mod.ts";
@@ -6,7 +6,7 @@ import { runCommand } from "../support/run_command.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 
 const SEED = 20_261_226;
-/** Each run is ten commands against a real node, which takes about half a second. */
+/** Each run sends ten commands to a real node and takes about half a second. */
 const RUNS = 12;
 
 const integer = fc.oneof(

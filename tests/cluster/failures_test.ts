@@ -202,8 +202,8 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     const writers = new Writers(cluster, 6);
     await writers.acknowledgedReaches(100);
     const leader = await cluster.leader();
-    // The leader can still connect to the others, but not the reverse. A one-way partition is the harder
-    // case.
+    // The leader can still connect to the other nodes, but they cannot connect to it. This is harder to
+    // handle than a two-way partition.
     proxies[cluster.nodes.indexOf(leader)]!.cut();
     await eventually("the other nodes elect a new leader", async () => {
       for (const node of cluster.nodes) {
@@ -216,8 +216,8 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     const read = await leader.query("SELECT count(*) FROM t", { timeout_ms: 1_000 });
     strictEqual(read.status, 503, JSON.stringify(read.body));
     for (const proxy of proxies) proxy.heal();
-    // /readyz is not enough: for a few seconds the old leader's data is fresh enough to pass it before
-    // reconnecting.
+    // Checking /readyz is not enough. For a few seconds, the old leader's data is fresh enough to pass that
+    // check even though the node has not reconnected.
     await eventually(
       "the old leader serves queries again",
       async () => (await leader.query("SELECT 1")).status === 200,

@@ -14,7 +14,10 @@ function at(node: NodeProcess): Database {
   return connect(node.url, { database: "main", discover: false });
 }
 
-/** Returns the current time after the clock has advanced past it, so that later writes get a later timestamp. */
+/**
+ * Reads the current time and returns it once the clock has moved on, so that later writes get a later
+ * timestamp.
+ */
 async function tickOfClock(): Promise<Date> {
   const time = new Date();
   while (Date.now() <= time.getTime()) await new Promise((resolve) => setTimeout(resolve, 1));

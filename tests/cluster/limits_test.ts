@@ -87,8 +87,8 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
       body: JSON.stringify({ sql: ENDLESS, timeout_ms: LIMITS.requestMsMax }),
       signal: leaving.signal,
     });
-    // The query occupies the only reader until it is canceled. Its ten-minute timeout is too long to make
-    // this test pass.
+    // The query occupies the only reader until it is canceled. Its timeout is ten minutes, so the test can
+    // pass only if cancellation works.
     setTimeout(() => leaving.abort(), 200);
     await query.catch(() => {});
     await eventually(
@@ -195,5 +195,8 @@ Deno.test("a WebSocket client cannot send a large message before hello", async (
   const chunk = new Uint8Array(LIMITS.hranaHelloBytesMax);
   for (let i = 0; i < 3; i++) await connection.write(chunk);
   const { readable } = connection;
-  match(await new Response(readable).text(), /too large before authentication; wait for the response to hello$/);
+  match(
+    await new Response(readable).text(),
+    /too large before authentication; wait for the response to hello$/,
+  );
 });

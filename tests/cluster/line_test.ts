@@ -97,7 +97,7 @@ Deno.test("the line protocol supports pipelining, half-closed connections and re
   // A read with commitCount sees the client's own write on another node, even after quorum is lost.
   const [insert] = await nc(port, `Query: INSERT INTO note VALUES (7, 'mine')\n${token}\n`);
   await nc(ports.get(other!), `Query: SELECT 1\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`);
-  // A read waits for an index that no node has reached yet, instead of ignoring it.
+  // If a read requests an index that no node has reached yet, it waits instead of ignoring the index.
   const [future] = await nc(port, `Query: SELECT 1\ncommitCount: 1000000\nTimeout: 100\n${token}\n`);
   equal(future?.status, "503 index_not_reached");
   await leader.kill();

@@ -39,7 +39,8 @@ class Writer {
   constructor(node: NodeProcess, acknowledged: number[]) {
     this.#acknowledged = acknowledged;
     this.#countBefore = acknowledged.length;
-    // Saved for later, because an unhandled rejection would abort the tests and leave the nodes running.
+    // Save the error for later, because an unhandled rejection would abort the tests and leave the nodes
+    // running.
     this.#done = this.#run(node).catch((error) => void (this.#failure = error));
   }
 

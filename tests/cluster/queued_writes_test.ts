@@ -34,7 +34,7 @@ Deno.test("across a failover, each queued write commits or is resent, and applie
       const found = await db.outcome(key);
       if (found.state === "not_done") {
         sentAgain++;
-        // The resend uses a new key, so only a correct `not_done` outcome prevents a duplicate.
+        // The write is resent with a new key, so it would be duplicated if the `not_done` outcome were wrong.
         keys.delete(key);
         await send(number);
         return true;

@@ -127,7 +127,8 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
       await assertNeighborWorks();
       await long;
       const { code, limit } = body.error;
-      // Either this query ran first, or the node had not received the quota yet.
+      // No quota applied: either this query ran before the long query, or the node had not received the quota
+      // yet.
       if (limit === undefined) return false;
       deepStrictEqual([status, code, limit], [504, "timeout", { name: "executor_percent", value: 1 }]);
       return true;

@@ -84,7 +84,10 @@ class Scene implements AsyncDisposable {
     return new Scene(await ProcessCluster.start(1));
   }
 
-  /** An `empty` database does not exist yet. A `full` one has a table with a used and deleted AUTOINCREMENT ID. */
+  /**
+   * An `empty` database does not exist yet. A `full` database has an AUTOINCREMENT table in which a row was
+   * inserted and then deleted.
+   */
   async database(name: string, state: "empty" | "full"): Promise<Database> {
     const db = connect(this.url, { database: name });
     if (state === "full") {
@@ -283,8 +286,8 @@ Deno.test("an older leader does not silently ignore a batch's foreign key option
       member.start();
       await cluster.ready();
       strictEqual(await cluster.leader(), leader);
-      // Each call uses a new client that has not discovered the leader, because an older leader would reject
-      // the field itself.
+      // Each call uses a new client, which has not discovered the leader. If the client contacted an older
+      // leader directly, that leader would reject the field.
       const through = () => connect(member.url, { database: "main", discover: false });
       const db = through();
       await db.batch(FAMILY);

@@ -1,4 +1,7 @@
-/** Tests databases kept by a rollback: patterns skip them, and they stay marked through a restore. */
+/**
+ * Tests the databases in which a rollback keeps the undone state. Patterns skip them, and they are still
+ * marked as undone after a restore.
+ */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import type { Client } from "../../net/client/mod.ts";
@@ -101,7 +104,7 @@ Deno.test("restore --all keeps the mark and the paused timers, from an archive a
     deepStrictEqual(await items(client, "team-kept"), kept);
   }
 
-  // A copy under another name is an ordinary database, and so is one that a rollback brings back.
+  // A copy under another name is an ordinary database. So is an undone database that a rollback brings back.
   strictEqual((await restore(cluster, ["copy", `${archive}/team-kept`])).code, 0);
   await client.database("team-a").rollback({ to: "team-kept", keepAs: "team-c" });
   await addItem(client, "team-kept", "new");

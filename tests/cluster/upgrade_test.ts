@@ -14,7 +14,10 @@ const NODE_COUNT = 3;
 const CONNECTION_COUNT = 3;
 /** Number of writes after each node is replaced, so that the mixed cluster runs under load. */
 const WRITES_BETWEEN = 100;
-/** Exceeds what the smallest log retains, so a node that misses it gets a snapshot from the other version. */
+/**
+ * This is more than the smallest log retains, so a node that misses these writes gets a snapshot from a node
+ * that runs the other version.
+ */
 const MISSED_MEGABYTES = 14;
 const FLAGS = [
   "--cluster-secret=a-secret-for-the-upgrade-of-a-cluster",
@@ -243,8 +246,8 @@ fromEachRelease(
 );
 
 /**
- * Waits for the format version in `node.json`. Nodes raise it as soon as they receive a module or rollback,
- * and lower it when the last one is gone.
+ * Waits until `node.json` has this format version. Nodes raise the version as soon as they receive a module
+ * or rollback, and lower it when no module or rollback remains.
  */
 async function haveVersion(cluster: ProcessCluster, version: number): Promise<void> {
   await eventually(`node.json has version ${version} everywhere`, async () => {

@@ -94,7 +94,7 @@ export function objectStoreContract(
     assert.deepEqual(found.map((each) => each.name), sorted);
     for (const { name, bytes, writtenMs } of found) {
       assert.equal(bytes, name.length);
-      // Stores round to seconds.
+      // Object stores round timestamps to seconds.
       assert.ok(writtenMs > startMs - 2_000 && writtenMs < Date.now() + 2_000, `${writtenMs}`);
     }
     assert.deepEqual(await names(store.list("a/")), ["a/0000/1", "a/0000/2", "a/0001/1", "a/dropped/7"]);

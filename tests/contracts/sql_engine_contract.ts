@@ -84,7 +84,7 @@ class RecordedFile implements EngineFile {
   close(): void {}
 }
 
-/** A database whose page 2 appears as a page far beyond 4 GiB. */
+/** Simulates a huge database by mapping a page far beyond 4 GiB to page 2 of the underlying file. */
 class FarFiles extends RecordingFiles {
   static readonly farPage = 1_100_000;
   readonly offsets: number[] = [];

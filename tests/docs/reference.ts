@@ -75,7 +75,7 @@ function errorsPage(): string {
   ]);
 }
 
-/** Starts a node, because metrics are declared where they are counted. */
+/** Starts a node to list the metrics, because each metric is declared in the code that updates it. */
 async function metricsPage(): Promise<string> {
   using archive = temporaryDirectory();
   await using cluster = await ProcessCluster.start(1, [

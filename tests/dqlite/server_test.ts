@@ -321,8 +321,8 @@ Deno.test("an invalid frame closes the connection only after the response to the
     sql: "INSERT INTO t VALUES (1)",
     parameters: tupleOf([]),
   };
-  // These requests complete asynchronously, immediately or by closing. The invalid frame is read while
-  // nothing is awaiting it.
+  // The first request completes asynchronously, the second completes immediately, and the third closes the
+  // connection. The server reads the invalid frame that follows while no code is awaiting it.
   for (
     const first of [insert, { kind: "client", clientId: 1 }, {
       kind: "connect",

@@ -70,7 +70,7 @@ for (const engine of ENGINE_NAMES) {
         ok(runs < RUNS_MAX, `${sql} never ran inline`);
         deepStrictEqual(await bytesOf(client, query), byExecutor, sql);
       }
-      // Run it several times, because later runs may use state that the first one cached.
+      // Run the query several times, because later runs may use state that the first run cached.
       for (let round = 0; round < 3; round++) {
         deepStrictEqual(await bytesOf(client, query), byExecutor, sql);
       }

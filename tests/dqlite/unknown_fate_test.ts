@@ -9,8 +9,8 @@ import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
 /**
- * Wraps a node so that a write whose SQL contains `'not_leader'` fails before it runs, and one that contains
- * `'commit_unknown'` fails afterward.
+ * Wraps a node to inject failures. A write whose SQL contains `'not_leader'` fails before it runs. A write
+ * whose SQL contains `'commit_unknown'` fails after it runs.
  */
 function losing(node: NodeService): NodeService {
   const write = async (request: WriteRequest) => {

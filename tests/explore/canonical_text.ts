@@ -34,7 +34,7 @@ const SKIPPED = named(
   ["random", "hooks", "options", "log", "state", "shared"],
 );
 
-/** Output sequence numbers, which matter only relative to the last durable one. */
+/** Fields that hold the sequence number of an output. Only the distance from the last durable output matters. */
 const SEQUENCES = named(["sequence"], ["sequence", "persisted"]);
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -54,8 +54,8 @@ export function nodeText(node: unknown, renaming: Renaming): string {
     Number.isInteger(frame.sequence),
     "The core's output counter was moved or renamed; update canonical_text.ts",
   );
-  // Serialize the state separately. Its field is skipped because the leader has a back-reference with the
-  // same name.
+  // Serialize the state separately. The `state` field is always skipped, because the leader has a
+  // back-reference with the same name.
   return textOf(node, frame) + textOf(state, frame);
 }
 
@@ -105,7 +105,7 @@ function renameId(id: number, renaming: Renaming): number {
   return renamed;
 }
 
-/** Serializes objects of which only some fields matter. */
+/** Serializes the kinds of objects in which only some fields matter. */
 function specialText(object: Fields, frame: Frame): string | undefined {
   // The running hash covers the data, the type and all earlier entries.
   if ("hash" in object && "type" in object) return `${object["index"]}/${object["term"]}/${object["hash"]}`;
@@ -127,8 +127,8 @@ function membershipText(membership: Fields, { renaming }: Frame): string {
 }
 
 /**
- * Serializes the pending part of an output that awaits its sync. Its messages are sorted, because their order
- * depends on node IDs and is irrelevant on a network that reorders.
+ * Serializes the pending part of an output that is waiting for its sync. The messages are sorted, because
+ * their order depends on node IDs. The order does not matter, because the network reorders messages anyway.
  */
 function outstandingText(output: Fields, frame: Frame): string {
   const { sequence, hardState, entries, sendAfterSync, commitIndex } = output;

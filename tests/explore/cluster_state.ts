@@ -21,7 +21,10 @@ export function use(used: number, name: keyof Budget): number {
   return used + (1 << (BUDGET_NAMES.indexOf(name) * BITS));
 }
 
-/** Returns the messages with `sent` added, and without the one at position `removed` unless that is -1. */
+/**
+ * Returns the messages after adding `sent` and removing the message at position `removed`. If `removed` is
+ * -1, no message is removed.
+ */
 export function messagesAfter(
   messages: readonly number[],
   removed: number,

@@ -17,7 +17,7 @@ export interface DepthReport {
 
 export interface Violation {
   readonly text: string;
-  /** The events from the initial state through the one that violated the invariant. */
+  /** The events that lead from the initial state to the violation, including the event that caused it. */
   readonly path: readonly ClusterEvent[];
 }
 
@@ -35,8 +35,8 @@ export interface Bounds {
   readonly depthMax: number;
   readonly statesMax: number;
   /**
-   * Whether states that differ only by a permutation of node IDs count once. It is disabled only to test that
-   * reduction.
+   * Whether states that differ only by a permutation of node IDs count as one state. Only tests of this
+   * symmetry reduction turn it off.
    */
   readonly symmetric?: boolean;
   /** Called for each new state. */

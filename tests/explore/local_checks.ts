@@ -8,7 +8,7 @@ import type { NodeFacts } from "./node_facts.ts";
 /** Events that indicate a bug in the core, since the model never corrupts logs or messages. */
 const BAD_EVENTS: ReadonlySet<string> = new Set(["two_leaders", "append_malformed", "reply_malformed"]);
 
-/** Checks that whatever an outgoing message claims is durable on the sender's disk. */
+/** Checks that the state reported by an outgoing message is durable on the sender's disk. */
 export function checkSent(node: RaftNode, message: Message): string | undefined {
   const { log } = node.disk;
   switch (message.kind) {

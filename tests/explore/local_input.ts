@@ -19,7 +19,7 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
   switch (input.kind) {
     case "deliver":
       // Assume that the election timeout has passed when a vote request arrives. Otherwise the node would
-      // ignore the request, which is equivalent to losing it.
+      // ignore the request, which has the same effect as the network losing the request.
       if (input.message.kind === "vote" && input.message.term >= raft.term) raft.forgetLeader();
       raft.step(input.message);
       break;

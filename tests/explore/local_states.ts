@@ -17,7 +17,7 @@ import { PartHashes } from "./part_hashes.ts";
 export interface Transition {
   readonly input: LocalInput;
   readonly to: number;
-  /** The IDs of the messages sent, excluding kinds that the scope always loses. */
+  /** The IDs of the messages sent, excluding the kinds that the network always loses in this scope. */
   readonly sent: readonly number[];
   readonly responses: readonly ReadState[];
   /** Whether the input had no effect on the node or the network. */

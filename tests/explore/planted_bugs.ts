@@ -5,7 +5,7 @@ import type { Budget, LostKind } from "./scope.ts";
 export interface PlantedBug {
   readonly name: string;
   readonly scope: string;
-  /** Overrides for the scope, if it would otherwise find the bug slowly or not at all. */
+  /** Overrides for the scope's budget, for bugs that the default budget would find slowly or not at all. */
   readonly budget?: Partial<Budget>;
   readonly lost?: readonly LostKind[];
   readonly depthMax?: number;
@@ -133,7 +133,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "responses from older terms are counted",
     scope: "replication",
     budget: { crashes: 1 },
-    // The final check that discarded messages have no effect finds this bug.
+    // This bug is found by the final check, which verifies that discarded messages have no effect.
     depthMax: 10,
     edit: {
       file: "core/raft/election.ts",

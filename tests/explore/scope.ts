@@ -29,7 +29,7 @@ export const BUDGET_NAMES = [
   "transfers",
 ] as const satisfies readonly (keyof Budget)[];
 
-/** Three bits each in the packed budget. */
+/** Each count has three bits in the packed budget. */
 export const BUDGET_MAX = 7;
 
 /** A kind of message, or heartbeats that carry no read. */
@@ -47,9 +47,12 @@ export interface Scope {
   readonly start: {
     /** The terms of the entries after the first, for nodes 1, 2 and 3. */
     readonly logs: readonly (readonly Term[])[];
-    /** The term stored on every node, without a vote. */
+    /** The initial term of every node. No node has voted in this term. */
     readonly term: Term;
-    /** A node that has won the next term and whose messages have all been delivered, or 0 for no leader. */
+    /**
+     * The initial leader, or 0 for none. It has won the term after `term`, and all of its messages have been
+     * delivered.
+     */
     readonly leader: NodeId;
   };
   /** Whether campaigns start with a pre-vote. If not, they behave as in a leadership transfer. */

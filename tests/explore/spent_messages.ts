@@ -5,9 +5,9 @@ import type { MessageTable } from "./message_table.ts";
 import type { NodeFacts } from "./node_facts.ts";
 
 /**
- * Discards messages that can no longer affect their receiver, which merges states that differ only in such
- * messages. The decision is a guess based on the receiver's term. A bug in the core could make it wrong, so
- * every guess is recorded and verified against the core afterward.
+ * Discards messages that can no longer affect their receiver, so that states that differ only in such
+ * messages are merged. Whether a message can be discarded is guessed from the receiver's term. A bug in the
+ * core could make a guess wrong, so every guess is recorded and verified against the core afterward.
  */
 export class SpentMessages {
   readonly #messages: MessageTable;

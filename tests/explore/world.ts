@@ -114,7 +114,8 @@ export class World {
     const localKind = kind === "duplicate" ? "deliver" : kind;
     const transition = this.locals.step(from, localKind, argument, () => this.#inputOf(from, event));
     if (transition.violation !== undefined) return { kind: "violation", text: transition.violation };
-    // A message without effect is equivalent to a lost one, which is modeled by never delivering it.
+    // Delivering a message that has no effect is equivalent to losing it. The model already covers lost
+    // messages by never delivering them.
     if (transition.isNothing) return NOTHING;
     const { to, sent } = transition;
     const before = kind === "read" ? this.histories.readBegins(state.history, argument) : state.history;

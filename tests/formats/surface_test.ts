@@ -13,7 +13,10 @@ for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {
 /** Returns the names that are missing from `now`. */
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));
 
-/** Skips the members of derived types, which are not listed. `client_types_test.ts` covers them. */
+/**
+ * Returns the exports that are missing from `now`. Members of derived types are skipped because the recorded
+ * interface does not list them; `client_types_test.ts` covers them.
+ */
 function lostExports(then: readonly string[], now: readonly string[] = []): string[] {
   const listed = new Set(now.filter((name) => name.includes(".")).map((name) => name.split(".")[0]));
   return lost(then, now).filter((name) => {

@@ -108,7 +108,7 @@ Deno.test("version 2: a transaction that does not fit into SQLite's cache can be
   for (const [end, count] of [["ROLLBACK", 0], ["COMMIT", 5_000]] as const) {
     writer.calls.length = 0;
     await writer.run(`BEGIN; UPDATE t SET a = 'changed'; ${MANY_ROWS}; ${end}`);
-    // On rollback, SQLite writes back the original pages. It would retry if that failed.
+    // On rollback, SQLite writes back the original pages. If that write failed, SQLite would retry it.
     equal(writer.calls.filter((call) => call === "Commit").length, 1);
     const rows = await writer.run("SELECT count(*) FROM t WHERE a = 'changed'; PRAGMA integrity_check");
     deepStrictEqual(rows, [[count], ["ok"]]);

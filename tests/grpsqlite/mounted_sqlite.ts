@@ -9,7 +9,7 @@ export interface MountOptions {
   readonly token?: string;
 }
 
-/** Runs SQLite in a worker with a VFS that looks like gRPSQLite's to the server. */
+/** Runs SQLite in a worker, with a VFS that the server cannot distinguish from gRPSQLite's VFS. */
 export class MountedSqlite {
   /** The names of the gRPC methods called so far. */
   readonly calls: string[] = [];

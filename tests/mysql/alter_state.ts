@@ -36,8 +36,8 @@ export type Outcome = number | readonly string[];
 export type State = Readonly<Record<string, Outcome>>;
 
 /**
- * Normalizes MariaDB's output. Unlike current MySQL, it prints integer display widths. It also pads decimals
- * to the column's scale.
+ * Normalizes MariaDB's output. Unlike current MySQL, MariaDB prints integer display widths. It also pads
+ * decimals to the column's scale.
  */
 function plain(value: string | null): string {
   if (value === null) return "NULL";

@@ -1,4 +1,4 @@
-/** Tests the origin of result columns, which clients use to distinguish columns with the same name. */
+/** Tests the origin reported for each result column. Clients use it to distinguish columns with the same name. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnFlag } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Result } from "./packet_client.ts";

@@ -186,7 +186,7 @@ Deno.test("a number with too many digits is rejected rather than rounded", async
     strictEqual(await errorOf(insert("a", long, "1")), 1264);
     strictEqual(await errorOf(insert("a", "1", "12345678901234567.89")), 1264);
     strictEqual(await errorOf(insert(long, "5", "1.50")), undefined);
-    // A number that is only compared may have any number of digits.
+    // A number may have any number of digits if it is only used in a comparison.
     await client.run("UPDATE u SET ratio = 2 WHERE fp < 18446744073709551615");
     deepStrictEqual(await client.rows(`SELECT ratio FROM u WHERE code = '${long}'`), [["2"]]);
   });

@@ -12,7 +12,10 @@ import {
 } from "../../net/protocols/mysql/packets/protocol.ts";
 import { sha256 } from "../../net/server/service/tokens.ts";
 
-/** The nonce follows the protocol version, the NUL-terminated server version and the connection id. */
+/**
+ * The offset of the nonce, which comes after the protocol version, the NUL-terminated server version and the
+ * connection ID.
+ */
 const NONCE_AT = 1 + VERSION.length + 1 + 4;
 const NONCE_REST_AT = NONCE_AT + 27;
 const LOGIN = Capability.protocol41 | Capability.secureConnection | Capability.pluginAuth;

@@ -59,7 +59,7 @@ Deno.test("only a condition on an information_schema column selects another data
     ) deepStrictEqual(await tablesOf(condition), [["only_a"], ["only_b"]], condition);
     deepStrictEqual(await tablesOf("TABLE_SCHEMA = 'nothing'"), []);
 
-    // These statements do not query the schema.
+    // These statements only look like schema queries.
     await client.run(
       "WITH n AS (SELECT 1) DELETE FROM t WHERE `schema`='b' AND v='information_schema'",
       "INSERT INTO t SELECT 'b', 'information_schema.tables', \"schema = 'b'\"",

@@ -69,7 +69,7 @@ Deno.test("AUTO_INCREMENT never reuses an id and starts at the configured value"
       "CREATE TABLE `it's` (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT)",
       "CREATE TABLE u (id BIGINT(20) UNSIGNED NOT NULL AUTO_INCREMENT, a TEXT, PRIMARY KEY (id)) ENGINE=InnoDB AUTO_INCREMENT=1000",
       "CREATE TABLE IF NOT EXISTS u (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=5",
-      // Here the primary key is not the AUTO_INCREMENT column alone.
+      // Here the primary key does not consist of just the AUTO_INCREMENT column.
       "CREATE TABLE v (name TEXT DEFAULT 'n', id INT AUTO_INCREMENT, a TEXT, PRIMARY KEY (name, id), KEY (id))",
     );
     deepStrictEqual([

@@ -10,8 +10,8 @@ const TROUBLED_STEPS = 400;
 const STEPS_MAX = 12_000;
 
 /**
- * Three empty machines with the same command line. They start in any order and lose power at random
- * operations, and one may lose its disk.
+ * Three empty machines with the same command line. They start in any order and lose power during random
+ * operations. One of them may lose its disk.
  */
 class Founding {
   readonly #random: SeededRandom;

@@ -35,9 +35,9 @@ interface Directory {
 const RESTORED_MAX = 2;
 
 /**
- * Checks every change to the object store. Whichever files a restore chooses, it must get the database's
- * contents at the index of the last file. Each file must therefore produce its own state from every state
- * that it could be applied to.
+ * Checks every change to the object store. No matter which files a restore chooses, the result must be the
+ * database's contents at the index of the last file. A file must therefore produce the same correct result on
+ * every state that it could be applied to.
  */
 export class ArchiveChecker {
   readonly #model: LogModel;
@@ -164,7 +164,7 @@ export class ArchiveChecker {
       const { drops } = this.#directory(database);
       for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
         const { index, timeMs, clusterHash, last } = random.pick(states);
-        // The last change and the drop can have the same time.
+        // The database may have been dropped at the same timestamp as its last change.
         const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
         await mustBe(index, {
           clusterHash,

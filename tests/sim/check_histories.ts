@@ -10,10 +10,16 @@ interface WrittenFile extends FileSums {
   readonly model: LogModel;
 }
 
-/** Every file must turn each state that a restore could apply it to into the state that its writer had. */
+/**
+ * Checks that applying a file produces the state that its writer had, for every state that a restore could
+ * apply the file to.
+ */
 export class HistoriesChecker {
   readonly #files = new Map<string, WrittenFile>();
-  /** Files that were in the store at the same time, with the lower number first. A file also pairs with itself. */
+  /**
+   * Pairs of files that were in the store at the same time, with the lower-numbered file first. Each file is
+   * also paired with itself.
+   */
   readonly #pairs: (readonly [WrittenFile, WrittenFile])[] = [];
 
   onPut(name: string, bytes: Uint8Array, model: LogModel): void {
@@ -30,7 +36,7 @@ export class HistoriesChecker {
     for (const name of names) this.#files.delete(name);
   }
 
-  /** Call this once the models have every index that was archived. */
+  /** Call this once the models have reached every archived index. */
   check(): void {
     for (const [older, newer] of this.#pairs) {
       const { model, database, index } = newer;

@@ -35,7 +35,10 @@ export function checkList(history: History, database: string, final: readonly nu
   checkOrder(what, [...appends.values()], places);
 }
 
-/** Checks serializability: the items that a transaction read must be the ones that precede its own item. */
+/**
+ * Checks serializability: a transaction must have read exactly the items that come before the item that it
+ * appended.
+ */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {
     const place = final.indexOf(value);
@@ -130,7 +133,7 @@ function checkRealTime(
   }
 }
 
-/** Checks that an append precedes every append that was sent after it was acknowledged. */
+/** Checks real-time order: if append A was acknowledged before append B was sent, A must come before B. */
 function checkOrder(what: string, appends: readonly Write[], places: ReadonlyMap<number, number>): void {
   for (const first of appends) {
     for (const second of appends) {

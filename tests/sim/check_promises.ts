@@ -11,9 +11,10 @@ interface Leadership {
 }
 
 /**
- * Checks that each node honors the messages that it has sent, even across crashes. A node never returns to an
- * older term, votes at most once per term, and keeps the entries that it acknowledged (Raft paper, figure 2).
- * Every committed entry must be in the log of every later leader, preceded by the same entries.
+ * Checks that each node stays consistent with the messages that it has sent, even across crashes. A node
+ * never returns to an older term, votes at most once per term, and keeps the entries that it acknowledged
+ * (Raft paper, figure 2). Every committed entry must be in the log of every later leader, preceded by the
+ * same entries.
  */
 export class PromiseChecker {
   /** Whether disk corruption may destroy acknowledged entries. The node then recovers from a snapshot. */
@@ -88,8 +89,8 @@ export class PromiseChecker {
   }
 
   /**
-   * Checks that a committed entry is in the log of every leader of that term or a later one (Raft paper,
-   * 5.4.3).
+   * Checks that an entry committed in a term is in the log of every leader of that term or later terms (Raft
+   * paper, 5.4.3).
    */
   #checkHistory({ hashes }: Leadership, { from, term }: Message, index: LogIndex, hash: number): void {
     const committed = this.#committed.get(index);

@@ -59,7 +59,7 @@ function canOrder(steps: readonly Step[]): boolean {
     let earliestEnd = Infinity;
     for (const [i, step] of all.entries()) if (!done.has(i)) earliestEnd = Math.min(earliestEnd, step.end);
     for (const [i, step] of all.entries()) {
-      // An operation cannot be ordered before one that ended before it began.
+      // An operation cannot come next if another remaining operation ended before it began.
       if (done.has(i) || step.begin > earliestEnd) continue;
       if (!step.isWrite && step.value !== value) continue;
       if (search(new Set([...done, i]), step.isWrite ? step.value : value)) return true;

@@ -35,7 +35,7 @@ export class Clients {
       request(node).then(
         (value) => settle(() => resolve(value)),
         (error) => {
-          // A node that has lost power cannot deliver the resulting error.
+          // A node that has lost power cannot send the client the error that the power failure caused.
           const isGone = machine.life !== life || machine.disk.isDown;
           settle(() => reject(isGone && error.code === "internal" ? new Lost() : error));
         },

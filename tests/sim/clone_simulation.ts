@@ -26,7 +26,7 @@ interface Side {
   readonly name: string;
   readonly cluster: SimCluster;
   readonly model: LogModel;
-  /** When each machine that is down starts again; Infinity while it is starting. */
+  /** The restart time of each stopped machine, or Infinity while the machine is starting. */
   readonly bootAtMs: Map<Machine, Milliseconds>;
   isStopped: boolean;
 }
@@ -232,7 +232,10 @@ class CloneSimulation {
     }
   }
 
-  /** Changes one of a few pages, so that a file applied to the other history's state leaves a wrong page. */
+  /**
+   * Changes one of a few pages. If an archive file is then applied to a state from the other cluster's
+   * history, the result has a wrong page.
+   */
   #change(name: string): string[] {
     const value = `printf('%.*c', ${this.#random.integer(1, 3_000)}, '${name[0]}')`;
     return [TABLE, `REPLACE INTO t VALUES (${this.#random.integer(1, 20)}, ${value})`];

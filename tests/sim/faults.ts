@@ -19,7 +19,10 @@ export class Faults {
   readonly #random: SeededRandom;
   readonly #plan: Plan;
   readonly #onAdmin: (what: string, action: Promise<unknown>) => void;
-  /** The only machine whose disk may corrupt data. Data is unrecoverable if every copy is corrupt. */
+  /**
+   * The only machine whose disk may corrupt data. There is just one, because data is unrecoverable if every
+   * copy is corrupt.
+   */
   readonly #spoiledSlot: number;
   /** The scheduled callbacks that end the active faults. */
   #endings: { readonly atMs: Milliseconds; readonly end: () => void }[] = [];
@@ -137,8 +140,8 @@ export class Faults {
       case "transfer":
         return this.#onAdmin("transfer", node.transferLeadership(undefined, 2_000));
       case "wipe": {
-        // Wipe a disk only while every machine is an up-to-date voter, because data that a majority loses is
-        // unrecoverable.
+        // Wipe a disk only while every machine is an up-to-date voter. Otherwise a majority could lose some
+        // data, which would be unrecoverable.
         if (!this.#cluster.isWhole) return;
         return this.#cluster.wipe(machine);
       }
@@ -150,8 +153,8 @@ export class Faults {
           weight: this.#random.integer(0, 2),
           failureDomain: this.#random.integer(0, 1),
         };
-        // While a machine has no disk, shrinking the set of voters could leave a majority without the lost
-        // entries.
+        // While a machine's disk is wiped, removing a voter could create a majority in which no node has the
+        // wiped entries.
         if (this.#cluster.machines.some(({ memberId }) => memberId === 0)) return;
         return this.#onAdmin(`change_role to ${role}`, node.changeMember(member, change, 2_000));
       }
@@ -183,7 +186,7 @@ export class Faults {
     const others = this.#cluster.machines.filter((other) => other !== machine);
     this.#cut(others.flatMap((other) => [this.#link(machine, other), this.#link(other, machine)]));
     if (this.#plan.leaseMs === 0) return;
-    // Closing the connections too makes the other nodes start an election immediately.
+    // Also close the connections, so that the other nodes start an election immediately.
     for (const other of others) this.#cluster.network.disconnect(machine.memberId, other.memberId);
   }
 
@@ -276,7 +279,7 @@ export function wasRemoved(error: Error | undefined): boolean {
 export function isExpected(error: Error, plan: Plan): boolean {
   if (error.name === "SimCrash") return true;
   const { faults } = plan;
-  // A supervisor would restart the node.
+  // A failed join is acceptable, because a supervisor would restart the node.
   if (/^Cannot join a cluster/.test(error.message)) return true;
   if (faults.remove_member > 0 && wasRemoved(error)) return true;
   if (faults.sync_failure > 0 && /Input\/output error/.test(error.message)) return true;

@@ -1,6 +1,6 @@
 /**
- * Records client requests and responses in order. The `…At` fields are positions in that order, counted
- * across the run.
+ * Records client requests and responses in order. The `…At` fields are positions in this sequence, which
+ * covers the whole run.
  */
 import type { Milliseconds } from "../../core/base/ids.ts";
 
@@ -13,9 +13,9 @@ export type Fate = "ok" | "no" | "unknown";
 export interface Write {
   readonly database: string;
   readonly kind: "put" | "append" | "once" | "group";
-  /** The key of a put, or the number of a group. */
+  /** For a put, the key. For a group of rows, the group's number. */
   readonly key: string;
-  /** A value that is unique in the run, or the size of a group. */
+  /** For a group of rows, the group's size. Otherwise, a value that is unique in the run. */
   readonly value: number;
   readonly askedAt: number;
   respondedAt: number;
@@ -28,7 +28,7 @@ export interface Write {
   readonly grounds?: Grounds | undefined;
 }
 
-/** The even or the odd items of the list. */
+/** A subset of the list: either its even items or its odd items. */
 export interface Grounds {
   readonly remainder: 0 | 1;
   readonly items: readonly number[];
@@ -48,8 +48,8 @@ export interface Read {
   readonly items: readonly number[];
   readonly index: number;
   /**
-   * According to the age in the response, the result includes every write that was acknowledged before this
-   * time.
+   * The result must include every write that was acknowledged before this time, which is derived from the age
+   * that the response reported.
    */
   readonly completeUntilMs?: Milliseconds;
 }

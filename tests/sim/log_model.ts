@@ -28,7 +28,7 @@ interface ModelDatabase {
   name: string;
   readonly pageSize: number;
   sums: PageSums;
-  /** The checksums, by page number, of a transaction that continues in the next entry. */
+  /** The page checksums, by page number, written so far by a transaction that continues in the next entry. */
   unfinished: Map<number, number>;
 }
 
@@ -73,7 +73,10 @@ export class LogModel {
     }
   }
 
-  /** Queues a check, which runs in order once the model reaches the index. `follow` throws any error from it. */
+  /**
+   * Queues a check. Queued checks run in order once the model reaches their index. If a check fails, `follow`
+   * throws its error.
+   */
   check(index: LogIndex, check: () => void): void {
     this.#checks.push({ index, check });
   }

@@ -15,8 +15,8 @@ export const CHANGING = ["p", "q", "r"] as const;
 
 const TIMEOUT_MS: Milliseconds = 3_000;
 /**
- * The maximum delays of concurrent writes. Without faults, a branch is logged immediately, and a rollback is
- * logged once the old state has been copied.
+ * The maximum delays before the writes that run concurrently with a branch or rollback. Without faults, a
+ * branch is logged immediately, and a rollback is logged once the old state has been copied.
  */
 const MEANWHILE_MS_MAX: readonly Milliseconds[] = [0, 20, 150];
 const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
@@ -133,7 +133,7 @@ export class PastClients {
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
-  /** Usually drops the database, to free its name. */
+  /** Drops the database to free its name, but sometimes skips the drop at random. */
   async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;

@@ -27,8 +27,9 @@ export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun):
 }
 
 /**
- * Returns a run that fails with the canary planted, or undefined if none is found. A recorded plan is tried
- * with other seeds first, because it is more likely to expose the bug than a generated one.
+ * Returns a run that fails with the canary planted, or undefined if none is found. The search starts by
+ * trying a recorded plan with other seeds, because that plan is more likely than a generated plan to expose
+ * the bug.
  */
 export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRun | undefined> {
   const plan = canaryRuns().get(canary.name)?.plan;

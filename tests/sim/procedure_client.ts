@@ -162,7 +162,7 @@ export class ProcedureClients {
     await this.#checkJobs(machine, database);
   }
 
-  /** Checks that a job exists exactly if its transaction committed, and that every job was completed. */
+  /** Checks that a job exists if and only if its transaction committed, and that every job was completed. */
   async #checkJobs(machine: Machine, database: string): Promise<void> {
     const { rows } = await this.#site.clients.rows(machine, database, "SELECT item FROM ordered");
     const ordered = new Set(rows.map(([item]) => item as number));

@@ -14,12 +14,12 @@ export const REGRESSIONS: ReadonlyMap<number, RecordedRun> = new Map(
   readRuns(FILE).map((run) => [run.seed, run]),
 );
 
-/** Adds a regression. From then on, `simulate` uses its plan for its seed. */
+/** Records a run as a regression. From then on, `simulate` uses the recorded plan for that seed. */
 export function record(run: RecordedRun): void {
   Deno.writeTextFileSync(FILE, formatRun(run), { append: true });
 }
 
-/** Reads a file with one run per line. A weight that a plan omits is 0. */
+/** Reads a file with one run per line. Weights that are missing from a plan default to 0. */
 export function readRuns(file: URL): RecordedRun[] {
   return Deno.readTextFileSync(file).split("\n").filter((line) => line !== "").map((line) => {
     const { plan, ...run } = JSON.parse(line) as RecordedRun;

@@ -7,7 +7,10 @@ import { FAULTS, OPERATIONS } from "./swarm.ts";
 /** The seeds are fixed. Use `deno task sim` to try new ones. */
 const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
 
-/** The events that the seeds must reach, in addition to every fault and a success of every operation. */
+/**
+ * The events that must occur with these seeds. In addition, every fault must occur and every operation must
+ * succeed at least once.
+ */
 const FEATURES = [
   "older member",
   "remote transaction",

@@ -34,7 +34,10 @@ export interface SimReport {
 /** A healthy cluster must finish any task within this many steps, which is two simulated minutes. */
 const LIVE_STEPS_MAX = 24_000;
 
-/** Filling a Raft log with a larger limit would take too long, so that check is skipped. */
+/**
+ * The check that fills the Raft log is skipped if the log's size limit is larger than this, because it would
+ * take too long.
+ */
 const FILLED_LOG_BYTES_MAX = 2 * 1024 * 1024;
 const FILLER_BYTES = 100_000;
 
@@ -91,7 +94,10 @@ class Simulation {
   readonly #bootAtMs = new Map<Machine, number>();
   #steps = 0;
   #trace = 0;
-  /** The `life` of each start in progress. Killing a machine changes its `life`, which invalidates the entry. */
+  /**
+   * The `life` of each machine that is starting. Killing a machine changes its `life`, which invalidates its
+   * entry here.
+   */
   readonly #booting = new Map<Machine, number>();
   readonly #pages = new PageChecker();
   readonly #model = new LogModel();
@@ -103,7 +109,7 @@ class Simulation {
     this.#onNote = onNote;
     const random = this.#random = new SeededRandom(seed);
     this.#plan = plan;
-    // Skip the generator that `planOf` used.
+    // Discard the first fork, because `planOf` already used it to generate the plan.
     random.fork();
     const cluster = this.#cluster = new SimCluster(random.fork(), plan);
     if (plan.hasExecutorTrouble) cluster.executorTrouble = new SeededRandom(seed);
@@ -312,7 +318,10 @@ class Simulation {
     );
   }
 
-  /** Steps until the condition holds or the promise settles. A healthy cluster must always get there. */
+  /**
+   * Runs steps until the condition holds or the promise settles, which must always happen on a healthy
+   * cluster.
+   */
   async #until<T>(what: string, goal: (() => boolean) | Promise<T>): Promise<void> {
     let isDone = false;
     let failure: unknown;
@@ -373,9 +382,9 @@ class Simulation {
   }
 
   /**
-   * Retries an action that can fail for a while on a healthy cluster. The action may be the first to read a
-   * corrupt page, which is then repaired. Disconnected clients may also hold or wait for a write lock until
-   * each one times out.
+   * Retries an action that can fail temporarily even on a healthy cluster. The action may be the first to
+   * read a corrupt page, which is then repaired. Disconnected clients may also hold a write lock, or be
+   * queued for it, until each of them times out.
    */
   async #again<T>(what: string, action: () => Promise<T>): Promise<T> {
     for (let attempt = 1;; attempt++) {

@@ -83,7 +83,7 @@ const RARE = ["crash_all", "wipe", "add_member", "remove_member", "disk_full", .
 /** This exceeds the archive lease duration plus the longest delay of a store request. */
 const MERGED_KEEP_MS = 2_500;
 
-/** The weights that every run adds to its random ones. */
+/** Weights that are added to the random weights in every run. */
 const ALWAYS: Partial<Record<Operation, number>> = { put: 4, get: 3, append: 4, list: 2 };
 
 export type ArchivePlan = Required<Omit<ArchiveOptions, "store" | "sites">>;
@@ -115,8 +115,8 @@ export interface Plan {
    */
   readonly crashAfterVoteChance: number;
   /**
-   * A larger transaction is split into several entries. The generated values give one page per entry, a few
-   * pages, or almost no splitting.
+   * A transaction larger than this is split into several entries. Generated plans allow one page per entry, a
+   * few pages per entry, or so many that transactions are rarely split.
    */
   readonly entryBytesMax: number;
   /** Whether write transactions may begin on a follower, which forwards them to the leader. */
@@ -220,7 +220,8 @@ export function hasProcedures({ operations }: Plan): boolean {
 function drawFaults(random: SeededRandom, machines: number): Record<ClusterFault, number> {
   const faults = drawWeights(random, CLUSTER_FAULTS);
   for (const fault of RARE) faults[fault] = Math.min(faults[fault], 2);
-  // Combined, these two groups of faults could destroy a majority of the copies.
+  // Never combine SPOILING and TAKES_COPIES faults, because together they could destroy a majority of the
+  // copies.
   const excluded = machines === 1 ? NEEDS_OTHERS : random.chance(0.5) ? SPOILING : TAKES_COPIES;
   for (const fault of excluded) faults[fault] = 0;
   return faults;

@@ -35,8 +35,8 @@ async function begin(
       metric(machine.node, "is_leader") === 0;
     if (isRemote) history.count("remote transaction");
   };
-  // Count before the request too: the leader may hold the transaction even if this machine crashes before
-  // responding.
+  // Also count the transaction before sending the request, because the leader may hold it even if this
+  // machine crashes before responding.
   countRemote();
   const transaction = await clients.ask(
     machine,

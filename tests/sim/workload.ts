@@ -40,8 +40,8 @@ const CLOCK_RATIO_MAX = 1.05;
 const LEASES_END_MS = 3 * 3_600_000;
 
 /**
- * The number of extra operations allowed while two nodes claim leadership, when all ordinary operations may
- * be blocked.
+ * The number of extra operations allowed while two nodes claim leadership. They are needed because all
+ * ordinary operations may be blocked at that time.
  */
 const DISPUTE_OPERATIONS_MAX = 40;
 
@@ -130,8 +130,8 @@ export class Workload {
   }
 
   /**
-   * While two nodes claim leadership, only one may serve requests. That window is short, so send requests to
-   * both whenever it occurs.
+   * While two nodes claim leadership, only one may serve requests. This situation is brief, so send requests
+   * to both nodes whenever it occurs.
    */
   #askLeaders(): void {
     const [newest, ...others] = this.#cluster.leaders;

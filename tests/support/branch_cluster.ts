@@ -76,7 +76,7 @@ export class BranchCluster {
     for (const id of ids) this.cluster.member(id).branchGate.release();
   }
 
-  /** Simulates a power failure, which also stops the process's branch copies. */
+  /** Simulates a power failure, which also stops any branches that the node is copying. */
   crash(id: NodeId): void {
     const member = this.cluster.member(id);
     member.branchGate.hold();

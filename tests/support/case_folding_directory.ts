@@ -26,7 +26,8 @@ export function foldCaseBelow(root: string): Disposable {
     functions[name] = (...args) =>
       originals[name]!(...args.map((arg, at) => at < count ? respell(root, arg) : arg));
   }
-  // Synchronous, so that two concurrent calls cannot create both spellings.
+  // Create the directory synchronously, so that two concurrent calls cannot create names that differ only in
+  // case.
   functions.mkdir = (path, options) =>
     Promise.try(() => Deno.mkdirSync(respell(root, path) as string, options as Deno.MkdirOptions));
   return { [Symbol.dispose]: () => void Object.assign(Deno, originals) };

@@ -43,8 +43,8 @@ export class CopiedCluster extends ArchivingCluster {
   }
 
   /**
-   * Catches up with the other cluster's wall clock. A cluster's clock advances only while a test waits on
-   * that cluster.
+   * Advances this cluster's wall clock to match the other cluster's. They drift apart because a cluster's
+   * clock advances only while a test waits on that cluster.
    */
   syncClock(other: ArchivingCluster): void {
     this.cluster.network.clock.stepWall(Math.max(0, other.wallMs - this.wallMs));

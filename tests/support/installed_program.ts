@@ -8,8 +8,8 @@ export interface Installation {
 }
 
 /**
- * Returns whether to skip the tests that need the program, and prints a notice if it is missing. In CI, the
- * tests run and fail if the installer was available.
+ * Returns whether to skip the tests that need the program, and prints a notice if the program is missing. In
+ * CI, if its installer was available, the tests fail instead of being skipped.
  */
 export async function isMissing(program: string, { installer, command }: Installation): Promise<boolean> {
   if (await canStart(program)) return false;

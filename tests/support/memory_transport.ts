@@ -298,8 +298,8 @@ export class MemoryTransport implements Transport {
   }
 
   /**
-   * Returns the peer's transport if it is reachable. Either this node must know the peer's address, or the
-   * peer must have connected and announced it.
+   * Returns the peer's transport if the peer is reachable. Either this node must know the peer's address, or
+   * the peer must have connected and announced its address.
    */
   #reach(peer: NodeId): MemoryTransport | undefined {
     const other = this.#network.reach(this.#id, peer);

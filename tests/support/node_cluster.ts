@@ -40,7 +40,7 @@ const STEP_MS = 5;
 /** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
 
-/** Blocks executors before their next message, from `hold` until `release`. */
+/** Pauses executors: after `hold`, they handle no further messages until `release` is called. */
 export class Gate {
   #opened: Promise<void> = Promise.resolve();
   #open: () => void = () => {};
@@ -181,11 +181,14 @@ export class NodeCluster {
     member.node = await this.finish(this.#open(member));
   }
 
-  /** Kills the node abruptly. Its remaining code can no longer reach the disk or the network. */
+  /**
+   * Kills the node abruptly. Any of its code that is still running can no longer reach the disk or the
+   * network.
+   */
   crash(id: NodeId): void {
     this.member(id).kill();
     this.member(id).disk.crash();
-    // The node could otherwise still reach the object store.
+    // Stop archiving, because the killed node could otherwise still reach the object store.
     this.member(id).node.member.group.archive.stop();
   }
 
@@ -231,7 +234,8 @@ export class NodeCluster {
       checkpointBytes: 1024 * 1024 * 1024,
       checkpointAgeMs: 300_000,
       retainMs: 0,
-      // Keep this small, because each start writes a sixteenth of it as the disk reserve.
+      // Keep this small, because a node writes a disk reserve of one sixteenth of this size each time it
+      // starts.
       logBytesMax: 32 * 1024 * 1024,
       createDatabases: true,
       ...this.#tuning,

@@ -1,4 +1,4 @@
-/** An executor for `SqlPool` tests that responds only when the test makes it. */
+/** An executor for `SqlPool` tests. The test decides when it responds. */
 import { encodeCreate, encodePages } from "../../core/pages/entry_body.ts";
 import type { CheckpointOrder } from "../../core/pages/checkpoint_plan.ts";
 import { Database, type View } from "../../core/pages/database.ts";
@@ -118,7 +118,10 @@ export class PoolFixture {
   readonly #databases = new Map<number, Database>();
   #index = 0;
 
-  /** Further executors start when work is queued, and receive none until they report that they are ready. */
+  /**
+   * Additional executors start when work is queued. They receive no work until they report that they are
+   * ready.
+   */
   constructor(executorCount = 3) {
     this.#append(encodeCreate({ name: "main", staged: false, pageSize: 512, wallMs: 0 }));
     this.store.publish(1);
@@ -187,7 +190,10 @@ export class PoolFixture {
     return this.#index;
   }
 
-  /** Returns a database that is not in the store, which the pool never consults. */
+  /**
+   * Returns a database that is not in the page store. This works because the pool never looks databases up
+   * there.
+   */
   database(id: number): Database {
     const known = this.#databases.get(id) ?? new Database(id, `database-${id}`, 512, true);
     this.#databases.set(id, known);

@@ -46,7 +46,8 @@ export class RaftCluster {
     const { random } = this;
     const churn = random.chance(0.5);
     const faults = churn ? CHURN_FAULTS : MIXED_FAULTS;
-    // Each run scales the weights differently, so some are calm and others lose a third of their messages.
+    // Each run scales the weights differently, so some runs have few faults and others lose a third of their
+    // messages.
     const scale = (name: string) =>
       ["tick", "deliver", "sync"].includes(name) ? 0.5 + random.next() : random.next() * 2;
     let sum = 0;
@@ -238,7 +239,7 @@ export class RaftCluster {
     const lost = [...this.#reads].filter(([, id]) => id === node.id).map(([context]) => context);
     this.checker.forgetReads(lost);
     for (const context of lost) this.#reads.delete(context);
-    // The crashed node's messages usually remain in flight.
+    // Sometimes drop the crashed node's messages. Otherwise they remain in flight.
     if (random.chance(0.3)) this.#messages = this.#messages.filter(({ from }) => from !== node.id);
   }
 

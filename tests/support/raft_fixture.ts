@@ -37,7 +37,10 @@ export class RaftFixture {
   readonly outputs: Output[] = [];
   #sent: Message[] = [];
 
-  /** Creates node 1 of three by default. Its term and log are durable, and the first entry is committed. */
+  /**
+   * By default, creates node 1 of a three-node cluster. Its term and log are durable, and the first entry is
+   * committed.
+   */
   constructor(start: BenchStart = {}) {
     const { membership, terms, log, term, vote, commitIndex, random, ...options } = start;
     const held = log ?? logOf(membership ?? membershipOf([1, 2, 3]), terms ?? []);

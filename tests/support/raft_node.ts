@@ -154,7 +154,7 @@ export interface RaftNodeHooks {
 export interface CrashPoint {
   readonly hardStates: number;
   readonly appends: number;
-  /** How many entries of the next, torn append reach the disk. */
+  /** How many entries of the next append reach the disk. That append is only partly written. */
   readonly entries: number;
 }
 

@@ -272,7 +272,10 @@ export class ScenarioPlayer {
   }
 
   /** Delivers messages and persists writes until all nodes are idle. */
-  /** @param tells whether leaders announce commits that no append has carried, as real drivers do */
+  /**
+   * @param tells whether leaders send a separate commit notice if no append carried the new commit index, as
+   * real drivers do
+   */
   #settle(tells: boolean): void {
     for (let round = 0; round < 100; round++) {
       for (const node of this.#nodes.values()) {

@@ -1,6 +1,6 @@
 /**
- * Runs random inline statements against worst-case tables designed to block the main thread, in sessions
- * configured like the main thread's.
+ * Runs random inline statements against worst-case tables that are designed to block the main thread. The
+ * sessions have the same configuration as those on the main thread.
  */
 import process from "node:process";
 import { RunGuard, SHORT_SESSION_LIMITS } from "../../core/executor/run_guard.ts";
@@ -26,7 +26,8 @@ const SCHEMA = [
   "CREATE TABLE large (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO large SELECT i, i % 50, hex(zeroblob(8000)) || i FROM ${count(300)}`,
   "CREATE INDEX large_v ON large (v)",
-  // These values span thousands of overflow pages, ahead of the requested column or within an index key.
+  // These values span thousands of overflow pages. They are stored either before the requested column or in
+  // an index key.
   "CREATE TABLE huge (id INTEGER PRIMARY KEY, v, k)",
   `INSERT INTO huge SELECT i, zeroblob(i * 400000), i FROM ${count(8)}`,
   "CREATE TABLE long_keys (k PRIMARY KEY, id, v) WITHOUT ROWID",
@@ -104,7 +105,10 @@ export class ShortRuns {
     return isShort;
   }
 
-  /** Runs several statements in one new session, so that later ones find earlier pages in the cache. */
+  /**
+   * Runs several statements in one new session, so that later statements find the pages that earlier
+   * statements cached.
+   */
   async run(seed: number, length = 5): Promise<ShortRun[]> {
     const random = new SeededRandom(seed);
     const make = random.integer(0, 1) === 0 ? queryText : writeText;

@@ -10,7 +10,7 @@ export class SimCrash extends Error {
 }
 
 export interface SimOperation {
-  /** The position among all modifying operations, starting at 1. */
+  /** The operation's position among all operations that modify the disk, starting at 1. */
   readonly number: number;
   readonly kind:
     | "create"
@@ -32,7 +32,10 @@ export interface SimDiskOptions {
   readonly capacityBytes?: number;
   /** With `manual`, a sync stays pending until the test calls `completeSync`. */
   readonly syncMode?: "immediate" | "manual";
-  /** Called after an operation takes effect, or before a sync does. If it throws, the operation throws. */
+  /**
+   * Called after each operation takes effect. For a sync, it is called beforehand instead. If it throws, the
+   * operation throws.
+   */
   readonly onOperation?: (operation: SimOperation) => void;
 }
 

@@ -53,7 +53,7 @@ export class SimFile {
   #cached = new GrowingBytes();
   #durable = new GrowingBytes();
   /**
-   * The dirty ranges by unit. Writes made after a sync began are kept separate from the ranges that it
+   * The dirty ranges by unit. Writes made after a sync began are kept separate from the ranges that the sync
    * captured.
    */
   readonly #dirty = new Map<number, DirtyRange[]>();

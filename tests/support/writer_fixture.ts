@@ -142,7 +142,7 @@ export class WriterFixture {
     });
   }
 
-  /** Responds to the latest batch as the executor. */
+  /** Responds to the latest batch on behalf of the executor. */
   answer(results: Partial<WriteResults> = {}): Promise<void> {
     const message = this.sent.at(-1)!;
     const ok = { ok: true, value: FIELDS } as const;
@@ -177,7 +177,7 @@ export class WriterFixture {
     return this.steps.map(({ step }) => step.kind);
   }
 
-  /** Responds to the latest step as the executor. */
+  /** Responds to the latest step on behalf of the executor. */
   respondToStep(results: Partial<TransactionResults> = {}): Promise<void> {
     const message = this.steps.at(-1)!;
     const { kind } = message.step;

@@ -92,7 +92,7 @@ export const namedFilesExist: Check = (files) => {
     const dead = [...paths].map(([name]) => name).filter((name) =>
       !known.has(name) && !known.has(`${name}.ts`) && !GOLDEN.test(name)
     );
-    // The manual names files that the reader creates.
+    // Skip the manual, because it mentions files that the reader creates.
     for (
       const [, name = ""] of path.startsWith("docs/") ? [] : prose.matchAll(/`(?:\.*\/)*([\w./-]+\.tsx?)`/g)
     ) {
@@ -154,7 +154,7 @@ export const promisesCited: Check = (files) => {
   return problems;
 };
 
-/** Checks that a task runs every file that declares tests, either directly or through an import. */
+/** Checks that every file that declares tests is run by some task, either directly or through an import. */
 export const testsRun: Check = (files) => {
   const run = reachableFrom([...files.keys()].filter(isTestRun), files);
   return [...files].filter(([path, text]) =>

@@ -1,4 +1,7 @@
-/** Counts phrases that this project has replaced with standard technical English. Correct English has a few, so the limit is a rate. */
+/**
+ * Counts phrases that this project has replaced with standard technical English. Some occurrences are correct
+ * English, so the check limits their rate instead of banning them.
+ */
 import type { Check } from "./checks.ts";
 
 const HITS_PER_10_000_WORDS_MAX = 8;

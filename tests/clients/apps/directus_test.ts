@@ -3,9 +3,9 @@ import { hasNode, installOnce } from "./node_program.ts";
 import { canBeOffline, runOffline } from "./offline.ts";
 
 /**
- * Install scripts are skipped, except for compiling `isolated-vm`, which Directus needs to start. The flags
- * point at Node's headers and libraries, because Node builds with a shared libuv keep them in nonstandard
- * locations.
+ * Install scripts are skipped, except for compiling `isolated-vm`, which Directus needs in order to start.
+ * The flags give the paths of Node's headers and libraries, which are in nonstandard locations if Node was
+ * built with a shared libuv.
  */
 const INSTALL = `
   npm init -y

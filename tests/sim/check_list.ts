@@ -36,8 +36,8 @@ export function checkList(history: History, database: string, final: readonly nu
 }
 
 /**
- * Checks serializability: a transaction must have read exactly the items that come before the item that it
- * appended.
+ * Checks serializability. A transaction reads the even or the odd items, and must have seen exactly those
+ * that come before the item that it appended.
  */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {

@@ -324,7 +324,8 @@ class ExpressionParser {
     const start = this.#out.length;
     this.#expression(Level.operand);
     if (before === "REGEXP" || before === "RLIKE") {
-      // A collation does not reach functions, but they compare byte strings case-sensitively.
+      // Cast to bytes, which functions compare case-sensitively. A collation would not work, because
+      // functions do not receive it.
       const value = this.#out.splice(start);
       for (const token of called("CAST", [...value, made("word", "AS"), made("word", "BINARY")])) {
         this.#out.push(token);

@@ -186,8 +186,8 @@ export interface AddedFunction {
   /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
   /**
-   * If true, the function receives an extra first argument: the number of earlier rows in this statement that
-   * called it. The count is maintained only while the first SQL argument is a constant.
+   * If true, the function receives an extra first argument: the number of rows for which this statement has
+   * already called it. The count is maintained only if the first SQL argument is a constant.
    */
   readonly countsRows?: boolean;
   /**
@@ -219,7 +219,7 @@ export interface EngineConnection {
   changes(): number | bigint;
   totalChanges(): number | bigint;
   lastInsertRowid(): number | bigint;
-  /** Prevents one client from seeing another client's `last_insert_rowid`. */
+  /** Sets `last_insert_rowid`, so that one client does not see another client's value. */
   setLastInsertRowid(rowid: number | bigint): void;
   /** Sets the value that the SQL function `changes()` returns until the next change. */
   setChanges(changes: number | bigint): void;

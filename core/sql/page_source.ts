@@ -3,8 +3,8 @@ import type { DiskFile } from "../base/ports.ts";
 import { isUtf16, sqliteVersionOf } from "../pages/database_header.ts";
 
 /**
- * Supplies database pages to a connection. Calls are synchronous and run on the connection's thread. An
- * exception ends the calling session.
+ * Supplies database pages to a connection. Calls are synchronous and run on the connection's thread. If a
+ * method throws, the calling session ends.
  */
 export interface PageSource {
   /** A power of two from 512 to 65,536. */

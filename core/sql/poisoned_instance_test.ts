@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
 
 /**
- * About 4,000 terms overflow the stack in SQLite's compiler on a fresh instance. This expression has enough
- * to do so in any JIT state. The tests disable the depth check to provoke the overflow.
+ * On a fresh instance, an expression of about 4,000 terms overflows the stack in SQLite's compiler. This
+ * expression is long enough to overflow it in any JIT state. The tests disable the depth check to provoke the
+ * overflow.
  */
 const POISON = `SELECT 1${"+1".repeat(20_000)}`;
 /** Disables the limit in `expression_depth.ts`. Only wa-sqlite then crashes; sqlite-wasm has its own limit. */

@@ -134,9 +134,8 @@ export class ReaderSession {
   };
 
   /**
-   * Call this after each successful run. If the statement can run inline, returns the schema cookie for which
-   * that holds. Each statement is reported only once.
-   *
+   * Call this after each successful run. If the statement can run inline, returns the cookie of the schema
+   * that it was checked against. Each statement is reported only once.
    * @throws NodeError as `query` does
    */
   findShort(sql: string): number | undefined {
@@ -165,9 +164,9 @@ export class ReaderSession {
   }
 
   /**
-   * SQLite compiles against its loaded schema and detects a schema change only when a statement runs, so this
-   * runs a no-op query. Cached statements are discarded because some cannot be recompiled automatically; see
-   * `SqlSession.use`.
+   * Forces a schema reload by running a no-op query. This is needed because SQLite compiles against the
+   * schema that it has loaded, and detects a change only when a statement runs. Cached statements are
+   * discarded because some cannot be recompiled automatically; see `SqlSession.use`.
    */
   #loadSchema(schemaCookie: number): void {
     if (schemaCookie === this.#schemaCookie) return;

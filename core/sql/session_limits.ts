@@ -3,7 +3,7 @@ import { LIMITS } from "../base/limits.ts";
 /** The limits of one session. Only tests override the defaults. */
 export interface SessionLimits {
   readonly transactionBytesMax: number;
-  /** A larger transaction is split across several Raft log entries. */
+  /** The maximum size of a Raft log entry. A larger transaction is split across several entries. */
   readonly entryBytesMax: number;
   readonly walBytesMax: number;
   readonly temporaryBytesMax: number;
@@ -16,7 +16,7 @@ export interface SessionLimits {
   /** Infinity disables the check, leaving only the stack size as a limit. See expression_depth.ts. */
   readonly expressionDepthMax: number;
   readonly cachedStatementCountMax: number;
-  /** The largest database whose computed indexes are rebuilt up front. See `outdated_indexes.ts`. */
+  /** The maximum database size for which computed indexes are rebuilt up front. See `outdated_indexes.ts`. */
   readonly reindexedAtOnceBytesMax: number;
   /** The size of SQLite's page cache, in KiB. */
   readonly cacheKib: number;

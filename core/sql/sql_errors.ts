@@ -55,9 +55,9 @@ function patternTooLong(details: ErrorDetails): NodeError {
 }
 
 /**
- * Whether the error comes from a double-quoted string in a trigger or view that SQLite treated as a column
- * name. An error in the statement itself has an offset, except in a RETURNING clause, which SQLite implements
- * as a trigger.
+ * Whether SQLite failed because it treated a double-quoted string in a trigger or view as a column name. Such
+ * errors have no offset. Errors in the statement itself have one, except in a RETURNING clause, which SQLite
+ * implements as a trigger.
  */
 export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   if (!(error instanceof SqliteError) || error.sqlOffset !== undefined) return false;

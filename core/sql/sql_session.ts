@@ -29,8 +29,7 @@ import type { SqlParameters } from "./values.ts";
 
 export interface CancelFlag {
   /**
-   * Called every few microseconds while a statement runs, but never within one of its operations.
-   *
+   * Called every few microseconds while a statement runs, but only between virtual machine operations.
    * @param nowMs the current time, passed in because each clock read here slows a table scan by about 4%
    */
   isCancelled(nowMs: Milliseconds): boolean;
@@ -47,7 +46,7 @@ export interface SqlSessionOptions {
 }
 
 /**
- * The part common to readers and writers: one connection with its policy, statement cache and failure
+ * The logic shared by readers and writers: one connection with its policy, statement cache and failure
  * handling.
  */
 export class SqlSession {
@@ -212,7 +211,8 @@ export class SqlSession {
       } catch (error) {
         const name = functions === undefined ? undefined : missingFunction(error);
         const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
-        // Added functions accept any number of arguments, so the same one cannot be reported missing twice.
+        // Added functions accept any number of arguments, so SQLite cannot report the same function as
+        // missing twice.
         if (added === undefined) throw error;
         this.connection.addFunction(name!, added, () => this.shouldStop());
       }
@@ -250,7 +250,10 @@ export class SqlSession {
     this.#cache.put(sql, compiled);
   }
 
-  /** Call this after each successful run. Returns true on the second run, so once per statement and schema. */
+  /**
+   * Call this after each successful run. Returns true only on the second run, which happens once per
+   * statement and schema version.
+   */
   isUsedAgain(sql: string): boolean {
     const compiled = this.#cache.find(sql);
     return compiled !== undefined && !compiled.facts.changesSchema && ++compiled.runs === 2;
@@ -272,8 +275,8 @@ export class SqlSession {
   }
 
   /**
-   * Clears the deadline on commit. SQLite polls the progress handler once more afterward, which could fail a
-   * committed statement.
+   * Clears the deadline on commit. SQLite polls the progress handler once more after committing, so an
+   * expired deadline could otherwise fail a statement that has already committed.
    */
   clearDeadline(): void {
     this.#deadlineMs = Infinity;

@@ -1,6 +1,9 @@
 /** The number of characters shown, which is enough to recognize a statement. */
 const SHOWN_LENGTH_MAX = 200;
-/** The number of characters scanned. It is larger because a long value or comment may come first. */
+/**
+ * The number of characters scanned. It exceeds the number shown because the SQL may start with a long value
+ * or comment.
+ */
 const READ_LENGTH_MAX = 4_000;
 
 /**

@@ -116,7 +116,10 @@ class ViewDatabaseFile implements EngineFile {
     return this.#firstPage;
   }
 
-  /** Serves partial page reads, which SQLite makes at the end of an overflow chain, bypassing its cache. */
+  /**
+   * Serves partial page reads. SQLite makes these when it bypasses its cache to read the end of an overflow
+   * chain.
+   */
   #readScratch(pageNumber: number): Uint8Array {
     if (!this.#source.readPage(pageNumber, this.#scratch)) this.#scratch.fill(0);
     return this.#scratch;

@@ -66,7 +66,10 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** Implements NOCASE. After a NUL that both strings share, SQLite compares only their lengths. */
+/**
+ * Implements NOCASE. If both strings have a NUL at the same position, SQLite stops there and compares only
+ * their lengths.
+ */
 function compareWithoutCase(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {

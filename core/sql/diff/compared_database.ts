@@ -109,7 +109,7 @@ export class ComparedDatabase {
     const kinds = new Map(this.#all("PRAGMA main.table_list", (row) => [text(row, 1), text(row, 2)]));
     const external = new Set(entries.filter(({ sql }) => EXTERNAL_CONTENT.test(sql)).map(({ name }) => name));
     // SQLite detects shadow tables by name, so it mistakes an external content table called `INDEX_content`
-    // for one.
+    // for a shadow table.
     const isShadow = (name: string): boolean =>
       kinds.get(name) === "shadow" && !external.has(name.replace(/_content$/, ""));
     const owners = new Set(kinds.keys().filter(isShadow).map((name) => name.replace(/_[^_]*$/, "")));

@@ -62,6 +62,6 @@ export interface DiffResult {
   readonly answer:
     | { readonly schema: readonly SchemaDiff[]; readonly tables: readonly TableDiff[] }
     | Pick<TableDiff, "table" | "rows">;
-  /** The position of the first unlisted row in each table that has any. */
+  /** For each table with unlisted rows, the position of the first such row. */
   readonly unlisted: readonly DiffPlace[];
 }

@@ -59,7 +59,7 @@ export class RowCopies {
   }
 }
 
-/** Decodes UTF-8, dropping a final character that truncation split. */
+/** Decodes UTF-8. If truncation split the last character, that character is dropped. */
 function decode(bytes: Uint8Array, isCut: boolean): string {
   const text = UTF8.decode(bytes);
   return isCut ? text.replace(/\ufffd$/, "") : text;

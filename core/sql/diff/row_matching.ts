@@ -72,8 +72,8 @@ function columnsOf(shapes: readonly TableShape[]): string[] {
 }
 
 /**
- * Returns undefined if the sides have no common key, or if the key needs the rowid and columns shadow all its
- * aliases.
+ * Returns undefined if the sides have no common key, or if the key needs the rowid but every rowid alias is
+ * already the name of a column.
  */
 function commonKey(
   shapes: readonly TableShape[],
@@ -92,8 +92,9 @@ function commonKey(
 }
 
 /**
- * BINARY compares stored bytes, which sort differently in UTF-16 and UTF-8. RTRIM always compares UTF-8, and
- * strings that it considers equal differ only in length, so BINARY can then break the tie.
+ * BINARY compares stored bytes, which sort differently in UTF-16 and UTF-8. RTRIM always compares UTF-8, so
+ * sort by RTRIM first. Strings that are equal under RTRIM differ only in length, so BINARY can safely break
+ * the tie.
  */
 function inUtf8Order(term: OrderTerm): OrderTerm[] {
   return term.collation === "BINARY" ? [{ ...term, collation: "RTRIM" }, term] : [term];

@@ -58,7 +58,7 @@ const COMMA = 0x2c;
 const SEMICOLON = 0x3b;
 const QUOTES: ReadonlyMap<number, string> = new Map([[0x27, "'"], [0x22, '"'], [0x60, "`"], [0x5b, "]"]]);
 
-/** Keywords that end the current expression. They are reserved, so they cannot be identifiers. */
+/** Keywords that end the current expression. They are reserved words, so they cannot be identifiers. */
 const SEPARATORS: ReadonlySet<string> = new Set([
   "ELSE",
   "FROM",
@@ -202,7 +202,10 @@ function noteWord(levels: Levels, word: string, previousWord: string): void {
   }
 }
 
-/** Returns the end of the token at `position`, negated for whitespace, comments, literals and quoted names. */
+/**
+ * Returns the end position of the token at `position`. The result is negated for whitespace, comments,
+ * literals and quoted names.
+ */
 function endOfToken(sql: string, position: number, code: number): number {
   if (isLetter(code) || isDigit(code)) {
     let end = position + 1;
@@ -238,7 +241,10 @@ function isDigit(code: number): boolean {
   return code >= 0x30 && code <= 0x39;
 }
 
-/** Includes the dot, so that decimals scan as one token, as exponents and hexadecimal numbers do. */
+/**
+ * The dot counts as part of a word, so that a decimal number scans as one token, like a hexadecimal number or
+ * a number with an exponent.
+ */
 function isWordPart(code: number): boolean {
   return isLetter(code) || isDigit(code) || code === 0x24 || code === 0x2e;
 }

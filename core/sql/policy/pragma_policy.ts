@@ -102,7 +102,8 @@ const OFF = /^(?:0|off|no|false)$/i;
 const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: string]>> = {
   journal_mode: [/^(wal)?$/i, "SELECT 'wal' AS journal_mode"],
   foreign_keys: [/^([1-9]\d*|on|yes|true)$/i, "SELECT 1 AS foreign_keys WHERE 0"],
-  // sqlite-wasm lacks this PRAGMA. Once the schema is loaded, the bytes of a string reveal the encoding.
+  // sqlite-wasm lacks this PRAGMA. The query infers the encoding from the bytes of a string, which works once
+  // the schema is loaded.
   encoding: [
     /^(utf-?8)?$/i,
     "SELECT CASE hex(CAST('a' AS BLOB)) WHEN '61' THEN 'UTF-8' WHEN '6100' THEN 'UTF-16le' ELSE 'UTF-16be' END " +
@@ -134,7 +135,7 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   cell_size_check: [SWITCH, "SELECT 0 AS cell_size_check WHERE 0"],
   checkpoint_fullfsync: [SWITCH, "SELECT 0 AS checkpoint_fullfsync WHERE 0"],
   fullfsync: [SWITCH, "SELECT 0 AS fullfsync WHERE 0"],
-  // A schema has no access to functions that it could misuse.
+  // This setting is irrelevant, because a schema cannot call any function that could be misused.
   trusted_schema: [SWITCH, "SELECT 0 AS trusted_schema WHERE 0"],
   ignore_check_constraints: [OFF, "SELECT 0 AS ignore_check_constraints WHERE 0"],
   legacy_alter_table: [OFF, "SELECT 0 AS legacy_alter_table WHERE 0"],

@@ -1,14 +1,14 @@
 import type { SqlSession } from "../sql_session.ts";
 
 /**
- * Longer SQL and longer programs never run inline: they take milliseconds to compile, and every session must
- * compile them.
+ * SQL and programs that exceed these lengths never run inline, because they take milliseconds to compile and
+ * every session must compile them.
  */
 const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
 /**
- * The maximum number of schema objects. A session loads about 100 per millisecond when it opens or the schema
- * changes.
+ * The maximum number of schema objects. A session loads the schema when it opens and after each schema
+ * change, at about 100 objects per millisecond.
  */
 const SCHEMA_SIZE_MAX = 500;
 

@@ -102,7 +102,7 @@ export interface StatementFacts {
   readonly altersTable: boolean;
   /** Whether the statement runs a trigger or view, which makes RAISE(FAIL) possible. */
   readonly hasInner: boolean;
-  /** Whether this is a PRAGMA. Some PRAGMAs take effect during compilation, so they must not be cached. */
+  /** Whether this is a PRAGMA. PRAGMAs must not be cached, because some take effect during compilation. */
   readonly isPragma: boolean;
   /**
    * The savepoint operation, if any. Such statements are allowed only inside a transaction, so they must not

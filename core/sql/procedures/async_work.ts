@@ -1,7 +1,10 @@
 import type { QuickJSContext, QuickJSHandle } from "quickjs-emscripten-core";
 import type { QuickJsInstance } from "./quickjs_instance.ts";
 
-/** `await` and `then` both read a promise's `constructor`, so a getter sees every promise that code waits for. */
+/**
+ * `await` and `then` both read a promise's `constructor`, so a getter on that property can observe every
+ * promise that the script awaits.
+ */
 const WATCH_AWAITS = `(onAwait) => {
   const original = Promise;
   Object.defineProperty(original.prototype, "constructor", {
@@ -27,7 +30,8 @@ export class AsyncWork {
   constructor(context: QuickJSContext, instance: QuickJsInstance, onRejection: () => void) {
     this.#context = context;
     const { runtime } = context;
-    // If memory grows during a job, the library loses the job's context and would create and leak a new one.
+    // If memory grows during a job, the library loses track of the job's context. Without this override, it
+    // would create a new context and leak it.
     runtime.newContext = () => context;
     this.#slot = context.newNumber(0);
     const address = (runtime as unknown as { rt: { value: number } }).rt.value;
@@ -49,7 +53,7 @@ export class AsyncWork {
     context.unwrapResult(context.callFunction(watch, context.undefined, onAwait)).dispose();
   }
 
-  /** Whether jobs are queued, or code still waits for a promise. */
+  /** Whether promise jobs are queued or the script is still awaiting a promise. */
   get isPending(): boolean {
     return this.#context.runtime.hasPendingJob() || this.#awaited.some((promise) => this.#isPending(promise));
   }
@@ -59,7 +63,7 @@ export class AsyncWork {
     const [promise] = this.#unhandled.values();
     if (promise === undefined) return undefined;
     const state = this.#context.getPromiseState(promise);
-    // The handle is empty if there was no memory for it.
+    // The handle is empty if QuickJS ran out of memory while creating it.
     return { reason: state.type === "rejected" ? state.error.consume(this.#context.dump) : "out of memory" };
   }
 

@@ -3,14 +3,20 @@
 /** Printable ASCII without capitals, in collation order. A character's rank is its index. */
 export const ASCII_ORDER = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
-/** Latin, Greek to Arabic, more Latin, kana and Han. Their letters sort independently of the preceding character, unlike Thai. */
+/**
+ * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, unlike in
+ * Thai, a letter's sort position does not depend on the preceding character.
+ */
 const BLOCKS = [[0xc0, 0x24f], [0x370, 0x6ff], [0x1e00, 0x1eff], [0x3041, 0x30ff], [0x4e00, 0x9fff]] as const;
-/** Small enough that all letters fit between two ASCII ranks. */
+/** The rank increment, which is small enough that all letters fit between two consecutive ASCII ranks. */
 const STEP = 2 ** -16;
 
 let ranks: ReadonlyMap<string, number> | undefined;
 
-/** Letters that differ only in case or accent have the same rank. NaN for other characters, and for letters such as ß that sort as two. */
+/**
+ * Returns a character's rank. Letters that differ only in case or accent have the same rank. Returns NaN for
+ * unranked characters, including letters such as ß that sort as two letters.
+ */
 export function letterRank(character: string): number {
   return (ranks ??= rankLetters()).get(character) ?? NaN;
 }
@@ -26,7 +32,8 @@ function rankLetters(): Map<string, number> {
   let [previous, rank] = [" ", 0];
   for (const letter of [...ASCII_ORDER, ...letters].sort(compare)) {
     if (compare(previous, letter) !== 0) {
-      // U+FFFF sorts after everything, so this finds letters that sort as the previous one followed by another.
+      // Skip letters that sort as two letters, the first of which is `previous`. The test works because
+      // U+FFFF sorts after every other character.
       if (compare(`${previous}\uffff`, letter) > 0) continue;
       previous = letter;
       rank = ASCII_ORDER.includes(letter) ? ASCII_ORDER.indexOf(letter) : rank + STEP;

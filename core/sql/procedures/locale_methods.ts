@@ -5,17 +5,18 @@ import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 /** Defaults that do not depend on the node's environment. */
 const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
 /**
- * The maximum JSON length of locales and options. Real ones are far shorter, and ICU cannot be interrupted
- * while it parses them.
+ * The maximum JSON length of locales and options. The limit is needed because ICU cannot be interrupted while
+ * it parses them. Realistic values are far shorter.
  */
 const SETTINGS_LENGTH_MAX = 2_048;
 /** Creating a formatter costs about as much as using it 50 times, and a module uses only a few. */
 const FORMATTERS_MAX = 64;
 
 /**
- * Runs in QuickJS before the module. Its argument calls `runLocaleMethod`. Without arguments, the formatting methods keep QuickJS's
- * output, which the standard leaves to the implementation. Strings that first differ in ASCII or a common letter are compared here,
- * because a host call makes sorting several times slower.
+ * Runs in QuickJS before the module. Its `host` argument is a function that calls `runLocaleMethod`. When the
+ * formatting methods are called without arguments, they keep QuickJS's output, which the standard leaves to
+ * the implementation. If the first difference between two strings is an ASCII character or a common letter,
+ * they are compared inside QuickJS, because calling the host makes sorting several times slower.
  */
 export const INSTALL_LOCALE_METHODS = `(host) => {
   const { parse, stringify } = JSON;

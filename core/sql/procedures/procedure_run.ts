@@ -47,7 +47,7 @@ interface ThrownError {
   readonly message: string;
   readonly code?: string | number;
   readonly stack?: string;
-  /** If the error came from a SQL statement, its number among this call's statement errors. */
+  /** If the error came from a SQL statement, its sequence number among this call's statement errors. */
   readonly statement?: number;
 }
 
@@ -196,12 +196,18 @@ export class ProcedureRun implements ScriptHost {
   }
 }
 
-/** The statement behind the `crypto` global of stored modules. */
+/** The statement that implements the `crypto` global for stored modules. */
 const RANDOM_BYTES = "SELECT hex(randomblob(?)) AS hex";
-/** The Web Crypto limit for `getRandomValues`. This statement runs without a deadline. */
+/**
+ * The Web Crypto limit for `getRandomValues`. It is enforced because the statement runs without a deadline
+ * while a module loads.
+ */
 const RANDOM_BYTES_MAX = 65_536;
 
-/** A module that is loading has no database, but may request random bytes: ID generators seed themselves on import. */
+/**
+ * A module has no database while it is loading. It may still request random bytes, because ID generators seed
+ * themselves on import.
+ */
 export function whileLoading(session: SqlSession): RunStatement {
   return ({ sql, parameters }) => {
     if (sql !== RANDOM_BYTES) {
@@ -267,8 +273,8 @@ function toThrown(text: string): ThrownError {
 const LIBRARY = /\bnet\/(?:client|common)\//;
 
 /**
- * Returns the error's location in the author's code, or "" if unknown. It goes in the message because some
- * protocols have no error details.
+ * Returns the error's location in the author's code, or "" if unknown. The location is included in the error
+ * message because some protocols cannot carry error details.
  */
 function placeIn({ thrown }: Pick<ErrorDetails, "thrown">): string {
   const places = (thrown?.stack ?? "").matchAll(/([^\s()]+:\d+):\d+\)?$/gm).map(([, place]) => place!);

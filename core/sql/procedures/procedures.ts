@@ -31,7 +31,7 @@ export interface ProcedureContext {
   readonly reading?: ProcedureContext;
 }
 
-/** State shared by all sessions of an executor. A session creates its own instance of any omitted part. */
+/** State shared by all sessions of an executor. If a part is omitted, each session creates its own. */
 export interface ProcedureOptions {
   readonly clock: Clock;
   /** The JavaScript engine. If absent, user procedures are unavailable. */

@@ -44,9 +44,9 @@ interface Heap {
 }
 
 /**
- * Loads the build and replaces two kinds of helpers. Strings are converted with the host's encoder, which is
- * faster than the build's own loops. A failed allocation throws, because the build would otherwise write to
- * address 0.
+ * Loads the build and replaces its string and allocation helpers. The new string helpers use the host's
+ * encoder, which is faster than the build's own loops. The new allocator throws on failure, because the build
+ * would otherwise write to address 0.
  */
 async function loadHeap(options: object): Promise<Heap> {
   const quiet = { print: () => {}, printErr: () => {} };
@@ -204,7 +204,8 @@ class QuickJsScript implements Script {
   #installLocaleMethods(context: QuickJSContext): void {
     using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
     using run = context.newFunction("intl", (settings, values) => {
-      // QuickJS checks the time limit only every few thousand calls, which can take seconds here.
+      // Check the time limit here. QuickJS checks it only every few thousand calls, and that many locale
+      // calls can take seconds.
       if (this.#shouldStop()) throw new Error("interrupted");
       return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
     });
@@ -214,7 +215,7 @@ class QuickJsScript implements Script {
   load(code: string): void {
     const context = this.#openContext();
     this.#take(context.evalCode(code, SCRIPT_FILE_NAME)).dispose();
-    // Loading cannot write, so a rejected or pending promise loses nothing.
+    // A module cannot write while it loads, so rejected and pending promises can safely be ignored.
     this.#runJobs();
     this.#asyncWork!.reset();
     this.#function = context.getProp(context.global, "walraft");
@@ -228,7 +229,7 @@ class QuickJsScript implements Script {
     return this.#memory.use(() => {
       try {
         const text = this.#call(name, input);
-        // The module may have caught the error that a locale method threw to stop it.
+        // A locale method stops the script by throwing an error, which the module may have caught.
         if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
         const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
         this.#endCall();
@@ -271,8 +272,8 @@ class QuickJsScript implements Script {
   }
 
   /**
-   * An async function turns an interrupt into a rejection, and its caller continues. Throwing through
-   * WebAssembly stops the script, but leaves the instance unusable.
+   * An async function turns an interrupt into a rejected promise, so its caller would keep running. Throwing
+   * through WebAssembly does stop the script, but leaves the instance unusable.
    */
   #abortIfStopped(): void {
     if (!this.#wasStopped) return;
@@ -280,7 +281,10 @@ class QuickJsScript implements Script {
     throw new ScriptStopped("The script was stopped", "");
   }
 
-  /** Unfinished work must not resume in another call, and only closing the runtime discards it. */
+  /**
+   * Unfinished asynchronous work must not resume during a later call. The only way to discard it is to close
+   * the runtime.
+   */
   #endCall(): void {
     if (this.#asyncWork?.isPending) this.close();
     else this.#asyncWork?.reset();

@@ -1,6 +1,7 @@
 /**
- * Two settings that the packaged QuickJS build does not expose: the time zone and the promise rejection tracker. This file depends
- * on the internals of the version pinned in `deno.json`; `async_work_test.ts` and `locale_methods_test.ts` check them.
+ * Provides two settings that the packaged QuickJS build does not expose: the time zone and the promise
+ * rejection tracker. This file depends on the internals of the version pinned in `deno.json`;
+ * `async_work_test.ts` and `locale_methods_test.ts` check those assumptions.
  */
 import { assert } from "../../base/assert.ts";
 
@@ -42,7 +43,10 @@ export function compileQuickJs(wasm: Uint8Array): WebAssembly.Module {
   return new WebAssembly.Module(bytes);
 }
 
-/** A table holds only WebAssembly functions. This module re-exports its import with the tracker's C signature. */
+/**
+ * A function table can hold only WebAssembly functions. This adapter module imports a JavaScript function and
+ * re-exports it with the tracker's C signature.
+ */
 const TRACKER_ADAPTER = Uint8Array.of(
   ...HEADER,
   ...section(1, [1, FUNCTION_TYPE, 5, I32, I64, I64, I32, I32, 0]),

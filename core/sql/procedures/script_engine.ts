@@ -7,8 +7,8 @@ export interface ScriptEngine {
   /** Receives each call's printed output, for the server log. */
   readonly onPrinted?: ((procedure: string, printed: string) => void) | undefined;
   /**
-   * Opens a memory for one database's scripts. The scripts can access nothing outside it except their
-   * `ScriptHost`.
+   * Opens a WebAssembly memory for one database's scripts. The scripts can access nothing outside that memory
+   * except their `ScriptHost`.
    */
   open(): Promise<ScriptMemory>;
 }
@@ -33,9 +33,9 @@ export interface Script {
   /** A script closes itself when a failed call leaves asynchronous work behind. Load it again for the next call. */
   readonly isClosed: boolean;
   /**
-   * Calls `walraft(name, input)`, runs the promise jobs that it queued, and returns its text. If a rejection is unhandled or work
-   * cannot finish, returns `!` and that error instead.
-   *
+   * Calls `walraft(name, input)`, runs the promise jobs that the call queued, and returns the call's output.
+   * If a promise rejection is unhandled or asynchronous work cannot finish, returns `!` followed by the error
+   * instead.
    * @throws ScriptError, ScriptStopped
    */
   run(name: string, input: string): string;

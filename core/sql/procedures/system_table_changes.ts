@@ -5,7 +5,10 @@ import type { OnSystemTableWrite } from "./session_tables.ts";
 import { SELECT_SHARED, type SharedModule } from "./shared_code.ts";
 
 const PREFIX = "sqlite_walraft_";
-/** Selects all system tables except the idempotency table, which older versions also support. */
+/**
+ * Selects all system tables except the idempotency table. That table is excluded because older versions also
+ * support it.
+ */
 export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
   PREFIX.length + 1
 })) FROM sqlite_schema
@@ -13,8 +16,8 @@ export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
 
 /**
  * Finds objects that are named after or attached to a system table but differ from walraft's definition. An
- * upload could contain one, such as a trigger that alters what a procedure stores. System tables from newer
- * versions are accepted and ignored.
+ * uploaded file could contain such an object, for example a trigger that alters what a procedure stores.
+ * System tables from newer versions are accepted and ignored.
  */
 export const INVALID_SYSTEM_TABLES = {
   sql: `SELECT name FROM sqlite_schema

@@ -6,7 +6,10 @@ export interface ResultColumn {
   readonly name: string;
   /** See `EngineStatement.declaredType`. */
   readonly declaredType: string | undefined;
-  /** See `EngineStatement.columnOrigin`. It is looked up lazily, so it must be read before the rows end. */
+  /**
+   * See `EngineStatement.columnOrigin`. The origin is looked up lazily, so read it while the statement's rows
+   * are still being written.
+   */
   readonly origin?: ColumnOrigin | undefined;
 }
 
@@ -26,9 +29,9 @@ export interface ValueSink {
 }
 
 /**
- * Encodes responses in a protocol's wire format at the place where the SQL runs, so that no row is encoded
- * twice. Each statement writes its rows if it has columns, then its outcome if it may have changed data. The
- * writer must be cleared after an error.
+ * Encodes responses in a protocol's wire format. Encoding happens where the SQL runs, so that no row is
+ * encoded twice. A statement that has columns writes its rows first. A statement that may have changed data
+ * then writes its outcome. The writer must be cleared after an error.
  */
 export interface ResultWriter extends ValueSink {
   /** The number of bytes written so far. */

@@ -38,8 +38,8 @@ export function addedFunction(
 }
 
 /**
- * SQLite keeps one auxiliary pointer per call site while a statement runs. This stores a counter in it
- * instead.
+ * While a statement runs, SQLite keeps one auxiliary pointer per call site. This function uses that pointer
+ * as a row counter.
  */
 function rowsBefore(module: SqliteModule, context: number): number {
   const count = module._sqlite3_get_auxdata(context, 0);

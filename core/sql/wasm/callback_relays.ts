@@ -10,11 +10,10 @@ type Callback = (...values: number[]) => number;
 
 /**
  * Replaces wa-sqlite's relays with faster ones. On every VFS call, the originals decode the method name from
- * C memory and spread their arguments twice. An autocommit insert makes about eight such calls, which would
- * take half its time. The names are constants, so the replacements cache them by address.
- *
- * The relays are identified by their Emscripten function names. If a build strips those names, nothing is
- * replaced and the engine still works, but more slowly.
+ * C memory and spread their arguments twice. An autocommit insert makes about eight such calls, and the
+ * original relays would account for half of its run time. The method names are constants, so the replacements
+ * cache them by address. The relays are identified by their Emscripten function names. If a build strips
+ * those names, nothing is replaced and the engine still works, but more slowly.
  */
 export function replaceCallbackRelays(imports: WebAssembly.Imports): {
   attach(module: WaSqliteModule): void;

@@ -11,7 +11,10 @@ const FILES: Readonly<Record<EngineName, { readonly assetName: string; readonly 
   "sqlite-wasm": { assetName: "sqlite-wasm.wasm", specifier: "@sqlite.org/sqlite-wasm/sqlite3.wasm" },
 };
 
-/** Returns the paths of all engines, because the one that a database needs is known only when it is opened. */
+/**
+ * Returns the paths of all engines, because it is not known which engine a database needs until the database
+ * is opened.
+ */
 export function engineFiles(): Readonly<Record<EngineName, string>> {
   return { "wa-sqlite": engineFile("wa-sqlite"), "sqlite-wasm": engineFile("sqlite-wasm") };
 }

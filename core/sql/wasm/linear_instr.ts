@@ -2,7 +2,10 @@ import { StorageClass } from "../engine.ts";
 import { findBytes } from "./find_bytes.ts";
 import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
 
-/** Up to this many comparisons, the naive search is faster and takes at most 0.1 ms. */
+/**
+ * The maximum number of comparisons for the naive search. Within this limit, it is the faster algorithm and
+ * takes at most 0.1 ms.
+ */
 const COMPARISONS_MAX = 65_536;
 
 /**

@@ -9,8 +9,8 @@
 import { assert } from "../../base/assert.ts";
 
 /**
- * The highest C stack usage observed when V8's stack overflowed is 1 MiB. A factor of eight allows for code
- * with smaller V8 frames. Untouched pages use no memory.
+ * When V8's stack overflowed, the C stack was never observed to exceed 1 MiB. Eight times that size leaves a
+ * margin for code with smaller V8 frames. Untouched pages use no memory.
  */
 export const STACK_BYTES = 8 * 1024 * 1024;
 const STACK_ALIGNMENT = 16;

@@ -67,7 +67,7 @@ export class SqliteWasmCallbacks {
   authorize: AuthorizerCallback = () => 0;
   progress: () => number = () => 0;
   rowHook: RowHook = () => {};
-  /** SQL functions, indexed by the user data value that each was registered with. */
+  /** The SQL functions. Each function's index is the user data value that it was registered with. */
   readonly sqlFunctions: SqlFunction[] = [];
   /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;

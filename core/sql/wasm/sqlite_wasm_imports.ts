@@ -1,7 +1,7 @@
 import type { EngineHost } from "../engine.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
-/** ENOSYS, which WASI functions return as is and system calls return negated. */
+/** ENOSYS. WASI functions return this value, and system calls return its negation. */
 const NOT_IMPLEMENTED = 52;
 const MS_PER_DAY = 86_400_000;
 /** The number of days in one 400-year Gregorian cycle. */

@@ -89,7 +89,8 @@ class SqliteWasmInstance implements SqliteInstance {
   initialize(): void {
     this.#c.__wasm_call_ctors();
     moveStack(this.#exports, this.#c.malloc);
-    // The WebAssembly memory's maximum enforces the limit, so SQLite's own accounting is unnecessary.
+    // The maximum size of the WebAssembly memory enforces the heap limit, so SQLite's own memory accounting
+    // is unnecessary.
     let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
     assert(code === ResultCode.ok, () => `Cannot disable memory accounting: SQLite returned ${code}`);
     code = this.#c.sqlite3_initialize();

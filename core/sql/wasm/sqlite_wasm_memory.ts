@@ -1,7 +1,10 @@
 const PAGE_BYTES = 65_536;
 /** The module's minimum size, which the package's own loader also starts with. Untouched pages cost nothing. */
 const INITIAL_PAGES = 128;
-/** Growing replaces every typed array view, so the memory grows by more than was requested. */
+/**
+ * Each growth replaces every typed array view, so the memory grows by more than was requested in order to
+ * grow less often.
+ */
 const GROWTH_FACTOR = 1.2;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 

@@ -57,8 +57,8 @@ export type AdaptedCalls =
   & { high(): number };
 
 /**
- * Copies the exports into an object with a fixed shape, which V8 can call through faster than an instance's
- * exports object.
+ * Copies the exports into an object with a fixed shape. In V8, calls through such an object are faster than
+ * calls through an instance's exports object.
  */
 export function sqliteWasmModule(
   memory: SqliteWasmMemory,

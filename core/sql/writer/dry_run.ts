@@ -31,7 +31,7 @@ export class DryRun {
   readonly #tables = new Map<string, Counts>();
   /** The number of row changes reported so far. */
   #reportedCount = 0;
-  /** The SQL of each schema object, by type and name, from before the first schema change. */
+  /** The SQL of each schema object before the first schema change, keyed by type and name. */
   #schema: ReadonlyMap<string, string> | undefined;
 
   constructor(session: SqlSession) {
@@ -79,8 +79,9 @@ export class DryRun {
   /** Like `SqlSession.use`, but counts the changes. */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const counted = (compiled: CompiledStatement) => this.#counted(compiled, () => work(compiled));
-    // Compile without the hook so that a full-table DELETE stays as fast as in a real run. Statements with
-    // triggers are recompiled with the hook, because a trigger could otherwise empty a table unreported.
+    // Compile without the row hook so that a full-table DELETE stays as fast as in a real run. Statements
+    // with triggers are recompiled with the hook, because a trigger could otherwise empty a table without
+    // reporting any rows.
     this.#watch(false);
     const run = () =>
       this.#session.use(sql, (compiled) => {

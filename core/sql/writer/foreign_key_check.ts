@@ -8,8 +8,8 @@ const FOREIGN_KEY_FAILED = 787;
 const MISMATCH = "foreign key mismatch";
 
 /**
- * Selects the ordinary tables with foreign keys that are in a JSON list of names or reference a table in that
- * list.
+ * Given a JSON list of table names, selects the ordinary tables that have foreign keys and either are in the
+ * list or reference a table in it.
  */
 const CONCERNED = `SELECT name FROM sqlite_schema AS s
   WHERE type = 'table' AND sql LIKE 'CREATE TABLE%REFERENCES%' AND (
@@ -120,7 +120,8 @@ export class ForeignKeyCheck {
 
   #rename(former: string, name: string): void {
     const isExisting = this.#existing.has(former);
-    // A new table that replaces an existing one is compared with the violations recorded for the old table.
+    // If a new table replaces an existing one, its violations are compared with those recorded for the old
+    // table.
     if (!isExisting && this.#existing.has(name)) return;
     const names = [former, ...this.#formerNames.get(former) ?? [], ...this.#formerNames.get(name) ?? []];
     this.#formerNames.set(name, new Set(names));
@@ -156,8 +157,8 @@ export class ForeignKeyCheck {
   }
 
   /**
-   * Builds a SQL expression for a violation's referencing values. Rowids and foreign key numbers cannot
-   * identify it, because they change when a table is rebuilt.
+   * Builds a SQL expression for a violation's referencing values. These values identify the violation,
+   * because rowids and foreign key numbers change when a table is rebuilt.
    */
   #values(table: string): string {
     const columns = new Map<number, string[]>();

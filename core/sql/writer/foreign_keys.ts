@@ -16,7 +16,7 @@ export class ForeignKeys {
   readonly #session: SqlSession;
   #areOn = true;
   /**
-   * The current batch's check, from the point at which foreign keys were turned off. Undefined if the client
+   * The check for the current batch, which starts when foreign keys are turned off. Undefined if the client
    * opted out.
    */
   #check: ForeignKeyCheck | undefined;
@@ -36,9 +36,8 @@ export class ForeignKeys {
   }
 
   /**
-   * Applies `PRAGMA foreign_keys` within a batch. SQLite ignores it inside a transaction, which would make
-   * tools that rebuild a table lose rows.
-   *
+   * Applies `PRAGMA foreign_keys` within a batch. SQLite ignores this PRAGMA inside a transaction, so tools
+   * that rebuild a table would otherwise lose rows.
    * @returns the SQL to run in place of `sql`
    */
   obey(sql: string): string {
@@ -61,7 +60,10 @@ export class ForeignKeys {
     }
   }
 
-  /** Runs part of a transaction with foreign keys off. @param work receives whether they were on before */
+  /**
+   * Runs part of a transaction with foreign keys off.
+   * @param work its argument is true if foreign keys were on before
+   */
   without(work: (areOn: boolean) => void): void {
     const areOn = this.#areOn;
     this.enforce(false);

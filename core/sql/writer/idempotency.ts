@@ -64,9 +64,8 @@ export class IdempotencyStore {
 
   /**
    * Must be called inside the write's transaction.
-   *
-   * @param tableName the table name that all nodes support, or undefined to keep the current name because
-   * some nodes could not be asked
+   * @param tableName the table name that all nodes support. If some nodes could not be queried, it is
+   * undefined and the table keeps its current name.
    */
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
@@ -78,8 +77,8 @@ export class IdempotencyStore {
   }
 
   /**
-   * Returns a timestamp that never decreases. If the wall clock steps back or is behind the previous
-   * leader's, time continues from the newest key.
+   * Returns a timestamp that never decreases. If the wall clock steps back or is behind the previous leader's
+   * clock, the time is extrapolated from the newest key's timestamp.
    */
   #nextTime(table: string): number {
     const atMs = this.#clock.nowMs();
@@ -94,8 +93,8 @@ export class IdempotencyStore {
 
   /**
    * Deletes expired keys. A forward clock jump is indistinguishable from an idle period, so any gap between
-   * keys counts as at most one hour. A key therefore expires only after the configured number of hours in
-   * which other keys were written.
+   * keys counts as at most one hour. A key's age is therefore measured only in hours during which other keys
+   * were written.
    */
   #removeOld(table: string, nowMs: number): void {
     const newestMs =

@@ -5,7 +5,7 @@ export type BatchNumber = number;
 
 interface OverlayPage {
   readonly bytes: Uint8Array;
-  /** The batch that must reach the page source before this page can be read from there. */
+  /** This page can be read from the page source only after this batch has reached it. */
   readonly batch: BatchNumber;
 }
 

@@ -113,9 +113,8 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
 
 /**
  * Changes only the table's SQL in `sqlite_schema`.
- *
- * @returns false if that would change existing values, because rows that predate an ADD COLUMN get the
- * current default on read
+ * @returns false if that would change existing values. This can happen because rows written before an ADD
+ * COLUMN take the column's current default when they are read.
  */
 function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): boolean {
   const changed = old.columns.filter(({ defaultText }, index) =>

@@ -79,8 +79,8 @@ function affinityOf(type: string): string {
 }
 
 /**
- * SQLite does not expose a column's collation, so this infers it from how many of the sample strings are
- * distinct.
+ * SQLite does not expose a column's collation, so this function infers it by counting how many sample strings
+ * are distinct under that collation.
  */
 function collationOf(session: SqlSession, table: string, column: string): number {
   const [different = 0] = session.examine(

@@ -29,7 +29,10 @@ export class WalMemory implements EngineFile {
   readonly #header = new Uint8Array(WAL_HEADER_BYTES);
   #chunks: Uint8Array[] = [];
   #size = 0;
-  /** The end of the latest transaction whose commit frame was written, and the database size in that frame. */
+  /**
+   * The end of the latest transaction whose commit frame was written, and the database size recorded in that
+   * frame.
+   */
   #writtenFrames = 0;
   #writtenPageCount = 0;
   #committedFrames = 0;
@@ -44,15 +47,15 @@ export class WalMemory implements EngineFile {
   /** The database quota. A commit is rejected if it would grow the database beyond this size. */
   pageCountMax = Infinity;
   /**
-   * If true, every commit frame is rejected. That is a transaction's last step, so any other failure occurs
-   * first.
+   * If true, every commit frame is rejected. Writing that frame is a transaction's last step, so any other
+   * failure still occurs first.
    */
   isDry = false;
   /** Whether a commit frame was rejected because of `isDry`. The code that sets `isDry` resets this. */
   hasRejectedCommit = false;
   /**
-   * Whether the transaction has only deleted so far. If so it is exempt from the quota, because its
-   * idempotency key may need space before any is freed.
+   * Whether the transaction has so far only deleted data. Such a transaction is exempt from the quota,
+   * because storing its idempotency key may need space before the deletes free any.
    */
   onlyDeletes = false;
 

@@ -35,11 +35,11 @@ interface Response {
 const MSGPACK_FIXED_MAP = 0x80;
 
 /**
- * The largest stored response with which a delete is still exempt from the quota. It covers a batch of about
- * 100 statements, but not a large RETURNING result.
+ * A delete is exempt from the quota only if its stored response is no larger than this. The size is enough
+ * for a batch of about 100 statements, but not for a large RETURNING result.
  */
 const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
-/** Wraps a statement in a transaction if the statement could fail after making changes. */
+/** The savepoint that wraps a statement if the statement could fail after making changes. */
 const STATEMENT_SAVEPOINT = "walraft_statement";
 
 /** Runs each request as an atomic transaction, or runs an interactive transaction one statement at a time. */
@@ -126,7 +126,7 @@ export class WriteRunner {
     return (this.#dryRun ?? this.#session).use(sql, work);
   }
 
-  /** If `run` hits an index written by another SQLite build, rebuilds the indexes and retries once. */
+  /** If `run` fails on an index written by another SQLite build, rebuilds the indexes and retries once. */
   #withIntactIndexes<T>(run: () => T, reindex: (sql: string) => unknown): T {
     try {
       return run();
@@ -176,7 +176,7 @@ export class WriteRunner {
       return this.#session.withDeadline(this.#clock.nowMs() + job.runMsMax, () => policy.inTransaction(run));
     } catch (error) {
       const { connection } = this.#session;
-      // SQLite keeps the changes that the statement made before it hit the index.
+      // Roll back, because SQLite keeps the changes that the statement made before the index error.
       if (isOutdatedIndexError(error) && connection.failure === undefined) this.rollBack();
       // SQLite may have rolled back automatically, undoing schema changes too.
       if (isOrdinary(error) && connection.failure === undefined) {
@@ -260,7 +260,7 @@ export class WriteRunner {
       if (!isOrdinary(error) || connection.failure !== undefined || connection.isAutocommit()) throw error;
       // A savepoint cannot be released while a write statement is still active.
       compiled?.engine.reset();
-      // After its own errors, SQLite has already undone the statement, except for changes that `OR FAIL`
+      // If SQLite raised the error, it has already undone the statement, except for changes that `OR FAIL`
       // keeps.
       if (compiled === undefined || !(error instanceof SqliteError)) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);

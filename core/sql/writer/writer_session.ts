@@ -31,9 +31,9 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
-   * Whether a request can also be stopped, and rolled back, before each page read. Such a session never
-   * rebuilds indexes written by another SQLite build. If any need rebuilding, it returns an empty batch so
-   * that another session runs the requests.
+   * Whether the session also checks before each page read if the request must be stopped and rolled back.
+   * Such a session never rebuilds indexes written by another SQLite build. If any need rebuilding, it returns
+   * an empty batch so that another session runs the requests.
    */
   readonly stopsAtPages?: boolean;
 }
@@ -112,8 +112,8 @@ export class WriterSession {
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
   /**
-   * The SQLite version that last wrote the database. Undefined once the indexes are known to match this
-   * build, or will not be rebuilt up front.
+   * The SQLite version that last wrote the database. It becomes undefined once the indexes are known to match
+   * this build, or if they will not be rebuilt up front.
    */
   #foreignVersion: number | undefined;
 
@@ -249,10 +249,9 @@ export class WriterSession {
   }
 
   /**
-   * Rebuilds outdated indexes before the first batch or inside the first transaction. On failure, the rebuild
-   * is left to the first write that hits such an index. If the failure killed the session, the caller reports
-   * that.
-   *
+   * Rebuilds outdated indexes before the first batch or inside the first transaction. If the rebuild fails,
+   * it is deferred until a write fails on such an index. If the failure killed the session, the caller
+   * reports that.
    * @returns false if the rebuild failed
    */
   #reindexIfOutdated(): boolean {
@@ -286,8 +285,8 @@ export class WriterSession {
     this.#checkpointWhenLarge();
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
-    // Rebuild inside the transaction, so that a rollback leaves no changes that are missing from the Raft
-    // log.
+    // Rebuild inside the transaction, so that a rollback also undoes the rebuild. Otherwise its changes would
+    // be missing from the Raft log.
     if (this.#reindexIfOutdated()) return;
     this.#foreignVersion = undefined;
     this.rollBackTransaction();
@@ -375,7 +374,8 @@ export class WriterSession {
   isShort(sql: string): boolean {
     if (!this.#session.isUsedAgain(sql)) return false;
     return this.#session.guard(() => {
-      // Check with foreign keys on, because they can add operations that another client's run would include.
+      // Check with foreign keys on, because they can add operations and another client may run the statement
+      // with them on.
       this.#runner.foreignKeys.enforce(true);
       return isShortText(this.#session, sql);
     });

@@ -21,8 +21,8 @@ export interface BuiltInProcedure {
   /** Marks a read-only procedure, which any node can run. */
   readonly reads?: true;
   /**
-   * Marks a procedure that workers retry without an idempotency key. `SystemTables.forbidOtherWrites` does
-   * not apply to it.
+   * Marks a procedure that workers may retry without an idempotency key. `SystemTables.forbidOtherWrites`
+   * does not apply to such a procedure.
    */
   readonly isRetryable?: true;
   /**
@@ -45,9 +45,12 @@ export interface SystemTables {
   close(table: SystemTable): void;
   /** Makes the leader reread the system tables after this transaction commits. */
   notifyLeader(): void;
-  /** Makes the other writes of this transaction fail with `error`. @throws error if the transaction has already written */
+  /**
+   * Makes any other write in this transaction fail with `error`.
+   * @throws `error` immediately if the transaction has already written
+   */
   forbidOtherWrites(error: NodeError): void;
-  /** Adds to a job metric if the transaction commits. */
+  /** Increments a job metric. The increment takes effect only if the transaction commits. */
   count(what: JobCount, amount?: number): void;
   /** The current wall clock time. */
   readonly nowMs: number;

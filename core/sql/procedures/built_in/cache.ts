@@ -78,7 +78,7 @@ export const CACHE: BuiltInModule = {
       if (count === 0) return { count };
       tables.run(`DELETE FROM ${TABLE} WHERE ${fits}`, ...range);
       grow(tables, -Number(sum!.size));
-      // Drop the table with its last entry, so that the node can be downgraded.
+      // Drop the table when its last entry is removed, so that the node can be downgraded.
       tables.run(`DELETE FROM ${TABLE} WHERE key = '' AND size = 0 AND value IS NULL`);
       tables.close(CACHE_TABLE);
       return { count };

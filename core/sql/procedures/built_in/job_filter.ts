@@ -10,8 +10,8 @@ export const FILTER: readonly string[] = ["id", "names", "state", "after"];
 const LISTED_DEFAULT = 100;
 
 /**
- * Applies `change` to one job, or to the jobs that match a pattern up to the per-call limit. `has_more` means
- * that more jobs may match.
+ * Applies `change` to a single job or to the jobs that match a pattern. The number of jobs per call is
+ * limited; `has_more` means that more jobs may match.
  */
 export function changeEach(tables: SystemTables, fields: Fields, change: (id: number) => number): unknown {
   if (fields.names === undefined || (fields.id ?? null) !== null) {

@@ -34,7 +34,10 @@ const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
 const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
 export const HELD_JOB: readonly string[] = ["id", "lease"];
-/** The other fields of a job as `jobs.take` and `jobs.list` return it. Callers may pass such a job back whole. */
+/**
+ * The remaining job fields that `jobs.take` and `jobs.list` return. They are accepted as input so that
+ * callers can pass a returned job back unchanged.
+ */
 const RETURNED = [
   "name",
   "data",
@@ -80,8 +83,7 @@ export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
 }
 
 /**
- * The jobs in `{ "jobs": […] }`, or the input itself as the only job.
- *
+ * Returns the jobs listed in `{ "jobs": […] }`. Any other input is treated as a single job.
  * @param known the fields of each job
  * @param shared the fields that apply to all jobs
  * @throws NodeError

@@ -9,13 +9,11 @@ import type { SystemTable, SystemTables } from "./built_in.ts";
 export const PRIORITY_MAX = 10;
 
 /**
- * The per-database job queue. `due_ms` is the time at which a worker may take the job: its scheduled time or,
- * while it runs, the end of its lease. One query therefore finds both new and abandoned jobs. `due_ms` is
- * NULL for a permanently failed job.
- *
- * `is_new` is 0 unless the job was added after it was last taken, which can happen to a unique job while it
- * runs. In that case a value above 1 is the time at which the replacement is due. Older versions treat such a
- * value as 1.
+ * The per-database job queue. `due_ms` is the time at which a worker may take the job. For a waiting job this
+ * is its scheduled time, and for a running job it is the end of its lease, so one query finds both new and
+ * abandoned jobs. `due_ms` is NULL for a permanently failed job. `is_new` is nonzero if the job was added
+ * after it was last taken, which can happen when a unique job is added again while it runs. A value above 1
+ * is the time at which that replacement is due. Older versions treat such a value as 1.
  */
 export const JOB_TABLE: SystemTable = {
   name: "sqlite_walraft_jobs",
@@ -103,7 +101,10 @@ function queriesOf(fits: string, index: number): ScopeQueries {
   };
 }
 
-/** Counts jobs by name using only the index, ordered by failed jobs and then by total. Parameter: count. */
+/**
+ * Counts jobs by name, using only the index. Results are sorted by the number of failed jobs and then by the
+ * total. Parameter: count.
+ */
 export const COUNT_JOBS = `SELECT name, count(*) AS total, count(*) - count(due_ms) AS failed
   FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_3 GROUP BY name ORDER BY failed DESC, total DESC, name LIMIT +?`;
 /**
@@ -129,9 +130,8 @@ export function* prioritiesOf(
 }
 
 /**
- * Parses a pattern, which is `*`, a topic such as `mail.*`, or an exact name. Only these forms have an index;
- * with any other, a worker would have to scan the whole queue.
- *
+ * Parses a pattern, which is `*`, a topic such as `mail.*`, or an exact name. Only these forms can use an
+ * index. Any other form would make a worker scan the whole queue.
  * @throws NodeError
  */
 export function scopeOf(pattern: unknown): JobScope {

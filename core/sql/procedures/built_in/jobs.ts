@@ -35,7 +35,10 @@ const DELAY_MS_MAX = 100 * 365 * 24 * 3_600_000;
 const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
 const LOST_WORKER = "Its worker was lost: the lease expired before the job was finished or extended";
-/** Ends a run. The job is due at the time given as a parameter, but not before a replacement that was added during the run. */
+/**
+ * Ends a run. The job is next due at the time passed as a parameter or, if a replacement was added during the
+ * run, at the replacement's due time, whichever is later.
+ */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
 const TAKE = ["names", "count", "lease_ms", "lease", "again"];
@@ -164,7 +167,8 @@ function addJob(tables: SystemTables, job: NewJob): number {
   }
   const { nowMs } = tables;
   const isRunning = known.state === "running";
-  // A running job keeps its lease. A job that is due keeps its place, or frequent replacements would starve it.
+  // A running job keeps its lease. A job that is already due keeps its place in the queue, because frequent
+  // replacements would otherwise starve it.
   const keepsTime = isRunning || (dueMs === nowMs && Number(known.due_ms) <= nowMs);
   const columns = "(data, priority, retries, due_ms, is_new)";
   tables.run(
@@ -239,7 +243,10 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
   return { jobs, next_ms: nextMs(tables, scopes) };
 }
 
-/** An earlier version may have stored data that workers cannot read. It must not block the jobs behind it. */
+/**
+ * An earlier version may have stored data that workers cannot read. Such a job must not block the jobs behind
+ * it in the queue.
+ */
 function readData(text: string, escapes: boolean): unknown {
   try {
     return readStoredJson(text, escapes);

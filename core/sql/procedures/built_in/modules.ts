@@ -121,7 +121,10 @@ function findSame(
   return facts;
 }
 
-/** A module as `modules.list` or `modules.show` returned it may be passed back whole, for example to copy it to another database. */
+/**
+ * Also accepts the fields that `modules.list` and `modules.show` return, so that their output can be passed
+ * back unchanged, for example to copy a module to another database.
+ */
 function moduleFields(input: unknown, known: readonly string[]): Fields {
   return (input as Fields | null)?.deployed_ms === undefined ? fieldsOf(input, known) : input as Fields;
 }

@@ -45,8 +45,8 @@ interface TimerRun {
 
 export const TIMERS: BuiltInModule = {
   /**
-   * Consumes one scheduled run. When it shares a transaction with the procedure's CALL, the procedure runs
-   * exactly once for that run, despite retries and leader changes.
+   * Consumes one scheduled run. If this call is in the same transaction as the CALL of the timer's procedure,
+   * that procedure runs exactly once per scheduled run, despite retries and leader changes.
    */
   fire: {
     run(tables, input) {

@@ -60,10 +60,9 @@ export interface EmbeddedNode extends Client {
 }
 
 /**
- * Starts a cluster node inside this program. Resolves once the node belongs to a cluster, which with `join`
- * requires a majority of the nodes to have started.
- *
- * If it rejects, exit the process, because the data directory stays locked until then. A node that can no
- * longer write to its disk terminates the process, because it must not acknowledge any more writes.
+ * Starts a cluster node inside this program. Resolves once the node belongs to a cluster. With `join`, a
+ * majority of the nodes must have started before that can happen. If the promise rejects, exit the process,
+ * because the data directory stays locked until the process exits. A node that can no longer write to its
+ * disk terminates the process, because it must not acknowledge any more writes.
  */
 export declare function open(options: OpenOptions): Promise<EmbeddedNode>;

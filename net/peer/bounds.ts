@@ -11,7 +11,7 @@ export interface PeerBounds {
   readonly unopenedConnectionsMax: number;
   /**
    * The maximum number of established incoming connections. Each node opens two, and a cluster has at most
-   * tens of nodes. Each may also cause two outgoing connections.
+   * tens of nodes. Each incoming connection may also cause two outgoing connections.
    */
   readonly connectionsMax: number;
   /** The maximum number of incoming connections on the `join` channel, each of which makes one short call. */

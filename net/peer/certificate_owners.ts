@@ -12,10 +12,11 @@ export class CertificateOwners {
   }
 
   /**
-   * Returns why the certificate `name` cannot authenticate `peer`, or undefined if it can. An unknown member
-   * is admitted because it may be the leader, which this node needs in order to learn the new membership.
-   *
-   * @param peer 0 for a new node, or for a machine that lost its disk and will replace its former member
+   * Returns the reason why the certificate `name` cannot authenticate `peer`, or undefined if it can. An
+   * unknown member is admitted because it may be the leader, and this node can learn the new membership only
+   * from the leader.
+   * @param peer 0 for a new node, or for a machine that lost its disk and is rejoining in place of its former
+   * member
    */
   problem(name: string, peer: NodeId): string | undefined {
     const owner = this.#members.find(({ certificateName }) => certificateName === name);

@@ -128,7 +128,8 @@ export class Connection {
             traffic.sentBytes += chunk.byteLength;
           }
         }
-        // Closing cleared the queue, and the next connection may already be using it.
+        // Do not release after closing. Closing cleared the queue, and the next connection may already be
+        // using it.
         if (!this.#isClosed) queue.release();
       }
     } catch (error) {

@@ -65,8 +65,8 @@ export class Inbound {
   }
 
   /**
-   * Records an address that a peer older than protocol version 4 sent in a call. It is valid while the peer
-   * stays connected.
+   * Records a peer's address. Peers older than protocol version 4 send it in a call. The address is valid
+   * while the peer stays connected.
    */
   introduced({ id, raftAddress }: PeerAddress): void {
     if (!this.#members.has(keyOf("raft", id))) return;

@@ -94,8 +94,8 @@ export class Listener {
   }
 
   /**
-   * Evicts the oldest socket that has not sent hello when full, so that unauthenticated clients cannot lock
-   * out members.
+   * If too many handshakes are pending, evicts the oldest socket that has not sent hello, so that
+   * unauthenticated clients cannot lock out members.
    */
   #admit(socket: Deno.TcpConn): void {
     const { context: { bounds }, openedCount } = this.#options;

@@ -12,7 +12,10 @@ import { allowsServerAuth } from "./server_usage.ts";
 import { BEGIN_BYTES, beginsTls } from "./socket.ts";
 
 const DAY_MS = 86_400_000;
-/** A valid name is printable, because it is stored and logged, and fits an X.509 common name (RFC 5280, A.1). */
+/**
+ * A valid name must be printable, because it is stored and logged. It must also fit in an X.509 common name
+ * (RFC 5280, A.1).
+ */
 const NAME = /^[\x20-\x7e]{1,64}$/;
 const NO_CERTIFICATE = "one side presented no certificate; start all nodes with --raft-tls";
 const OPTIONS = {
@@ -93,7 +96,7 @@ export class MemberTls {
     return this.#secured(encrypted, stream, stream.authorized, authority);
   }
 
-  /** Starts TLS on an incoming socket. A peer that does not start with TLS must know one of the secrets. */
+  /** Starts TLS on an incoming socket. A peer that connects without TLS must know one of the secrets. */
   async accept(tcp: ByteStream, secrets: readonly string[]): Promise<AcceptedSocket> {
     const begun = await readBegin(tcp);
     const begunStream = new BegunStream(begun, tcp);

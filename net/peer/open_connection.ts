@@ -9,10 +9,9 @@ import { beginsTls, writeLast } from "./socket.ts";
 import type { PeerTiming } from "./timing.ts";
 
 /**
- * Runs a handshake over a socket. Rejects with HandshakeRejected if either side rejects it, or with another
- * error if the socket fails or times out. The socket is closed on any failure.
- *
- * Only handshake frames are read, each limited to HELLO_FRAME_BYTES_MAX, regardless of what the peer sends.
+ * Runs a handshake over a socket. Rejects with HandshakeRejected if either side rejects the handshake, or
+ * with another error if the socket fails or times out. The socket is closed on any failure. Regardless of
+ * what the peer sends, only handshake frames are read, and each is limited to HELLO_FRAME_BYTES_MAX.
  */
 export async function openConnection(
   socket: ByteStream,

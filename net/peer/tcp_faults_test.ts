@@ -311,7 +311,7 @@ withMember(
       code: "queue_full",
     });
     await settle(harness, call);
-    // A thousand heartbeats use the space of one.
+    // A thousand heartbeats take no more queue space than one.
     const before = transport.queuedBytes;
     for (let round = 1; round <= 1_000; round++) transport.send(heartbeat(1, 2, round));
     ok(transport.queuedBytes - before < 100);

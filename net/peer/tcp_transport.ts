@@ -27,8 +27,8 @@ export interface TcpTransportOptions {
   /** Omitted if this node does not belong to a cluster yet. */
   readonly identity?: Identity;
   /**
-   * The cluster secrets. Either all nodes have one or none does. Two nodes connect if they share one, which
-   * allows rotation.
+   * The cluster secrets. Either every node has a secret or none does. Two nodes can connect if they have any
+   * secret in common, which allows secrets to be rotated.
    */
   readonly secrets?: readonly string[];
   /** Mutual TLS, as an alternative to a secret. If both are set, as during a migration, a peer may use either. */

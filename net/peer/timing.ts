@@ -9,8 +9,8 @@ export interface PeerTiming {
   /** The interval that replaces `pingMs` while the peer is suspected dead. */
   readonly doubtMs: Milliseconds;
   /**
-   * The number of consecutive liveness checks without data after which a connection is dead. Counting checks
-   * instead of time means that a local process pause counts only once against the peer.
+   * A connection is considered dead after this many consecutive liveness checks without data. Counting checks
+   * instead of time ensures that a pause of the local process counts as only one missed check.
    */
   readonly unresponsiveChecksMax: number;
   /**

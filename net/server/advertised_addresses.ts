@@ -5,9 +5,8 @@ import { UsageError } from "../common/usage_error.ts";
 import type { ServeOptions } from "./serve_options.ts";
 
 /**
- * Returns the addresses to advertise. A node that listens on a wildcard address uses the `--join` entry that
- * is local and has its port, so that the same command line works on every machine.
- *
+ * Returns the addresses to advertise. A node that listens on a wildcard address advertises the `--join` entry
+ * that matches this machine and the node's port, so that the same command line works on every machine.
  * @param isOwnHost whether a host name or address belongs to this machine
  * @param lastRaftAddress the previously advertised address, used if zero or several entries are local
  * @throws NodeError if no entry is local yet; UsageError if a retry would not help

@@ -34,7 +34,8 @@ export class LocalSites implements Sites {
     if (found?.directory === other.directory && found.device === other.device) {
       return unlessFailing(() => DataDirLock.isTaken(other.path));
     }
-    // The directory is gone or replaced, unless the path refers to another container or this user may not read it.
+    // The directory was removed or replaced, unless the path belongs to another container or this user lacks
+    // permission to read it.
     const isVisible = other.host === own.host && other.mounts === own.mounts;
     return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
   }

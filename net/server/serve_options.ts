@@ -72,14 +72,17 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   /** Whether to stop when standard input closes. */
   readonly exitWithParent: boolean;
   /**
-   * Whether version 0.1 created the data directory, in which case the options that it allowed are still
+   * Whether version 0.1 created the data directory. If so, the options that version 0.1 allowed are still
    * accepted.
    */
   readonly isOlderDirectory: boolean;
   readonly warnings: readonly StartWarning[];
 }
 
-/** The file that marks a data directory as created by version 0.1, after a later version has run in it. */
+/**
+ * A marker file that records that version 0.1 created the data directory. It is written when a later version
+ * runs there.
+ */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =
   `Version 0.1 of walraft made this data folder. So the node goes on with options that later versions refuse, and

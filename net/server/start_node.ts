@@ -53,7 +53,10 @@ import type { TlsFiles } from "../common/tcp/credentials.ts";
 import { listen } from "../common/tcp/listen.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 
-/** Each reader uses about 50 MiB, and a container without a CPU limit sees all cores of its host. */
+/**
+ * The default number of readers is capped because each uses about 50 MiB, and a container without a CPU limit
+ * sees all of its host's cores.
+ */
 const READERS_DEFAULT_MAX = 16;
 const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
 const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
@@ -202,15 +205,16 @@ function forPages(
 }
 
 /**
- * Writes the version 0.1 marker, because this version's files would otherwise hide where the directory came
- * from.
+ * Records that version 0.1 created the directory. Without the marker, that could no longer be detected once
+ * this version has written its own files.
  */
 function markOlderDirectory(directory: string): void {
   const path = `${directory}/${OLDER_DIRECTORY_MARK}`;
   try {
     if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_DIRECTORY_TEXT, { mode: 0o600 });
   } catch {
-    // The disk is full. The node can still serve reads, but the next start may require safe options.
+    // The disk is full. The node can still serve reads, but the next start may reject options that only
+    // version 0.1 allowed.
   }
 }
 
@@ -409,8 +413,8 @@ function announce(options: ServeOptions): ReturnType<typeof advertisedAddresses>
 }
 
 /**
- * Tests a host by binding to it. It also checks the interfaces, because `ip_nonlocal_bind` allows binding to
- * foreign addresses.
+ * Tests whether a host is local by binding to it. The network interfaces are checked too, because
+ * `ip_nonlocal_bind` allows binding to nonlocal addresses.
  */
 function isOwnHost(hostname: string): boolean {
   try {

@@ -12,7 +12,7 @@ import { type EncodedFrame, encodeFrame, type Frame, FRAME_REST_BYTES_MIN, Frame
 import { WireError } from "./wire_error.ts";
 
 export const METHOD_LENGTH_MAX = 64;
-/** Longer failure messages are truncated. They occur because SQLite errors can quote the statement. */
+/** Longer failure messages are truncated. Messages can be long because SQLite errors may quote the statement. */
 const FAILURE_MESSAGE_LENGTH_MAX = 16 * 1024;
 const DETAIL_LENGTH_MAX = 1024;
 /** A generous upper bound on the control part of a request or response, which holds an ID and a method name. */

@@ -22,7 +22,7 @@ export class FrameReader {
   /** Bytes `start ..< end` of the chunk have been received but not yet consumed. */
   #start = 0;
   #end = 0;
-  /** The current frame after its head. It is allocated once the length has been validated. */
+  /** The part of the current frame that follows its head. It is allocated once the length has been validated. */
   #rest: Uint8Array<ArrayBuffer> | undefined;
   #restFilled = 0;
   #restChecksum = 0;

@@ -88,8 +88,8 @@ Deno.test("FrameReader detects any single bit flip", () => {
     for (let copy = 0; copy < 3; copy++) bytes.set(filler, good.byteLength + copy * filler.byteLength);
     const view = new DataView(bytes.buffer);
     view.setUint8(bit >> 3, view.getUint8(bit >> 3) ^ (1 << (bit & 7)));
-    // A larger length makes the reader wait for more bytes. The small limit ensures that it fails or consumes
-    // the filler.
+    // If the flipped bit increases the length, the reader waits for more bytes. The small frame limit ensures
+    // that the reader either rejects the length or completes the frame with filler bytes.
     throws(() => readFrames(bytes, 600), WireError, `bit ${bit} of ${JSON.stringify(expected)}`);
   }
 });

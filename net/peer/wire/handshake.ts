@@ -83,7 +83,10 @@ export class HandshakeRejected extends Error {
 
 export interface HandshakeStep {
   readonly send?: EncodedFrame;
-  /** The result, present if the handshake is complete on this side once `send` is written. */
+  /**
+   * The result of the handshake. If it is present, this side's handshake is complete as soon as `send` has
+   * been written.
+   */
   readonly opening?: Opening;
 }
 
@@ -242,7 +245,8 @@ export class ListenerHandshake implements Handshake {
         `Cannot use protocol versions ${min} to ${max}: this node supports ${spoken.min} to ${spoken.max}; ${advice}`,
       );
     }
-    // Calls are authorized individually, because a removed member may still ask whether it was removed.
+    // Only the `raft` channel checks the certificate's owner here. Calls are authorized individually, because
+    // a removed member may still ask whether it was removed.
     checkCertificate(this.#options.certificate, hello.channel === "raft" ? hello.nodeId : undefined);
     checkSecretPresence(hasSecret, hello.hasSecret);
     this.#hello = hello;
@@ -381,8 +385,8 @@ function checkIdentity(listener: Identity, meant: Identity): void {
 }
 
 /**
- * Encodes the listener's identity for use in its proof, as the control part of an accept frame with an empty
- * proof.
+ * Encodes the listener's identity for use in its proof. The encoding is the control part of an accept frame
+ * whose proof is empty.
  */
 function identityBytes(identity: Identity): Uint8Array {
   return controlOf(encodeAccept({ ...identity, proof: new Uint8Array(0) }));

@@ -70,7 +70,7 @@ interface Case {
 
 const SECRET = { dialler: { secret: "s" }, listener: { secrets: ["s"] } } as const;
 
-/** Returns options in which one side predates encryption and the other may allow that. */
+/** Returns options in which one side is too old to encrypt. The other side can be set to allow such peers. */
 function withOlder(
   side: "dialler" | "listener",
   allowOldMembers = false,

@@ -1,6 +1,6 @@
 /**
  * Authenticated encryption for connections that use a cluster secret. The frame stream is split into sealed
- * chunks that an attacker cannot read, or modify, drop, replay or reorder without detection.
+ * chunks. An attacker cannot read them, and any attempt to modify, drop, replay or reorder them is detected.
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { encodeControl } from "./control.ts";
@@ -8,7 +8,7 @@ import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { feed, FrameReader } from "./frame_reader.ts";
 import { WireError } from "./wire_error.ts";
 
-/** This cipher is six times faster than AES in Deno, which does not use the CPU's AES instructions. */
+/** In Deno, this cipher is six times faster than AES, because Deno does not use the CPU's AES instructions. */
 const CIPHER = "chacha20-poly1305";
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;

@@ -40,12 +40,12 @@ export function decodeUtf8(bytes: Uint8Array): string {
 }
 
 /**
- * The maximum length that V8 copies in `slice`. A longer slice keeps the whole body in memory for as long as
- * it lives.
+ * V8 copies string slices up to this length. A longer slice references the original string, which keeps the
+ * whole body in memory.
  */
 const SLICE_COPIED_MAX = 12;
 const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?$/;
-/** More digits than any double has. A longer number is infinite as a REAL and out of range as an INTEGER. */
+/** No double has this many digits. A longer number is infinite as a REAL and out of range as an INTEGER. */
 const DIGITS_MAX = 400;
 const BEYOND_ANY_NUMBER = 10n ** BigInt(DIGITS_MAX);
 
@@ -253,8 +253,8 @@ export function setField(map: Record<string, unknown>, key: string, value: unkno
 }
 
 /**
- * Limits the number of values in a body. Each costs far more than its bytes, and parsing blocks the thread
- * that sends heartbeats.
+ * Limits the number of values in a body. A parsed value costs far more than its encoded size suggests, and
+ * parsing blocks the thread that sends heartbeats.
  */
 export class ValueBudget {
   readonly #valuesMax: number;

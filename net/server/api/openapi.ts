@@ -215,8 +215,8 @@ function componentSchemas(): Record<string, Json> {
 }
 
 /**
- * Removes `{}` union members. They stand for values that have no JSON schema because only msgpack or the
- * parser produces them.
+ * Removes `{}` union members. They represent values that have no JSON schema, because those values come only
+ * from msgpack or from our own parser.
  */
 function withoutEmptyBranches(json: Json): Json {
   if (isList(json)) return json.map(withoutEmptyBranches);

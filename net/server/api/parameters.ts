@@ -1,6 +1,7 @@
 /**
- * Validates statement parameters by hand and stops at the first invalid one. A zod union builds an error for
- * each of its members (40 µs per invalid value) and then continues, which can take 27 s for one body.
+ * Validates statement parameters by hand and stops at the first invalid one. A zod union would build an error
+ * for each union member (40 µs per invalid value) and then continue with the next value, which can take 27 s
+ * for one body.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { SqlParameter, SqlParameters } from "../../../core/sql/values.ts";
@@ -29,7 +30,7 @@ export function toSqlParameters(params: unknown): SqlParameters {
   checkCount(entries.length);
   const named: Record<string, SqlParameter> = {};
   for (const [name, value] of entries) {
-    // The codec between nodes rejects the key `__proto__`, but the prefixed name is harmless.
+    // The codec used between nodes rejects the key `__proto__`, so use the equivalent name with a `:` prefix.
     named[name === "__proto__" ? ":__proto__" : name] = toParameter(value, name);
   }
   return named;

@@ -99,7 +99,7 @@ export const Database = z.strictObject({
   checkpoint_index: Index,
   /** The index at which the database was uploaded or restored. Omitted if it was created empty. */
   uploaded_index: Index.optional(),
-  /** True if a rollback kept this database; omitted otherwise. */
+  /** True if this is the former version of a database, kept by a rollback. Omitted otherwise. */
   undone: z.boolean().optional(),
   /** The oldest index that this node can currently read with `as_of`. */
   history_index: Index.optional(),
@@ -125,7 +125,7 @@ export const Activity = z.strictObject({
     kind: z.enum(["query", "write", "transaction"]),
     /** `idle` is a transaction that holds the write lock and is waiting for its client. */
     state: z.enum(["running", "idle", "waits_for_executor", "waits_for_writer", "waits_for_majority"]),
-    /** The ID of the activity that holds the write lock that this one is waiting for. */
+    /** The ID of the blocking activity, which holds the write lock. */
     waits_for: z.string().nullable(),
     /** The ID of the client's token. Null for the initial admin token and when authentication is off. */
     token_id: z.string().nullable(),
@@ -141,14 +141,17 @@ export const Activity = z.strictObject({
 });
 export const CancelAnswer = z.strictObject({
   /**
-   * `stopping` means that it will end within milliseconds, unless it finishes first. `logged` means that it
-   * is too late to cancel.
+   * `stopping` means that the statement will be stopped within milliseconds, unless it finishes first.
+   * `logged` means that it is too late to cancel.
    */
   outcome: z.enum(["cancelled", "stopping", "logged"]),
 });
 export const RestoreAnswer = z.strictObject({ index: Index, pages: Count, page_size: Count });
 export const History = z.strictObject({
-  /** The changes, oldest first. Each item also covers a period before it, which is longer for older items. */
+  /**
+   * The changes, oldest first. Each item also summarizes the period leading up to it. Older items cover
+   * longer periods.
+   */
   changes: z.array(z.strictObject({
     /** The time of the change, in ISO 8601. */
     time: z.string(),
@@ -248,13 +251,13 @@ export const Cluster = z.strictObject({
   /** The maximum staleness of the responding node's data. Null on spares and until the node first catches up. */
   age_ms: z.number().nullable(),
   /**
-   * How long the responding node retains history, if its Raft log has space. 0 means that none is
-   * deliberately retained.
+   * How long the responding node retains history, provided that its Raft log has space. 0 means that the node
+   * makes no attempt to retain history.
    */
   retain_ms: z.number().optional(),
   /**
-   * Statements that are quarantined on all nodes because they crashed executors. `sql` is the start of each,
-   * with values replaced by `?`.
+   * Statements that are quarantined on all nodes because they crashed executors. `sql` is the start of the
+   * statement, with values replaced by `?`.
    */
   refused_statements: z.array(z.strictObject({
     database: z.string(),

@@ -310,7 +310,7 @@ export const CallQuery = TimeoutQuery.extend({
 
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
-  /** Mark the database as one that a rollback kept: its timers are paused, and patterns skip it. */
+  /** Marks the database as a former version kept by a rollback. Its timers are paused, and patterns skip it. */
   undone: z.enum(["true", "false"]).optional(),
 });
 

@@ -12,13 +12,16 @@ type Path = readonly PropertyKey[];
 /** The field name reported when an error concerns the whole body. */
 const WHOLE_BODY = "body";
 
-/** Only the first issue is reported. Without stopping there, 100,000 invalid statements take two seconds. */
+/**
+ * Stops at the first issue, because only that issue is reported. Otherwise, validating 100,000 invalid
+ * statements would take two seconds.
+ */
 const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
 
 /**
- * Validates a decoded body. Throws NodeError bad_request with the expected and actual value in its message
- * and the path of the first invalid part in `field`, such as `statements[2].params[0]`.
- *
+ * Validates a decoded body. Throws NodeError bad_request if it is invalid. The error message gives the
+ * expected and actual values, and `field` gives the path of the first invalid part, such as
+ * `statements[2].params[0]`.
  * @param at the path of `body` within the whole request body
  */
 export function validate<S extends Schema>(schema: S, body: unknown, at: Path = []): Output<S> {

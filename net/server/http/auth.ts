@@ -15,8 +15,8 @@ export function bearerToken({ headers }: Pick<HttpRequest, "headers">): string |
 const IP_ADDRESS = /^([0-9.]+|\[[0-9a-f:.]+\])$/i;
 
 /**
- * Whether a node without a token accepts this host name. It accepts only names that a web page cannot rebind
- * through DNS.
+ * Whether this host name is accepted when authentication is off. Only names that are immune to DNS rebinding
+ * are accepted.
  */
 export function isLocalName(hostname: string, allowsProxies: boolean): boolean {
   return isLoopback(hostname) || (allowsProxies && IP_ADDRESS.test(hostname));
@@ -41,7 +41,8 @@ const PROXY_HEADERS = [
  * rejected
  */
 export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
-  // By default nginx adds no proxy header, but it uses HTTP/1.0, which other clients no longer do.
+  // By default nginx adds no proxy header, but it can be recognized by its use of HTTP/1.0, which other
+  // clients no longer use.
   const sign = version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(

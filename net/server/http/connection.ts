@@ -40,16 +40,13 @@ export interface HttpConnectionDeps {
   onFailure(error: unknown): void;
 }
 
-/**
- * After a request head is rejected, input is discarded for up to this long and this many bytes before the
- * socket is closed.
- */
+/** The time and byte limits for discarding input after a request head is rejected. The socket is then closed. */
 export const LINGER_MS = 2_000;
 const LINGER_BYTES = 256 * 1024;
 /**
  * The limits for discarding an unread body. Many clients write the whole body before reading, and would miss
- * the response if the socket closed early. Oversized bodies are usually only slightly over the limit, so very
- * large ones are cut off.
+ * the response if the socket closed early. Oversized bodies are usually only slightly over the limit, so a
+ * much larger body is not read to the end.
  */
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;

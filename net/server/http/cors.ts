@@ -39,9 +39,9 @@ export class CrossOrigin {
   }
 
   /**
-   * Throws NodeError bad_request if the request comes from a page with a disallowed origin. This protects
-   * requests that browsers send without a preflight, such as a POST with no body. Browsers always include the
-   * origin in them; other clients omit it.
+   * Throws NodeError bad_request if the request comes from a page with a disallowed origin. This check covers
+   * requests that browsers send without a preflight, such as a POST with no body. Browsers always send the
+   * origin header with such requests; other clients omit it.
    */
   requireOwnPage(request: HttpRequest): void {
     const origin = request.headers.get("origin");

@@ -222,8 +222,8 @@ export class Exchange {
   }
 
   /**
-   * Runs an admin request, or returns the original result if its key was already used. Keys from non-admins
-   * are ignored, and `run` rejects those callers.
+   * Runs an admin request, or returns the original result if its idempotency key was already used. If the
+   * caller is not an admin, the key is ignored and `run` rejects the request.
    */
   once<Result>(
     request: readonly unknown[],

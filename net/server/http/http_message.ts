@@ -75,7 +75,10 @@ export interface HttpResponse {
    * not sent.
    */
   readonly upgrade?: (connection: UpgradedConnection) => Promise<void>;
-  /** When the write was committed, if known. It is used to measure the time from commit to socket. */
+  /**
+   * When the write was committed, if known. It is used to measure the delay between the commit and sending
+   * the response.
+   */
   readonly committedMs?: Milliseconds | undefined;
 }
 

@@ -28,9 +28,12 @@ export class HttpMetrics {
   readonly certificates: Pick<ServerTls, "leftMs">[] = [];
   /** The memory held for this node's clients, across all protocols. */
   readonly memory: ClientMemory;
-  /** The total time from request head to write path, for writes that this node committed as leader. */
+  /**
+   * The total time between receiving the request head and entering the write path, for writes that this node
+   * committed as leader.
+   */
   writeParseMs = 0;
-  /** The total time from commit to socket, for the same writes. */
+  /** The total time between the commit and writing the response to the socket, for the same writes. */
   writeResponseMs = 0;
   readonly #timerDelays: TimerDelays;
 

@@ -110,7 +110,10 @@ function isGzip({ headers }: HttpRequest): boolean {
 
 /** Input chunks are small because each can expand a thousandfold. */
 const ZIPPED_CHUNK_BYTES = 4 * 1024;
-/** The number of bytes to decompress before yielding to the event loop, which takes a few milliseconds. */
+/**
+ * The number of bytes to decompress between yields to the event loop. Decompressing this much takes a few
+ * milliseconds.
+ */
 const UNZIPPED_TURN_BYTES = 256 * 1024;
 
 /** @throws NodeError body_too_large, bad_request, queue_full */

@@ -32,8 +32,8 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
 };
 
 /**
- * These statuses are sent without content-length. On a 304, it would have to be the length of the client's
- * cached file.
+ * These statuses are sent without content-length. On a 304, the header would have to give the length of the
+ * client's cached file.
  */
 const HAS_NO_LENGTH: ReadonlySet<number> = new Set([204, 304]);
 

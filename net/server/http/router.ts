@@ -53,8 +53,8 @@ interface Found extends Omit<RouteMatch, "route"> {
 }
 
 /**
- * DELETE keeps its trailing slash. Otherwise, a path built with an empty name could collapse to its parent
- * and delete that.
+ * The trailing slash is kept for DELETE. Otherwise, a path built with an empty name could resolve to the
+ * parent resource and delete it.
  */
 function withoutLastSlash(path: string, method?: string): string {
   return method !== "DELETE" && path.length > 1 && path.endsWith("/") ? path.slice(0, -1) : path;

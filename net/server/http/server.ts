@@ -14,8 +14,8 @@ import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
 /**
- * The maximum number of rejected connections that are sent an error concurrently. Any more are closed without
- * a response.
+ * The maximum number of rejected connections that can be receiving an error response at the same time. Any
+ * more are closed without a response.
  */
 const CONCURRENT_REJECTIONS_MAX = 64;
 

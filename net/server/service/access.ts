@@ -25,7 +25,10 @@ const DIGESTS_MAX = 10_000;
 export class Access {
   readonly tokens: Tokens;
   readonly links: DownloadLinks;
-  /** The idempotency keys of admin requests. Only admins may use them, because they bypass access checks. */
+  /**
+   * The idempotency keys of admin requests. Only admins may use them, because replaying a stored result
+   * bypasses access checks.
+   */
   readonly keys: RequestKeys;
   readonly #node: NodeService;
   readonly #clock: Clock;

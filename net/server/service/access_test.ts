@@ -420,7 +420,7 @@ Deno.test("writers cannot change the schema and readers cannot write, even in tr
     await cluster.finish(session.run(mustHave(statementsOf(sql).next().value, "statement"), []));
   }
 
-  // A read in a transaction can create the database, but not for a read-only client.
+  // A read inside a write transaction can create the database, unless the client has only read permission.
   const missing = await cluster.finish(
     as("read", "new").beginTransaction("new", { access: "write", timeoutMs: 1_000 }),
   );

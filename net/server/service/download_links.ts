@@ -28,8 +28,8 @@ const ID = /^([1-9][0-9]{0,14})-([A-Za-z0-9_-]{32})$/;
 const ASK_MS_MAX = 5_000;
 
 /**
- * Single-use links that expire after a minute. Behind a proxy, any node may receive a link, so it forwards
- * the lookup to the node that created it.
+ * Single-use links that expire after a minute. Behind a proxy, a request for a link may reach any node, which
+ * then forwards the lookup to the node that created the link.
  */
 export class DownloadLinks {
   readonly #node: Cluster;
@@ -54,7 +54,7 @@ export class DownloadLinks {
   make(download: Download): string {
     this.#forgetOld();
     const { id, role, grants } = download.principal;
-    // Signed tokens have no id, so those with equal grants count as one.
+    // Signed tokens have no ID, so signed tokens with the same grants count as one owner.
     const owner = id ?? JSON.stringify(grants);
     const { size } = this.#downloads;
     const own = this.#downloads.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);

@@ -64,7 +64,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   diff: "read",
   openPages: "read",
   writeOutcome: "write",
-  // Canceling can undo another client's changes, but so can any write.
+  // Write permission is enough. Canceling can undo another client's changes, but so can any write.
   cancel: "write",
   createDatabase: "schema",
   dropDatabase: "schema",
@@ -282,7 +282,10 @@ class Client {
     if (role === "admin" && principal.role !== "admin") throw forbidden(action, "the admin role");
   }
 
-  /** Databases that were dropped up to this time are hidden from the client, because their names may have been reused. */
+  /**
+   * Databases that were dropped at or before this time are hidden from the client, because their names may
+   * have been reused.
+   */
   get tokenCreatedMs(): Milliseconds | undefined {
     const { role, createdMs = Number.MAX_SAFE_INTEGER } = this.principal;
     return role === "admin" ? undefined : createdMs;
@@ -346,13 +349,13 @@ class Client {
   }
 
   /**
-   * A procedure's own statements are not checked against the caller's permissions. Its input is, because it
-   * is a SQL expression.
+   * A procedure's own statements are not checked against the caller's permissions. Its input is checked,
+   * because the input is a SQL expression.
    */
   #authorizeCall({ sql }: Pick<Statement, "sql">, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
-    // A malformed CALL never runs. Let it through for clients that may call, so that they get the syntax
+    // A malformed CALL never runs. Allow it for clients with call permission, so that they receive the syntax
     // error.
     if (call === undefined) {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);

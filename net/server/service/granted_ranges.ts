@@ -13,8 +13,8 @@ export function grantedRanges(grants: readonly Grant[], range: NameRange): NameR
     const [beginning = ""] = pattern.split("*");
     const prefix = beginning.length > asked.length ? beginning : asked;
     if (!prefix.startsWith(beginning) || !prefix.startsWith(asked)) continue;
-    // An exact name sorts first among the names that it prefixes. A prefix scan needs one extra row for the
-    // settings database, which no grant covers.
+    // An exact name needs only one row, because it sorts before all longer names that start with it. A prefix
+    // scan needs one extra row in case it includes the settings database, which no grant covers.
     const needed = pattern === beginning ? 1 : pattern === `${beginning}*` ? limit + 1 : Infinity;
     limits.set(prefix, Math.max(limits.get(prefix) ?? 0, needed));
   }

@@ -173,7 +173,10 @@ async function queryNext(
   return JSON.parse(result);
 }
 
-/** Returns the job names as JSON, or undefined if the input is invalid, which the call itself then reports. */
+/**
+ * Returns the job names as JSON, or undefined if the input is invalid. In that case, the call itself reports
+ * the error.
+ */
 function namesOf(input: string): string | undefined {
   if (input.length > INPUT_LENGTH_MAX) return undefined;
   try {

@@ -8,7 +8,7 @@ const SHORT_RESPONSE_BYTES = 64 * 1024;
 export class PendingResponses {
   bytes = 0;
 
-  /** Returns an error if too much is buffered to serve another request. */
+  /** Returns an error if so much response data is buffered that no further request can be served. */
   refusal(): NodeError | undefined {
     return this.#rejectionOf(0, LIMITS.responsesBytesMax);
   }

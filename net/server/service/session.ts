@@ -76,8 +76,8 @@ export class Session {
   #client = FRESH;
   #isClosed = false;
   /**
-   * The index that the last statement read or wrote. It is 0 if unknown, because none has run or the last one
-   * failed, and undefined if each statement is a separate request.
+   * The log index at which the last statement read or wrote. It is 0 if no statement has run or the last one
+   * failed. It is undefined if each statement is a separate request.
    */
   #observedIndex: LogIndex | undefined;
   /** The log index of the last transaction committed with COMMIT. */
@@ -106,17 +106,17 @@ export class Session {
   }
 
   /**
-   * Marks the following statements, up to the next call, as one request. Only its first query needs a
-   * linearizable read, because the rest need not see what other clients commit after the request arrived.
+   * Treats all statements until the next `beginRequest` as one request. Only the request's first query needs
+   * a linearizable read, because later queries need not see what other clients committed after the request
+   * arrived.
    */
   beginRequest(): void {
     this.#observedIndex = 0;
   }
 
   /**
-   * Runs a statement in the open transaction, as a query, as a write, or on the session itself. A query
-   * returns synchronously when possible.
-   *
+   * Runs a statement. Depending on its kind, it runs in the open transaction, as a query, as a write, or on
+   * the session itself. A query returns synchronously when possible.
    * @param signal cancels a query or a statement in a transaction, even while it waits for the write lock.
    * Other writes continue, because the client may merely have disconnected; use `cancelWrite` to stop them.
    * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
@@ -171,8 +171,7 @@ export class Session {
   }
 
   /**
-   * Compiles a statement where it would run, without running it.
-   *
+   * Compiles a statement without running it, on the connection that would run it.
    * @throws NodeError if SQLite rejects the statement
    */
   async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {

@@ -20,7 +20,7 @@ const Claims = z.object({
   p: z.object({ ro: Databases, rw: Databases, roa: Databases, rwa: Databases }).nullish(),
 });
 
-/** The value that the `aud` claim must include, if it is present (RFC 7519, 4.1.3). */
+/** If a token has an `aud` claim, the claim must include this value (RFC 7519, 4.1.3). */
 const AUDIENCE = "walraft";
 /** The allowed clock skew between the issuer and this node (RFC 7519, 4.1.4). */
 const LEEWAY_S = 60;

@@ -4,8 +4,8 @@ import { NodeError } from "../../../core/base/errors.ts";
 /** The maximum number of cached procedures. Each takes a few dozen bytes. */
 const KNOWN_MAX = 10_000;
 /**
- * The number of calls sent directly to the writer before one is tried as a query again, in case the module
- * has changed.
+ * After this many calls have gone directly to the writer, the next call is tried as a query again, in case
+ * the module has changed.
  */
 const CALLS_MAX = 1_000;
 
@@ -33,7 +33,8 @@ export class WritingCalls {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
     const left = this.#known.get(name);
-    // Reset the count before probing, so that only one call probes and concurrent calls do not wait for it.
+    // Reset the count before trying the call as a query, so that only one call tries and concurrent calls do
+    // not wait for it.
     if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
     if (left !== undefined && left > 0) return write();
     return this.#try(name, query, write);

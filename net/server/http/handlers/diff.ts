@@ -26,7 +26,7 @@ export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
   });
   const { fields, rest } = response;
   const first = [toLine(spliceFields(fields, sidesOf(response)))];
-  // This is not a generator, because a generator that is closed before its first step would not close `rest`.
+  // A generator would not work here: if it were closed before its first step, it would not close `rest`.
   const chunks: AsyncIterator<Uint8Array> = {
     async next() {
       if (first.length > 0) return { value: first.pop()! };

@@ -55,7 +55,8 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
   ];
   const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
   const change = ["set_quota", database, limits];
-  // The write also carries the key, because running it again could undo a later quota change.
+  // Pass the idempotency key to the write as well, because running the write again could undo a later quota
+  // change.
   const keyed = exchange.keyed(change, timeoutMs);
   const { index } = await exchange.once(change, timeoutMs, async () => {
     const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })

@@ -30,7 +30,7 @@ const BOOLEAN_FLAGS: ReadonlySet<string> = new Set(
     .filter(({ kind }) => kind === "boolean").map(({ name }) => `--${name}`),
 );
 
-/** The optional value of a switch. It is left out of help, where the overview explains it once. */
+/** The optional value of a boolean flag. Command help pages omit it, because the overview explains it. */
 const SWITCH_VALUE = "[true|false]";
 
 /**
@@ -125,7 +125,7 @@ function addCommand(
   );
 }
 
-/** Returns an option's flags. If it has a duration alias, help shows only the alias. */
+/** Returns the Commander flags for an option. If the option has a duration alias, help shows only the alias. */
 function toCommanderOptions(spec: OptionSpec): Option[] {
   const alias = durationAlias(spec);
   const option = toCommanderOption(spec, describeOption(spec));

@@ -384,7 +384,10 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
   assert.deepEqual(options(DEMO, "demo --retain 60m").flags, ["--retain=1h"]);
 });
 
-/** The type checker cannot catch this, because `command()` infers the option types from the literals. */
+/**
+ * The type checker cannot catch a misspelled field, because `command()` infers the option types from the
+ * literals.
+ */
 Deno.test("option specs have no misspelled fields", () => {
   const fields = "kind name value help default defaultText choices spellings short min max isHidden".split(
     " ",

@@ -32,7 +32,10 @@ export interface Command<Options = unknown> {
    * their work is unfinished.
    */
   readonly endsWithReader?: true;
-  /** Set if a single bare argument is a host rather than a database when no URL is configured, as in version 0.1. */
+  /**
+   * Set if the command treats a single bare argument as a host rather than a database, as version 0.1 did.
+   * This applies only if no URL is configured.
+   */
   readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;
@@ -93,7 +96,7 @@ export interface CommandContext {
   readonly entry: string;
   /** The executable and leading arguments that start another copy of this program. See `self_command.ts`. */
   readonly selfCommand: readonly string[];
-  /** The equivalent of `selfCommand` for users and service managers. */
+  /** Like `selfCommand`, but in the form that users and service managers should run. */
   readonly installedCommand: readonly string[];
 }
 

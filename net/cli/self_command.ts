@@ -31,7 +31,8 @@ export function selfCommand(
 
 /**
  * Returns the command that users and services should run, if it differs from `selfCommand`. The npm launcher
- * sets it, because other users cannot read the files in its per-user cache.
+ * provides this command, because `selfCommand` refers to files in a per-user cache that other users cannot
+ * read.
  */
 export function installedCommand(
   environment: Readonly<Record<string, string | undefined>>,

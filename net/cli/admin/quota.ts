@@ -50,7 +50,7 @@ each count as one write.`,
   async run({ database, change, json }, { client, output, signal }) {
     if (change !== undefined) await client.setQuota(database ?? "*", change, { signal });
     const quotas = await client.quotas({ signal });
-    // The defaults are listed too, because they apply to the requested database.
+    // List the default quota too, because it applies to the requested database.
     const shown = quotas.filter((quota) =>
       database === undefined || ["*", database].includes(quota.database)
     );
@@ -69,7 +69,7 @@ each count as one write.`,
   },
 });
 
-/** The size of the smallest database. A lower value, such as 5, was probably meant to have a unit. */
+/** The size of the smallest database. A lower limit, such as 5, probably means that the user forgot the unit. */
 const PAGE_BYTES = 4096;
 
 /** The syntax of each limit. `parse` returns undefined or NaN for invalid input. */

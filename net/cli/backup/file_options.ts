@@ -67,7 +67,7 @@ export const copyArguments = (file: string) =>
 interface GivenCopy {
   readonly database: string | undefined;
   readonly file: string | undefined;
-  /** The directory for all databases. */
+  /** The directory given with `--all`, which holds the files of all databases. */
   readonly all: string | undefined;
   readonly replace: boolean;
 }

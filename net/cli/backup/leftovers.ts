@@ -35,7 +35,7 @@ function howToCopy(path: string): string {
   return `close the programs that use it, or take a copy: sqlite3 ${shellQuote(path)} ".backup 'copy.db'"`;
 }
 
-/** Returns the hard links to a file, within its directory, that have a journal or a WAL. */
+/** Returns those hard links to a file that have a journal or a WAL. Only the file's own directory is searched. */
 async function namesWithLeftovers(path: string): Promise<string[]> {
   const { ino, dev } = await Deno.stat(path);
   const directory = path.slice(0, path.lastIndexOf("/") + 1);

@@ -15,7 +15,7 @@ import { isTableFile, loadTable, type RowWriter } from "../tables/load_table.ts"
 
 type LoadOptions = OwnOptions & ConnectionOptions;
 
-/** Loads a database file, a script or a table file. The first bytes determine which it is. */
+/** Loads a database file, a script or a table file, detecting the type from the file's first bytes. */
 export async function runLoad(options: LoadOptions, context: ClientContext): Promise<number> {
   const { file, database, replace, timeoutMs } = options;
   const { client } = context;
@@ -57,7 +57,10 @@ function report(
   output.stdout(`${name} loaded into ${database}: ${summary}\n`);
 }
 
-/** From this size on, building a local SQLite file and uploading it is faster than sending batches. */
+/**
+ * For files of at least this size, building a local SQLite file and uploading it is faster than sending
+ * batches.
+ */
 const LOCAL_FILE_BYTES_MIN = 8 * 1024 * 1024;
 
 async function loadRows(

@@ -125,7 +125,7 @@ export async function sendScript(
   return `${done.statements} statements in ${done.batches} batches, ${done.changes} rows changed, index ${done.index}`;
 }
 
-/** The prefix of a node's error message, which is replaced with the file and line. */
+/** Matches the prefix of a node's error message. The prefix is replaced with the file name and line number. */
 const PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
 const TOO_LARGE =

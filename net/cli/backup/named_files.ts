@@ -8,10 +8,9 @@ export async function entriesOf(directory: string): Promise<Set<string>> {
 }
 
 /**
- * Returns the path for a name in a directory. The name gets a case suffix if the file system ignores case and another spelling already
- * has the plain path.
- *
- * @param entries from `entriesOf`; paths that were since created for other names may be missing
+ * Returns the path for a name in a directory. The name gets a case suffix if the file system ignores case and
+ * the plain path is taken by a name that differs only in case.
+ * @param entries the result of `entriesOf`; it need not include paths that were created later for other names
  */
 export async function pathForName(
   directory: string,

@@ -85,8 +85,9 @@ function readTime(text: string | undefined, reader: OptionReader): number | unde
 }
 
 /**
- * Whether the path is a URL, or a directory that has subdirectories and no backups. Litestream's
- * subdirectories may be named `NAME.db`.
+ * Whether the path refers to an archive: either a URL, or a directory with subdirectories and no backup
+ * files. Litestream may give a subdirectory a name such as `NAME.db`, so the name alone does not identify a
+ * backup.
  */
 async function isArchive({ database, path }: CopyOptions): Promise<boolean> {
   if (/^[a-z][a-z0-9+.-]+:\/\//i.test(path)) return true;

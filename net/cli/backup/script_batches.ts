@@ -22,7 +22,10 @@ export interface ScriptBatch {
   readonly options: BatchOptions;
 }
 
-/** Deferring the checks to the end of the batch lets rows precede their parents, as they do in dumps. */
+/**
+ * Defers foreign key checks to the end of the batch, so that child rows can precede their parent rows, as
+ * they do in dumps.
+ */
 const DEFER_FOREIGN_KEYS: SqlStatement = { sql: "PRAGMA defer_foreign_keys = ON" };
 
 const DROPPED: ReadonlySet<string> = new Set(["BEGIN", "COMMIT", "END", "SAVEPOINT", "RELEASE"]);
@@ -49,11 +52,11 @@ export class ScriptBatches {
   readonly #statementsMax: number;
   #parts: ScriptPart[] = [];
   #bytes = 0;
-  /** Whether more parts of the last statement follow. */
+  /** Whether the most recently added part is followed by more parts of the same statement. */
   #isDivided = false;
   /**
-   * Whether the last part completes a split statement. The batch then ends, so that a failure in the next
-   * statement cannot roll that part back.
+   * Whether the most recently added part completes a split statement. If so, the batch ends there, so that a
+   * failure in the next statement cannot roll that part back.
    */
   #endsDivided = false;
 

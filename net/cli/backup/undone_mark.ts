@@ -3,7 +3,10 @@ import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { statOf } from "./file_stream.ts";
 
-/** An empty file next to the backup. The backup itself stays an unmodified SQLite file. */
+/**
+ * Returns the path of the marker, an empty file next to the backup. The backup itself stays an unmodified
+ * SQLite file.
+ */
 function markerOf(file: string): string {
   return `${file}.undone`;
 }
@@ -18,9 +21,8 @@ export async function setUndoneMarker(file: string, isUndone: boolean): Promise<
 }
 
 /**
- * Uploads a database, with the mark if it is undone. Older nodes cannot set the mark; they get the database without it, and a warning
- * is printed.
- *
+ * Uploads a database and, if a rollback kept it, marks it as such. Older nodes cannot set the mark, so the
+ * database is uploaded to them unmarked and a warning is printed.
  * @param send uploads the database with these additional options; it may be called twice
  */
 export async function uploadWithMark<Result>(

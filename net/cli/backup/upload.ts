@@ -11,8 +11,8 @@ import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 
 /**
- * The time limit for inspecting a database. A cluster without a leader would otherwise use up the much longer
- * upload timeout.
+ * The timeout for inspecting a database. Without it, the command would wait for the much longer upload
+ * timeout if the cluster has no leader.
  */
 const LOOK_MS_MAX = 30_000;
 
@@ -49,9 +49,8 @@ export async function findContent(
 }
 
 /**
- * Checks again, just before an upload that took long to prepare, that the database has no tables. Throws if
- * it has.
- *
+ * Throws if the database now has tables. This repeats the initial check, because preparing the upload may
+ * have taken a long time.
  * @returns the index for `ifUnchangedSince`
  */
 export async function checkStillEmpty(

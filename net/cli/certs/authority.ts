@@ -9,8 +9,8 @@ const CA_VALIDITY_DAYS = 3_650;
 /** Certificates are backdated by this much to allow for clock skew. */
 const CLOCK_SKEW_MS = DAY_MS;
 /**
- * These names come first, even in client certificates, because go-dqlite expects a node to match the first
- * name in the client's own certificate.
+ * These names come first, even in client certificates, because a go-dqlite client verifies the node's
+ * certificate against the first name in its own certificate.
  */
 const OWN_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
@@ -90,7 +90,7 @@ export class CertificateAuthority implements SignedCertificate {
 }
 
 /**
- * Returns the hosts in a node certificate, including the loopback names. Returns none for a client
+ * Returns the hosts in a node certificate, including the loopback names. Returns an empty list for a client
  * certificate.
  */
 export function hostsOf(certificate: string): readonly string[] {

@@ -4,13 +4,19 @@ import type { PlannedNode } from "./cluster_plan.ts";
 
 /** Longer lines of a node's output are split at this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
-/** Matches the duplicate line that a node logs under a renamed event's former name. It is hidden on a terminal. */
+/**
+ * A node logs a renamed event a second time under its former name. This matches that duplicate line, which is
+ * hidden on a terminal.
+ */
 const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 
 export class ChildNode {
   readonly node: PlannedNode;
   readonly #process: Deno.ChildProcess;
-  /** Stays open while the node runs. When it closes, the node knows that this process has exited. */
+  /**
+   * The node's standard input, which stays open while the node runs. The node detects that this process has
+   * exited when the pipe closes.
+   */
   readonly #stdin: WritableStream<Uint8Array>;
   readonly #printed: Promise<unknown>;
   #exit: Deno.CommandStatus | undefined;

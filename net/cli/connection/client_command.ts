@@ -90,7 +90,10 @@ export function clientCommand<
   };
 }
 
-/** Returns `--database` for a command that takes the database as an argument and has no such option of its own. */
+/**
+ * Returns the `--database` option to add to a command that takes the database as an argument and does not
+ * define that option itself.
+ */
 function databaseOption({ args, options }: Pick<Command, "args" | "options">): OptionSpec[] {
   const argument = databaseArgument(args)?.slice(1, -1);
   if (argument === undefined || options.some(({ name }) => name === "database")) return [];
@@ -116,7 +119,7 @@ export function openClient(
   const trusted = authority === undefined ? fetch : trusting(authority);
   const client: Client = connect(urls, {
     ...tries,
-    // A single attempt is only a reachability probe, so it prints no notice.
+    // A client limited to one attempt is only checking whether a node is reachable, so it prints no notice.
     fetch: tries.attemptsMax === 1
       ? trusted
       : untilFirstResponse(trusted, () => client.nodes.urls, timeoutMs, output),

@@ -7,8 +7,8 @@ export const URL_ARGUMENT = { name: "[url]", help: "same as --url" } as const;
 export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } as const;
 
 /**
- * Matches URLs with a scheme or a port. No database name matches, and neither does `shop@10:00`, which is a
- * database at a time.
+ * Matches URLs with a scheme or a port. It matches neither a database name nor DATABASE@TIME, such as
+ * `shop@10:00`.
  */
 const URLS = /^(https?:\/\/[^\s,]+|[^\s,/@]+:\d+\/?)(,|$)/i;
 
@@ -62,8 +62,9 @@ export function nameArguments(
 }
 
 /**
- * Returns the database that takes the place of the positional argument. The default database fills in only for a required
- * argument that is missing, because omitting an optional one has a meaning of its own, such as "all databases".
+ * Returns the database to use in place of the positional argument. The default database is used only if the
+ * argument is required and missing. Omitting an optional argument has its own meaning, such as "all
+ * databases".
  */
 function databaseFromOptions(
   { args, prefersHost, needsNamedDatabase }: Command,

@@ -35,7 +35,7 @@ const SCHEMA = `
   CREATE INDEX city_by_country ON city (country, population);
 `;
 
-/** Reads the data file, which is next to the program in a build and in the npm package otherwise. */
+/** Reads the data file. A build stores it next to the program; otherwise it is read from the npm package. */
 function citiesFile(): Uint8Array {
   const beside = new URL("./cities.pbf", import.meta.url);
   try {

@@ -81,8 +81,8 @@ function spelled(value: DiffValue): string {
 }
 
 /**
- * Returns the offset from which to show two values so that their difference is visible. It is even, because a
- * byte is two hex digits.
+ * Returns the offset at which to start showing two values so that their difference is visible. The offset is
+ * even, because each byte of a blob takes two hex digits.
  */
 function startOfDifference(before: DiffValue, after: DiffValue): number {
   const [a, b] = [spelled(before), spelled(after)];

@@ -44,8 +44,8 @@ export const STORAGE = [
     name: "log-bytes",
     value: "SIZE",
     default: "1GiB",
-    // A segment is a sixteenth of this size. Segments smaller than the 1 MiB preallocation would be mostly
-    // zeros.
+    // A log segment is one sixteenth of this size. With a lower minimum, segments would be smaller than the 1
+    // MiB preallocation and would be mostly zeros.
     min: 16 * MIB,
     max: MIB * MIB,
     help: "maximum size of the Raft log; beyond it, history is dropped and lagging nodes need a snapshot",

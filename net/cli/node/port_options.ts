@@ -57,15 +57,18 @@ export interface ClientAccess {
   readonly token: string | undefined;
   /** Undefined if client connections are unencrypted. */
   readonly tls?: TlsFiles | undefined;
-  /** The protocols that may be unencrypted and, if they do not support tokens, unauthenticated. */
+  /**
+   * The protocols that may run without encryption. Those that do not support tokens may also run without
+   * authentication.
+   */
   readonly insecure: readonly string[];
 }
 
 export function readServerTls(reader: OptionReader): TlsFiles | undefined {
   const { tlsCert: certificate, tlsKey: key, tlsCa: authority } = reader.valuesOf(SERVER_TLS);
   if (certificate !== undefined && key !== undefined) {
-    // Read the file now for a clear error. The path may come from a WALRAFT_TLS_CA that was meant for client
-    // commands in another directory.
+    // Read the file now so that a failure produces a clear error. The path may come from a WALRAFT_TLS_CA
+    // that was set for client commands run in another directory.
     reader.fileText("tls-ca");
     return { certificate, key, authority };
   }

@@ -1,4 +1,4 @@
-/** `walraft serve`: the options of a node and the checks across them. */
+/** Defines the options of `walraft serve` and validates their combinations. */
 import {
   formatHostPort,
   type HostPort,
@@ -150,9 +150,8 @@ async function readToEnd(): Promise<void> {
 }
 
 /**
- * Parses `serve` options that a program passes by name. Throws UsageError, whose message refers to them as
- * flags.
- *
+ * Parses `serve` options that a program passes by name. Throws UsageError, whose message uses the options'
+ * flag names.
  * @param given must not include `…-file` options, because no files are read
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
@@ -214,8 +213,8 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
 }
 
 /**
- * Keeps the version 0.1 behavior for its data directories: unencrypted HTTP on any address, and no token for
- * requests that a local proxy forwards.
+ * For a data directory created by version 0.1, keeps that version's behavior: HTTP may be unencrypted on any
+ * address, and requests forwarded by a local proxy need no token.
  */
 function readInsecure(access: ClientAccess, { host }: HostPort, checks: SafetyChecks): readonly string[] {
   const { token, tls, insecure } = access;

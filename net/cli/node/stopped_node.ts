@@ -23,7 +23,10 @@ export async function withDataOf<T>(
   }
 }
 
-/** Takes the lock. Its error suggests starting the node elsewhere, which is advice for `serve` only. */
+/**
+ * Takes the lock. If that fails, removes the error's advice to start the node elsewhere, which applies only
+ * to `serve`.
+ */
 function takeLock(directory: string): DataDirLock {
   try {
     return DataDirLock.take(directory);

@@ -28,7 +28,7 @@ export type OptionSpec =
     readonly kind: "text";
     readonly default?: string;
     readonly choices?: readonly string[];
-    /** Preferred spellings, keyed by the choice that each stands for. Help shows them, and both forms are accepted. */
+    /** Maps a choice to its preferred spelling. Help shows the preferred spelling, but both are accepted. */
     readonly spellings?: Readonly<Record<string, string>>;
     readonly short?: string;
   }
@@ -177,7 +177,10 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
   }
 }
 
-/** Converts a value to a string, because the config file may hold a number where the command line has digits. */
+/**
+ * Converts a value to a string, because the config file may use a number where the command line would use a
+ * string of digits.
+ */
 function written(given: unknown): string {
   return typeof given === "string" || typeof given === "number" ? String(given) : "";
 }
@@ -220,7 +223,10 @@ export function resolveOptions(
   return resolved;
 }
 
-/** Returns the form of a millisecond option that takes a unit, such as `--timeout 30s` for `--timeout-ms 30000`. */
+/**
+ * For an option given in milliseconds, returns its alias that accepts a unit, such as `--timeout 30s` for
+ * `--timeout-ms 30000`.
+ */
 export function durationAlias(spec: OptionSpec): OptionSpec | undefined {
   if (spec.kind !== "integer" || !spec.name.endsWith("-ms")) return undefined;
   const name = spec.name.slice(0, -"-ms".length);

@@ -1,6 +1,9 @@
 import type { PatternReport } from "../../client/mod.ts";
 
-/** Returns the lines for standard error that list what the patterns of `--databases` did not select. */
+/**
+ * Returns lines for standard error that list the databases that `--databases` patterns skipped and the
+ * patterns that matched nothing.
+ */
 export function describePatterns({ undone, unmatched }: PatternReport): string {
   return [
     ...undone.map((name) => `Skipped ${name}: a rollback kept it; specify its exact name to include it\n`),

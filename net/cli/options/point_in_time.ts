@@ -12,7 +12,10 @@ const AGO = /^(\d+)\s*(ms|s|sec|second|m|min|minute|h|hour|d|day)s?(\s+ago)?$/i;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
 
 const CLOCK = String.raw`(?<hour>\d\d?)(?<minutes>:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
-/** Abbreviations such as CST are ambiguous, so they are accepted only after an offset, where Go prints them. */
+/**
+ * Zone abbreviations such as CST are ambiguous, so they are accepted only after a numeric offset, which is
+ * how Go prints them.
+ */
 const ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?<offset>[+-]\d\d(?::?\d\d)?)(?: [a-z]{1,5})?)`;
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -43,8 +46,8 @@ export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf 
 const AHEAD_MS_MAX = 5 * 60_000;
 
 /**
- * Throws UsageError for a future time. Nodes treat one as the present, so a wrong zone or year would look
- * like a successful rollback.
+ * Throws UsageError for a future time. Nodes treat a future time as the present, so a rollback with the wrong
+ * zone or year would appear to succeed.
  */
 export function checkNotFuture(pointInTime: AsOf, nowMs: number = Date.now()): void {
   if (typeof pointInTime === "number" || new Date(pointInTime).getTime() <= nowMs + AHEAD_MS_MAX) return;
@@ -64,7 +67,8 @@ function readTime(text: string, nowMs: number): Date | undefined {
   const zone = utc === undefined ? offset?.padEnd(5, "0") ?? "" : "Z";
   const clock = `${(hour ?? "0").padStart(2, "0")}${minutes.replace(",", ".")}`;
   if (day !== undefined && day !== "today" && day !== "yesterday") return timeOn(day, clock, zone);
-  // "yesterday" alone could mean any time of that day, and the current day depends on the zone.
+  // Require a time of day, since "yesterday" alone is ambiguous. Reject a zone, since the current day depends
+  // on the zone.
   if (hour === undefined || zone !== "") return undefined;
   const isYesterday = day === "yesterday" ||
     (day === undefined && Date.parse(`${localDay(nowMs, 0)}T${clock}`) > nowMs);
@@ -74,7 +78,7 @@ function readTime(text: string, nowMs: number): Date | undefined {
 function timeOn(day: string, clock: string, zone: string): Date | undefined {
   if (!isCalendarDay(day)) return undefined;
   const time = new Date(`${day}T${clock}${zone}`);
-  // Date moves a local time that daylight saving time skips to the next hour.
+  // If a local time does not exist because of daylight saving time, Date silently moves it to the next hour.
   return zone === "" && time.getHours() !== Number.parseInt(clock) % 24 ? undefined : time;
 }
 

@@ -23,8 +23,8 @@ const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "ne
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
 /**
- * The compiler has its own lock file, because it is 30 MB and every user downloads the packages in
- * `deno.json`.
+ * The TypeScript compiler has a separate lock file. It is 30 MB, and every user would download it if it were
+ * listed in `deno.json`.
  */
 export const TSC: readonly string[] = [
   "run",

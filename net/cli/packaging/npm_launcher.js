@@ -108,8 +108,8 @@ function keepDeno(version, folder) {
     try {
       fs.linkSync(found, kept);
     } catch {
-      // If a concurrent first run was faster, its file stays: running nodes start executors from it.
-      // Otherwise this file system has no hard links.
+      // If a concurrent first run created the file, keep it, because running nodes start executors from it.
+      // Otherwise the link failed because this file system has no hard links, so rename instead.
       if (!fs.existsSync(kept)) fs.renameSync(found, kept);
     }
   } catch (error) {

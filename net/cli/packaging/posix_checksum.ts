@@ -1,8 +1,8 @@
 /**
- * The checksum of POSIX `cksum`: CRC-32 with polynomial 0x04C11DB7, most significant bit first, over the bytes and
- * then over the length in as few little-endian bytes as hold it; complemented.
- *
- * @returns unsigned 32-bit number, the first figure that `cksum` prints
+ * Computes the POSIX `cksum` checksum: CRC-32 with polynomial 0x04C11DB7, most significant bit first. The CRC
+ * covers the data followed by its length, encoded in as few little-endian bytes as possible. The result is
+ * complemented.
+ * @returns an unsigned 32-bit integer, the first number that `cksum` prints
  */
 export function posixChecksum(bytes: Uint8Array): number {
   let crc = 0;

@@ -16,9 +16,9 @@ export function ownTarget(): string {
 }
 
 /**
- * Returns the current version of Deno for a target. It always comes from npm, because the running binary may
- * be a distribution's build that needs libraries other machines lack. Deno's npm client verifies it against
- * the registry's hash.
+ * Returns the binary of the current Deno version for a target. The binary always comes from npm, because the
+ * running one may be a distribution's build that depends on libraries that other machines lack. Deno's npm
+ * client verifies the download against the registry's hash.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
   const denoPackage = DENO_PACKAGES[target];
@@ -31,8 +31,8 @@ export async function denoBinary(target: string): Promise<Uint8Array> {
 }
 
 /**
- * Returns esbuild for a target, so that `walraft deploy` works offline. The file has the name under which
- * `deno bundle` caches it.
+ * Returns the esbuild binary for a target, so that `walraft deploy` works offline. The file has the same name
+ * as in the `deno bundle` cache.
  */
 export async function esbuildBinary(target: string): Promise<NamedFile> {
   const { success, output } = await runDeno(["info", "--json", "--no-config"]);

@@ -8,7 +8,10 @@ import { libraryFiles } from "./library_files.ts";
 import { storedMap } from "./source_map.ts";
 
 const OUTPUT = "module.js";
-/** Ways to reach the global object, other than the entry's own assignment. Such code can look up any global by name. */
+/**
+ * Matches code that accesses the global object and can therefore look up any global by name. The entry
+ * point's own assignment to `globalThis.walraft` is excluded.
+ */
 const GLOBAL_OBJECT = /\bglobalThis\b(?!\.walraft=)|\bFunction\(|\beval\b|\breturn this\}\)?\(\)/;
 
 /** A module in the form that a database stores. */

@@ -10,9 +10,8 @@ import { denoDirectory, runDeno } from "./own_deno.ts";
 const VERSION = /^esbuild-[\d.]+-\d+$/;
 
 /**
- * Returns the path of esbuild. `deno bundle` downloads it from npm once and caches it; the single-file
- * executable copies its own into that cache.
- *
+ * Returns the path of esbuild. `deno bundle` downloads it from npm once and caches it. The single-file
+ * executable instead copies its bundled esbuild into that cache.
  * @param directory the module's directory; if npm is unreachable, the project's own esbuild is used
  * @throws an error that explains how to install esbuild
  */

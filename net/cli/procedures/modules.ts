@@ -74,7 +74,10 @@ const toRow = ({ name, procedures, length, deployed_ms }: StoredModule): string[
   new Date(deployed_ms).toISOString(),
 ];
 
-/** Each module contains the library of the version that bundled it, so upgrading the nodes does not bring it all fixes. */
+/**
+ * Each module contains the library from the walraft version that bundled it, so some fixes reach a module
+ * only when it is redeployed, not when the nodes are upgraded.
+ */
 function redeployNotes(database: string, modules: readonly StoredModule[]): string {
   const notes = modules.filter(({ library = 1 }) => library < LIBRARY_VERSION).map(({ name }) =>
     `${name} was bundled by an older version of walraft. It still runs; redeploy it to get the latest fixes:\n` +

@@ -44,8 +44,8 @@ function projectOf(file: string): string {
 }
 
 /**
- * Keeps a line's segments from the author's files. A segment without a source marks the end of the previous
- * one.
+ * Filters a line's segments, keeping those that map to the author's files. A segment without a source marks
+ * where the previous segment ends.
  */
 function ownOf(line: readonly Segment[], places: readonly number[]): Segment[] {
   const own: Segment[] = [];

@@ -60,7 +60,8 @@ export const MIGRATE = clientCommand({
 If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that
 another tool has migrated, run it once with --baseline. Programs can use db.migrate() and client.migrateAll().`,
   read({ database, databases, ...given }, reader) {
-    // A flag overrides the other option's variable, so WALRAFT_DATABASE never adds a database to --databases.
+    // A flag for either option overrides the other option's environment variable, so WALRAFT_DATABASE never
+    // adds a database to --databases.
     const isFlag = (name: string): boolean => reader.source(name) === "flag";
     const usesSingle = database !== undefined && (isFlag("database") || databases.length === 0);
     if (usesSingle) {

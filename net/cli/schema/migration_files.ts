@@ -40,7 +40,8 @@ export async function readMigrationFiles(
 async function readScript(path: string): Promise<string> {
   // Git may check a file out with other line endings, which must not make it a different migration.
   const text = (await Array.fromAsync(decodeScript(openStream(path)))).join("").replaceAll("\r\n", "\n");
-  // SQLite ends a comment only at \n, so with bare \r it would ignore the rest of the file.
+  // SQLite ends a `--` comment only at \n. In a file with \r line endings, it would treat the rest of the
+  // file as a comment.
   return !text.includes("\n") && text.includes("--") ? text.replaceAll("\r", "\n") : text;
 }
 

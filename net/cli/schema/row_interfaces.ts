@@ -1,6 +1,6 @@
 /** Generates TypeScript interfaces from table columns. */
 
-/** The type in which the client returns integers. */
+/** The JavaScript type that the client uses for integers. */
 export type IntegerType = "number" | "bigint";
 
 export interface ColumnInfo {
@@ -14,8 +14,9 @@ export interface ColumnInfo {
 }
 
 /**
- * The first pattern that matches the declared type decides. Names that SQLite does not know have numeric affinity, so a DATETIME
- * or JSON column stores `'12'` as a number, and a DECIMAL column stores `2.0` as an integer.
+ * A column's TypeScript types come from the first pattern that matches its declared type. Type names that
+ * SQLite does not recognize have numeric affinity, so a DATETIME or JSON column stores `'12'` as a number,
+ * and a DECIMAL column stores `2.0` as an integer.
  */
 const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/INT|SERIAL/, ["integer"]],

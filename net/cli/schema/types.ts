@@ -14,7 +14,10 @@ const RELATIONS = `
     AND made.name NOT GLOB 'applied_migration_*' AND ${IS_USER_OBJECT.replaceAll("name", "made.name")}
   ORDER BY made.rowid`;
 
-/** The columns of `SELECT *`. A primary key can be NULL unless it is the rowid, which has no index of its own. */
+/**
+ * Lists the columns that `SELECT *` returns. A primary key can be NULL unless it is the rowid. A rowid key is
+ * recognized by its lack of an index.
+ */
 const COLUMNS = `
   SELECT name, type, dflt_value AS defaultSql,
     "notnull" = 0 AND (pk = 0 OR EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')) AS nullable

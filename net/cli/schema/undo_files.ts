@@ -1,4 +1,4 @@
-/** Recognizes files that undo a migration by the naming conventions of common migration tools. */
+/** Uses the naming conventions of common migration tools to recognize files that undo a migration. */
 
 const UNDO_WORDS = ["down", "undo", "rollback", "revert", "reverse", "downgrade"];
 const FORWARD_WORDS = ["up", "do", "deploy", "apply", "migrate", "forward", "upgrade"];
@@ -12,8 +12,9 @@ const ALWAYS_UNDO: readonly RegExp[] = [
 ];
 
 /**
- * The names that undo another migration. A name such as `12_drop_down.sql` or `7_revert_prices.sql` may be a forward migration, so
- * it counts only when its forward counterpart exists.
+ * Returns the names of files that undo another migration. A name such as `12_drop_down.sql` or
+ * `7_revert_prices.sql` may itself be a forward migration, so it counts as an undo file only if a matching
+ * forward migration exists.
  */
 export function undoFiles(names: readonly string[]): ReadonlySet<string> {
   const split = names.map(wordsOf);
@@ -24,7 +25,8 @@ export function undoFiles(names: readonly string[]): ReadonlySet<string> {
     [[], ...FORWARD_WORDS.map((word) => [word])].some((replacement) =>
       known.has(words.slice(0, at).concat(replacement, words.slice(at + 1)).join(" "))
     );
-  // `3_down.sql` with `3_add.sql`, or `3_drop_users_down.sql` with `3_add_users_up.sql`.
+  // Matches by version: `3_down.sql` undoes `3_add.sql`, and `3_drop_users_down.sql` undoes
+  // `3_add_users_up.sql`.
   const undoesVersion = (words: readonly string[]): boolean =>
     VERSION.test(words[0] ?? "") && UNDO_WORDS.includes(words.at(-1) ?? "") &&
     (byVersion.get(words[0]) ?? []).some((other) =>

@@ -4,7 +4,7 @@ import { otherFormat } from "../backup/other_formats.ts";
 import { HEADER_BYTES, isSqliteFile } from "../backup/sqlite_file.ts";
 import { adviceFor, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
 
-/** The number of bytes needed to detect a byte order mark, or UTF-16 by its zero bytes. */
+/** The number of bytes needed to detect a byte order mark, or to recognize UTF-16 by its zero bytes. */
 const MARK_BYTES = 4;
 
 interface Encoding {

@@ -22,8 +22,8 @@ export class PrivateDatabase implements Disposable {
   readonly #pythonDump = new PythonDump();
 
   constructor(path: string) {
-    // Match the sqlite3 shell: a dump may write to the schema table, insert rows before their parents, and
-    // use CHECK (a <> "").
+    // Use the sqlite3 shell's settings, because a dump may write to the schema table, insert child rows
+    // before their parents, and use double-quoted strings, as in CHECK (a <> "").
     const options = {
       defensive: false,
       enableForeignKeyConstraints: false,
@@ -46,8 +46,8 @@ export class PrivateDatabase implements Disposable {
   }
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
-    // VACUUM needs ATTACH, which Deno forbids, and would not shrink a new file. PRAGMA encoding is skipped
-    // because nodes accept only UTF-8.
+    // Skip VACUUM, which would not shrink a new file and needs ATTACH, which Deno forbids. Skip PRAGMA
+    // encoding because nodes accept only UTF-8.
     if (keyword === "VACUUM" || /^PRAGMA\s+(?:main\s*\.\s*)?encoding\b/i.test(sql)) return;
     if (CREATES_STATISTICS.test(sql)) return;
     // sqlite_sequence cannot be created directly, but SQLite creates it for the first AUTOINCREMENT table.

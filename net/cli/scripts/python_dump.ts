@@ -14,11 +14,11 @@ interface CreatedTable {
 }
 
 /**
- * Python dumps the rows of a virtual table twice: as inserts into the table, and as the content of its shadow tables.
- * Only the shadow tables have the rowids, so they are kept.
- *
- * Since 3.11.7, Python writes the table into the schema, and the inserts that follow are dropped. Earlier versions use
- * CREATE VIRTUAL TABLE, so the table is replaced with a schema entry when the first shadow row arrives.
+ * Python dumps the rows of a virtual table twice: as inserts into the table, and as the content of its shadow
+ * tables. This class keeps the shadow tables, because only they have the rowids. Since 3.11.7, Python writes
+ * the table directly into the schema, and this class drops the inserts that follow. Earlier versions use
+ * CREATE VIRTUAL TABLE, so this class replaces the table with a schema entry when the first shadow row
+ * arrives.
  */
 export class PythonDump {
   /** The table that the previous statements wrote into the schema. */
@@ -57,7 +57,10 @@ export class PythonDump {
   }
 }
 
-/** `docs_node` may be an ordinary table next to a full-text table `docs`, and so may `docs_content` if the content is external. */
+/**
+ * The name alone does not identify a shadow table. Next to a full-text table `docs`, `docs_node` is an
+ * ordinary table, and so is `docs_content` if `docs` uses external content.
+ */
 function isShadowOf(create: string, name: string): boolean {
   if (/\bUSING\s+rtree/i.test(create)) return /_(?:node|parent|rowid)$/.test(name);
   return /_(?:data|idx|docsize|config)$/.test(name) ||

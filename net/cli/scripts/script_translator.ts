@@ -73,8 +73,8 @@ export class ScriptTranslator implements Disposable {
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /**
-   * Whether a `DELETE FROM sqlite_sequence` is being held back. It would make other tables reuse IDs, so it
-   * is dropped if inserts into that table follow, as they do in a dump.
+   * Whether a `DELETE FROM sqlite_sequence` is being held back. Running it would make other tables reuse IDs,
+   * so it is dropped if inserts into sqlite_sequence follow, as they do in a dump.
    */
   #emptiesSequence = false;
 
@@ -135,7 +135,8 @@ export class ScriptTranslator implements Disposable {
     if (setting === "foreign_keys") this.foreignKeys = foreignKeysSwitch(text);
     else if (setting === "writable_schema") {
       const isOn = SWITCHED_ON.test(value ?? "");
-      // By the time a dump turns writable_schema off, all other objects exist.
+      // A dump turns writable_schema off only after creating all other objects, so the deferred statements
+      // can run now.
       if (!isOn) yield* this.finish();
       this.#writesSchema = isOn;
     } else yield { sql: text };

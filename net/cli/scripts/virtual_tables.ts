@@ -15,9 +15,9 @@ interface VirtualTable {
 }
 
 /**
- * Loads a dump's virtual tables into a database that already has tables. A dump contains their raw shadow
- * tables, which cannot be written to a shared database. They are therefore rebuilt in a temporary database,
- * and their rows are read back from it.
+ * Loads a dump's virtual tables into a database that already has tables. A dump contains the raw shadow
+ * tables, which cannot be written to a shared database. This class therefore rebuilds the virtual tables in a
+ * temporary database and reads their rows from there.
  */
 export class VirtualTables implements Disposable {
   readonly #tables = new Map<string, VirtualTable>();

@@ -92,8 +92,8 @@ export interface ServiceFlag {
 }
 
 /**
- * The flags that are never written. A service has no parent process, and `--bootstrap` would create a second
- * cluster after a disk is lost.
+ * The flags that are omitted from the generated file. A service has no parent process for
+ * `--exit-with-parent` to watch, and `--bootstrap` would create a second cluster after a disk is lost.
  */
 const NOT_WRITTEN: ReadonlySet<string> = new Set([
   "bootstrap",

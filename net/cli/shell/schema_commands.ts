@@ -6,8 +6,8 @@ import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";
 
 /**
- * Creates a command that lists `column` from `sqlite_schema`, at the session's read level and time. The
- * command's argument is matched against `named`.
+ * Creates a command that lists `column` from `sqlite_schema`, at the session's read level and point in time.
+ * The command's argument is a LIKE pattern for the column given by `named`.
  */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>

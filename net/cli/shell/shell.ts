@@ -15,7 +15,7 @@ export interface ShellOptions {
   readonly dryRun: boolean;
   /** The history file. Undefined selects the default path. */
   readonly history: string | undefined;
-  /** The only argument, if it was treated as a host although the user may have meant a database. */
+  /** Set if the command's only argument was treated as a host, although the user may have meant a database. */
   readonly assumedHost?: string | undefined;
 }
 

@@ -186,14 +186,14 @@ export class ShellSession implements Disposable {
         for (const outcome of outcomes) this.print(outcome, performance.now() - startMs);
       });
       this.results.endResult(true);
-      // Skip the rest of the line, because it assumes that the failed statement succeeded.
+      // Skip the remaining statements on this line, because they assume that the failed statement succeeded.
       if (!isDone && this.bail) return;
     }
   }
 
   /**
-   * Runs a statement. Typed statements run unchanged, while a script's statements are translated for a shared
-   * database.
+   * Runs a statement. Statements that the user types run unchanged, while a script's statements are
+   * translated for a shared database.
    */
   async #run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     const { runner } = this;

@@ -143,7 +143,8 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
-    // VACUUM cannot run in a batch, and a query cannot violate a foreign key.
+    // Only a batch can turn foreign keys off. VACUUM still runs alone because it cannot run in a batch, and
+    // so does a query because it cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
     }
@@ -280,7 +281,8 @@ export class StatementRunner implements Disposable {
     const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
     try {
       const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
-        // A PRAGMA that sets a value is a write, so it creates the database if needed.
+        // A PRAGMA that sets a value is a write. If the database does not exist yet, resend the PRAGMA as a
+        // write, which creates it.
         const isFirst = keyword === "PRAGMA" && isWalraftError(error, "database_not_found");
         if (isFirst) return this.#database.execute<SqlRowArray>(text, [], options);
         throw error;

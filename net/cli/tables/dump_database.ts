@@ -109,7 +109,7 @@ function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArr
   return isDense ? undefined : rowid;
 }
 
-/** Dumps the AUTOINCREMENT counters, which also account for deleted rows. */
+/** Dumps the AUTOINCREMENT counters, which also cover the IDs of deleted rows. */
 function* dumpSequences(
   db: CopiedDatabase,
   tables: readonly SchemaEntry[],

@@ -20,7 +20,10 @@ export interface TableLoad {
   /** Whether to replace the table's existing rows. */
   readonly replace: boolean;
   readonly timeoutMs: number;
-  /** As in sqlite3's `.import`: for an existing table, a CSV file has no header unless `read` says so. */
+  /**
+   * Whether to behave like sqlite3's `.import`: if the table exists, a CSV file is assumed to have no header
+   * unless `read` specifies one.
+   */
   readonly isPositional?: boolean;
   /** Returns an alternative writer for a file of this size, or undefined to use the default. */
   readonly customWriter?: (bytes: number) => Promise<RowWriter | undefined>;
@@ -71,7 +74,7 @@ export async function loadTable(
     const isQuiet = isPositional === true && target !== undefined;
     let options: ReadOptions = { ...(isQuiet ? { header: false } : {}), ...read, target };
     let inspection = await inspect(file, options, context);
-    // An answer can raise another question. This ends, because each answer sets a different option.
+    // An answer can raise another question. The loop terminates because each answer sets a different option.
     while (inspection.questions.length > 0) {
       options = { ...options, ...await askQuestions(inspection.questions, source.name, context) };
       inspection = await inspect(file, options, context);

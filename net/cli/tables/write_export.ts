@@ -48,8 +48,8 @@ async function readDefinition(
 }
 
 /**
- * A larger database is not copied just to export one table. The rows are fetched in pages instead, for up to
- * ten minutes.
+ * A database larger than this is not copied just to export one table. The rows are fetched in pages instead,
+ * for up to ten minutes.
  */
 const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 

@@ -17,7 +17,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  */
 export function describeError(error: unknown): string {
   if (!isWalraftError(error)) return visibleLines(messageOf(error));
-  // A node's advice to send a header is for HTTP clients.
+  // The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI.
   const message = error.message.replace(
     /send the header authorization: Bearer TOKEN/i,
     "pass --token-file or set WALRAFT_TOKEN",

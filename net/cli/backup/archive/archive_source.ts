@@ -35,7 +35,7 @@ export class ArchiveSource implements Disposable {
   readonly store: ObjectStore;
   /** The store's top-level directories. Each is a database unless `explainDirectory` reports otherwise. */
   readonly directories: readonly string[];
-  /** Whether the URL names a single database. If so, `store` is its parent. */
+  /** Whether the URL names a single database. If so, `store` is the database's parent directory. */
   readonly isSingleDatabase: boolean;
   readonly #signal: AbortSignal;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
@@ -65,7 +65,7 @@ export class ArchiveSource implements Disposable {
     return new ArchiveSource(storeAt(above, context), [directory], true, context.signal);
   }
 
-  /** Throws as `fetch` would if the archive lacks the requested state, but downloads nothing. */
+  /** Throws the same error as `fetch` if the archive lacks the requested state, but downloads nothing. */
   async checkHasState(database: string, asOf: AsOf | undefined): Promise<void> {
     await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
   }

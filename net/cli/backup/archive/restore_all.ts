@@ -25,8 +25,8 @@ export interface RestoreAllOptions extends RestoreOptions {
 }
 
 /**
- * This many consecutive failures point to a problem with the store or the cluster, so the remaining databases
- * are not tried.
+ * After this many consecutive failures, the remaining databases are skipped, because the store or the cluster
+ * probably has a problem.
  */
 const FAILURES_IN_A_ROW_MAX = 20;
 /** The maximum number of database names in one message. */
@@ -52,7 +52,8 @@ export async function runRestoreAll(
     throw new UsageError(`Cannot skip ${listed(unknown)}: ${store.name} has no such database`);
   }
   const isOwn = (await readOwner(store))?.clusterId === (await client.cluster({ signal })).clusterId;
-  // A cluster's live settings are newer than the settings in its own archive.
+  // When restoring from the cluster's own archive, keep the live settings, which are newer than the archived
+  // ones.
   using settings = isOwn || skip.includes(SETTINGS_DATABASE) ? undefined : await fetchSettings(source);
   const time = asOf === undefined ? "" : timeText(asOf.wallMs);
   const sinceIndex = await beginRestore(store.name, time, context);

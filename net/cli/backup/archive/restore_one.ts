@@ -67,7 +67,8 @@ export async function restoreOne(
     });
   };
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
-  // A copy under another name is an ordinary database, like a branch.
+  // A copy restored under another name is an ordinary database, like a branch, so it is not marked as kept by
+  // a rollback.
   const isUndone = file.isUndone === true && name === folder;
   await uploadWithMark(
     name,

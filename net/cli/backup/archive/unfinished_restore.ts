@@ -1,7 +1,7 @@
 /**
  * Lets an interrupted restore resume. One row in the cluster records the log index at which the restore
- * began, and any database uploaded after that index is done. There is no per-database record, so a crash
- * cannot fall between an upload and its record.
+ * began, and any database uploaded after that index counts as restored. Progress is not recorded per
+ * database, because a crash could occur between uploading a database and recording the upload.
  */
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -11,7 +11,10 @@ const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
 ) STRICT, WITHOUT ROWID`;
 const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
 const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
-/** Uploads from a restore of another archive or point in time must not count as done. */
+/**
+ * Deletes the record of any restore from another archive or point in time, so that its uploads do not count
+ * as restored.
+ */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
 
 /**

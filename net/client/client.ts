@@ -169,8 +169,8 @@ export class Client {
 
   /**
    * Lists the databases that match names or patterns such as `customer-*`. Patterns skip databases kept by a
-   * rollback. Those contain copies of the original's jobs, so use this method to select databases for a
-   * worker.
+   * rollback, which contain copies of the original database's jobs. Use this method to select databases for a
+   * worker, so that it does not run those copies.
    */
   async databasesMatching(
     patterns: string | readonly string[],
@@ -299,10 +299,10 @@ export class Client {
   }
 
   /**
-   * Makes the cluster continue its archive if that archive has the given fingerprint. This is the last step
-   * of `walraft restore --all`. With `{ force: true }`, the cluster reclaims its archive from a copy or a
-   * later owner, like `walraft take-archive`. In the result, `archive` is the name of the cluster's archive,
-   * if it has one.
+   * Makes the cluster resume writing to its configured archive if that archive has the given fingerprint.
+   * This is the last step of `walraft restore --all`. With `{ force: true }`, the cluster reclaims its
+   * archive from a copy of the cluster or a later owner, like `walraft take-archive`. In the result,
+   * `archive` is the name of the cluster's archive, if it has one.
    */
   async takeOverArchive(
     fingerprint: string | { readonly force: true },

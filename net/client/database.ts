@@ -529,9 +529,9 @@ export class Database {
   }
 
   /**
-   * Rolls the database back to a point in time: `db.rollback({ asOf: "2026-12-20T10:00:00Z" })`.
-   * The current state is atomically kept under the name that the result gives as `keptAs`, so no write is lost.
-   * Undo the rollback with `db.rollback({ to: keptAs })`.
+   * Rolls the database back to a point in time: `db.rollback({ asOf: "2026-12-20T10:00:00Z" })`. The current
+   * state is atomically saved as another database, so no write is lost. The result's `keptAs` is the name of
+   * that database. Undo the rollback with `db.rollback({ to: keptAs })`.
    */
   async rollback(options: RollbackOptions): Promise<RollbackResult> {
     checkOptions("rollback", options);

@@ -19,8 +19,8 @@ export class MigrationScriptError extends Error {
 type Marker = "up" | "down" | "undo";
 
 /**
- * The kind of section marker seen so far. Migration tools ignore plain headings, so those carry less weight
- * in a tool's script.
+ * The kind of section marker seen so far. Migration tools ignore plain headings, so headings carry less
+ * weight in a script that has a tool's markers.
  */
 type Style = "none" | "headings" | "tool";
 
@@ -102,7 +102,10 @@ function forwardSection(script: string): string[] {
   throw new MigrationScriptError("it has only a down section; remove the marker to run these statements");
 }
 
-/** Splits `CREATE TABLE a (id); -- migrate:down` after the semicolon. Other lines have an empty first part. */
+/**
+ * Splits a line such as `CREATE TABLE a (id); -- migrate:down` after the semicolon. For a line without a
+ * trailing marker, the first part is empty.
+ */
 function splitTrailingMarker(line: string): readonly [string, string] {
   const end = line.lastIndexOf(";") + 1;
   const [, comment = ""] = /^\s*--\s*(.*)/.exec(line.slice(end)) ?? [];

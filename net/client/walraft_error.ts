@@ -44,8 +44,8 @@ export class WalraftError extends Error {
   override readonly name: string = "WalraftError";
   readonly code: WalraftErrorCode;
   /**
-   * Whether the call may be retried: `safe` means yes, `with_key` only with the same idempotency key, and
-   * `never` no.
+   * Whether the call may be retried: always (`safe`), only with the same idempotency key (`with_key`), or not
+   * at all (`never`).
    */
   readonly retry: Retry;
   /** Whether the write may have committed despite the error. This covers every attempt of the call. */

@@ -203,8 +203,8 @@ function handshakeRejection(error: unknown): string | undefined {
   const { cause = error } = error as { readonly cause?: unknown };
   const { message = "", code = "" } = cause as { readonly message?: string; readonly code?: string };
   if (/CERT|UNABLE_TO_VERIFY|WRONG_VERSION_NUMBER/.test(code)) return message;
-  // Deno has no error codes, so match the message. It also contains the URL, but a URL cannot match this
-  // pattern.
+  // Deno has no error codes, so match the message. The message also contains the URL, but no URL can match
+  // this pattern.
   return /client error \(Connect\): ((invalid peer certificate|received corrupt message).*)/.exec(message)
     ?.[1];
 }

@@ -132,7 +132,7 @@ export class CallRunner {
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
-  /** Whether another node reports a leader other than `url`. */
+  /** Whether another node reports that the node at `url` has been replaced as leader. */
   async #isReplaced(url: string, signal: AbortSignal): Promise<boolean> {
     for (const other of this.#topology.urls) {
       if (other === url || signal.aborted) continue;

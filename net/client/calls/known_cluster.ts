@@ -3,8 +3,8 @@ import { WalraftError } from "../walraft_error.ts";
 const HEADER = "walraft-cluster";
 
 /**
- * Pins a client to the cluster that sent its first response, so that URLs from two clusters cannot mix their
- * data.
+ * Pins a client to the first cluster that responds, so that a client given URLs from two clusters cannot mix
+ * their data.
  */
 export class KnownCluster {
   #id: string | undefined;
@@ -13,7 +13,10 @@ export class KnownCluster {
     return this.#id !== undefined;
   }
 
-  /** The header sent with every request, which nodes of other clusters reject. `?` requests the cluster ID. */
+  /**
+   * The header sent with every request. A node rejects the request if the header names another cluster. The
+   * value `?` asks for the cluster ID.
+   */
   get header(): { readonly [HEADER]: string } {
     return { [HEADER]: this.#id ?? "?" };
   }

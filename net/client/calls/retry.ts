@@ -67,13 +67,14 @@ interface NodeFailure {
 }
 
 /**
- * Whether the node lacks a route or field. The client sends only routes and fields that exist, so that node runs an older version.
- * During an upgrade, another node may accept the request.
+ * Whether the error shows that the node lacks a route or field. The client sends only valid routes and
+ * fields, so such a node must be running an older version. During an upgrade, another node may accept the
+ * request.
  */
 export function isOfOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";
   if (code === "method_not_allowed") return true;
-  // Released nodes do not send `unrecognized`.
+  // Older nodes do not send `unrecognized`, so check the message.
   return (code === "bad_request" && message.startsWith("Unknown field")) ||
     (code === "not_found" && message.startsWith("There is no /v1/"));
 }
@@ -81,7 +82,7 @@ export function isOfOlderNode({ code, message, details: { unrecognized } }: Node
 /** Whether the node is too old to filter the database list by `prefix`, `after` and `limit`. */
 export function lacksListRange({ message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "query_parameter";
-  // Released nodes do not send `unrecognized`.
+  // Older nodes do not send `unrecognized`, so check the message.
   return /"(?:prefix|after|limit)" is not known/.test(message);
 }
 
@@ -92,8 +93,8 @@ function pauseMs(attempts: number, random: number): number {
 }
 
 /**
- * Errors that a retry on the same node cannot fix: history only shrinks, and certificates and origins need an
- * operator.
+ * Errors that a retry on the same node cannot fix. Expired history never comes back, and certificate and
+ * origin errors must be fixed by an operator.
  */
 const PERSISTENT_CODES: ReadonlySet<string> = new Set(["view_expired", "tls_error", "origin_refused"]);
 

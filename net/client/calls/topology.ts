@@ -118,7 +118,10 @@ export class Topology {
     }
   }
 
-  /** Records that `from` is not the leader, or that `address` is. Returns whether this names a new leader. */
+  /**
+   * Records `address` as the leader, as reported by the node `from`. If there is no usable address, records
+   * only that `from` is not the leader. Returns whether the hint names a new leader.
+   */
   onLeaderHint(from: string, address: string | undefined): boolean {
     const url = address === undefined ? undefined : toHintedUrl(address, from);
     if (url === undefined || url === from) {

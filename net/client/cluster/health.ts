@@ -77,7 +77,10 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
   return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
 }
 
-/** Searches all views, because a leader that has no archive configured does not report one. */
+/**
+ * Searches every node's view, because a leader that has no archive configured reports nothing about the
+ * archive.
+ */
 function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");
   const { problem, flaw } = views.find(({ archive }) => archive !== undefined)?.archive ?? {};
@@ -88,8 +91,8 @@ function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Troub
 }
 
 /**
- * Returns a node's root problem rather than its symptoms. For example, a node with the wrong secret is also
- * unreachable.
+ * Returns the root cause of a node's problem rather than its symptoms. For example, a node with the wrong
+ * secret also appears unreachable, but only the secret is reported.
  */
 function troubleOf(
   { id, role, trouble, lag, lastContactMs }: MemberInfo,

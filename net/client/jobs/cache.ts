@@ -20,8 +20,8 @@ export interface Cache {
 }
 
 /**
- * The interval for reporting which keys were read. They are sent in one batch because a write costs more than
- * hundreds of reads.
+ * The interval for reporting which keys were read. The keys are reported in batches because one write costs
+ * more than hundreds of reads.
  */
 const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;

@@ -9,8 +9,8 @@ export interface JobWorkerOptions {
   /** Stops the worker after the current job ends. It does not abort the job's own `signal`. */
   readonly signal?: AbortSignal;
   /**
-   * How long after this worker dies its jobs become available to others. Leases are renewed automatically.
-   * Default: 30,000 ms.
+   * The lease duration. If this worker dies, its jobs become available to other workers after this long.
+   * Leases are renewed automatically. Default: 30,000 ms.
    */
   readonly leaseMs?: number;
   /** The default concurrency for `each`. A `for await` loop always takes one job at a time. */
@@ -23,7 +23,7 @@ const TAKE_MS_MAX = 10_000;
 /** The timeout for completing a job. It is long because the job runs again if this call fails. */
 const TIMEOUT_MS = 30_000;
 const TROUBLE_PAUSE_MS = 1_000;
-/** The initial backoff after other workers took the available jobs first. */
+/** The initial backoff when other workers take the available jobs before this worker can. */
 const LOST_PAUSE_MS = 10;
 const LOST_PAUSE_MS_MAX = 200;
 
@@ -60,8 +60,8 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Yields jobs one at a time. A job counts as failed if the loop body throws or finishes without ending it,
-   * usually with `done()`.
+   * Yields jobs one at a time. The loop body must end each job, usually with `done()`. The job counts as
+   * failed if the body throws or does not end it.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
     const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
@@ -86,7 +86,7 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     work: (job: Job<Data>) => unknown,
     options: { readonly concurrency?: number } = {},
   ): Promise<void> {
-    // A program may pass the same object here and to `db.jobs`.
+    // Accept the worker's own options too, because a program may pass the same object here and to `db.jobs`.
     const shared = Object.entries(this.#options).filter(([name, value]) =>
       Reflect.get(Object(options), name) === value
     );
@@ -109,7 +109,10 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     }
   }
 
-  /** Runs a job, then keeps running the job that each completion takes. */
+  /**
+   * Runs jobs one after another, starting with `first`. The request that completes a job also takes the next
+   * one.
+   */
   async #runAll(first: Job<Data>, work: (job: Job<Data>) => unknown, leases: Leases): Promise<void> {
     for (let job: Job<Data> | undefined = first; job !== undefined;) {
       const next: Job<Data> | undefined = await this.#run(job, work, leases);

@@ -61,8 +61,8 @@ export interface Jobs extends JobAdder {
   /** Returns a job with its data, or undefined if it does not exist. */
   show(id: number): Promise<JobInfo & { readonly data: unknown } | undefined>;
   /**
-   * Requeues the selected failed jobs with new attempts, and ends any delay between attempts. Returns the
-   * number of jobs affected.
+   * Requeues the selected jobs. Failed jobs get a new set of attempts, and jobs that are waiting between
+   * attempts become due immediately. Returns the number of jobs affected.
    */
   retry(which: number | { readonly names: string } | { readonly id: number }): Promise<number>;
   /** Removes the selected jobs and returns how many were removed. */

@@ -1,5 +1,5 @@
 /**
- * The version of `walraft/procedures` that is bundled into a deployed module, plus its interface to the node.
+ * The variant of `walraft/procedures` that is bundled into a deployed module, plus its interface to the node.
  * `more_facts.ts` is bundled separately.
  */
 export { procedures, reads } from "./procedures.ts";

@@ -52,8 +52,8 @@ function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})):
     library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),
-    // The node validates these. Listing the valid names here would make `walraft deploy` bundle `more` with
-    // every module.
+    // The node validates the option names. Listing the valid names here would make `walraft deploy` bundle
+    // `more_facts.ts` with every module.
     option_names: Object.entries(options).filter(([, value]) => value !== undefined).map(([name]) => name),
     ...more(options),
   };

@@ -18,7 +18,10 @@ export type Checked<Own extends Procedures> = {
     : unknown;
 };
 
-/** An error message for `Value`, or `never` if JSON extended with bigints and bytes can represent it. */
+/**
+ * An error message if `Value` cannot be represented in JSON extended with bigints and bytes, or `never` if it
+ * can.
+ */
 type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true ? never
   : Depth["length"] extends 8 ? never
   : Value extends Plain ? never

@@ -168,7 +168,7 @@ export class CsvColumns implements ColumnSurvey {
     const findings = new Findings(this.#options);
     const plans = all.flatMap((column, position): ColumnPlan[] => {
       const { name, profile, target } = column;
-      // Drop the unnamed, empty column that a trailing delimiter on each row produces.
+      // Drop the unnamed, empty column that appears when every row ends with a delimiter.
       if (name === `column_${position + 1}` && profile.count === 0 && target === undefined) return [];
       const decision = decisions.columns[position] as Decision;
       const plan = { ...decision, name, position, examples: profile.examples };

@@ -36,7 +36,7 @@ export class ColumnProfile {
   #isUneven = false;
   #hasGroups = false;
   #zero: Place | undefined;
-  /** The first number or date that SQLite would not read as it is written. */
+  /** The first number or date that must be reformatted before SQLite can read it. */
   #localized: Place | undefined;
 
   /** @param knownShape the shape of the cell, if the caller has computed it */
@@ -63,8 +63,8 @@ export class ColumnProfile {
   }
 
   /**
-   * Tracks trailing zeros, which suggest a version number unless all fractions have the same length or
-   * thousands are grouped.
+   * Tracks trailing zeros in fractions. They suggest a version number, unless all fractions have the same
+   * length or the numbers have thousands separators.
    */
   #noteFraction(text: string, line: number): void {
     if (text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
@@ -163,7 +163,7 @@ class Convention<T> {
     return isOne === isOther ? undefined : this.#values[isOne ? 0 : 1];
   }
 
-  /** @param trustsOthers whether the other columns may decide */
+  /** @param trustsOthers whether to fall back on the convention that the other columns use */
   of(profile: ColumnProfile, trustsOthers = true): T | undefined {
     return this.#own(profile) ?? this.#given ?? (trustsOthers ? this.#ofFile : undefined);
   }
@@ -184,7 +184,8 @@ export function decideTypes(
   );
   const numbers = profiles.filter((_, i) => ["number", "integer", "real"].includes(kinds[i] as string));
   const dated = profiles.filter((_, i) => kinds[i] === "date");
-  // In a comma-separated file, 12.345.678 is too weak a reason to read 1.250 in another column as 1250.
+  // In a comma-separated file, a value such as 12.345.678 is not enough evidence to read 1.250 in another
+  // column as 1250.
   const witnesses = numbers.filter((each) =>
     options.delimiter !== "," || each.has(SHAPE.comma) || !each.has(SHAPE.pointGroups)
   );

@@ -30,8 +30,8 @@ export interface CsvLayout extends CsvDialect {
   readonly tracksQuotes: boolean;
   readonly blank: FileLayout["blank"];
   /**
-   * Whether the file starts like an `export` of the target table, with all of its column names and then a
-   * line feed.
+   * Whether the file looks like an `export` of the target table: it starts with all of the table's column
+   * names, followed by a line feed.
    */
   readonly looksExported: boolean;
   readonly questions: readonly Question[];
@@ -80,7 +80,7 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
   );
   const looksExported = matching.length > 0 && above === 0 && !/^[^\n]*\r/.test(sample) &&
     header.names.length === target?.columns.length;
-  // Some programs quote every cell, and then quotes carry no information.
+  // Some programs quote every cell, in which case the quotes do not indicate a cell's type.
   const tracksQuotes = target?.columns.some(({ kind }) => convertsNothing(kind)) === true &&
     rows.some((row) => row.some((cell, i) => cell !== null && row.quoted?.has(i) !== true));
   const blank = options.blank ?? blankRule(header.names, target, looksExported);
@@ -110,8 +110,8 @@ function blankRule(
 }
 
 /**
- * Whether cells are consistently preceded by a space, which is then part of the delimiter. The scanner has
- * already removed it from quoted cells.
+ * Whether cells are consistently preceded by a space, which then counts as part of the delimiter. The scanner
+ * has already removed the space before quoted cells.
  */
 function isSpaced(rows: readonly (readonly Cell[])[]): boolean {
   const cells = rows.flatMap((row) => row.slice(1)).filter((cell) => cell !== null && cell !== "");
@@ -183,7 +183,7 @@ function findHeader(
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
   const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
-  // R omits the first column's name, and some other programs omit the last one's.
+  // R omits the name of the first column, and some other programs omit the name of the last.
   const lacksName = found === true && options.header === undefined &&
     below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
   const isUnclear = found === undefined || lacksName;
@@ -204,7 +204,7 @@ function findHeader(
   return { skip, header, names, questions, notes: [...notes, ...header ? renamingNotes(first, names) : []] };
 }
 
-/** Finds the first row of the table. Asks if the row before it could be either a title or data. */
+/** Finds the first row of the table. Raises a question if the preceding row could be either a title or data. */
 function findStart(
   all: readonly (readonly Cell[])[],
   above: number,
@@ -280,8 +280,8 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
 }
 
 /**
- * Whether a row precedes the table. It is either a title with few values, or a column group row that is
- * sparser than the header below it.
+ * Whether a row is above the table rather than part of it. Such a row is either a title with few values, or a
+ * row of column group labels that has fewer values than the header below it.
  */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);

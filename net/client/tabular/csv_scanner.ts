@@ -32,8 +32,8 @@ const LF = 10;
 const CR = 13;
 
 /**
- * `start` is before a cell's first character. `closed` is after a closing quote or the first of a doubled
- * pair. `escaped` is after the escape character.
+ * The scanner's position: `start` is before a cell's first character, `closed` is after a closing quote or
+ * the first quote of a doubled pair, and `escaped` is after the escape character.
  */
 type State = "start" | "plain" | "quoted" | "closed" | "escaped";
 
@@ -155,7 +155,7 @@ export class CsvScanner {
 
   #quoted(text: string, from: number): number {
     const end = this.#endOfStretch(text, from);
-    // Search `part` rather than `text`, which would take quadratic time on a long line with many quotes.
+    // Search only `part`. Searching `text` would take quadratic time on a long line with many quotes.
     const part = text.slice(from, end);
     for (let at = part.indexOf("\n"); at >= 0; at = part.indexOf("\n", at + 1)) this.#line++;
     this.#before += part;

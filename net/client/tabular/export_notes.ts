@@ -18,7 +18,7 @@ export class ExportNotes {
   readonly #columns: readonly (TargetColumn | undefined)[];
   /** The first note of each kind. */
   readonly #notes = new Map<string, string>();
-  /** The storage classes in each column that requires numbers. */
+  /** For each column that requires numbers, the storage classes found in it. */
   readonly #classes: Set<string>[];
   #rows = 0;
 

@@ -44,8 +44,7 @@ type Run = (
 
 /**
  * Exports rows as chunks of text. A table of any size is read in one read-only transaction, so the export
- * must finish within ten minutes, and each `take` call within ten seconds.
- *
+ * must finish within ten minutes, and each `take` call must finish within ten seconds.
  * @param take receives each chunk in order
  * @throws WalraftError on failure, including the loss of the snapshot, in which case the output is incomplete
  */

@@ -18,15 +18,15 @@ import {
 } from "./tabular_types.ts";
 
 /**
- * The row data per statement, in characters, and the statements per request. A request may hold 16 MiB, but
- * larger batches measured slower.
+ * Limits on the characters of row data per statement and on the statements per request. A request may hold 16
+ * MiB, but larger batches were slower in measurements.
  */
 const STATEMENT_CHARACTERS = 1024 * 1024;
 const STATEMENTS_PER_REQUEST = 5;
 
 /**
- * One copy statement moves the rows of this many insert statements, so that it finishes well within the
- * statement timeout.
+ * Each statement that copies staged rows into the table covers the rows from this many insert statements. The
+ * limit keeps it well within the statement timeout.
  */
 const SLICE_STATEMENTS = 16;
 /** The longest that nodes allow a transaction to run. */
@@ -112,8 +112,8 @@ export async function importRows(
 }
 
 /**
- * Inspects the file again for a table that the first inspection did not know about. Keeps the names and types
- * that the caller chose.
+ * Inspects the file again, this time with a target table that the first inspection did not take into account.
+ * Keeps the names and types that the caller chose.
  */
 function inspectAgain(
   source: FileSource,

@@ -10,7 +10,10 @@ const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
 const SHOWN_KEYS_MAX = 10;
 const SHOWN_CHARACTERS_MAX = 60;
 
-/** Empties all strings in JSON text. A regular expression would overflow the stack on multi-megabyte strings. */
+/**
+ * Replaces every string in JSON text with an empty one. A regular expression would overflow the stack on
+ * multi-megabyte strings.
+ */
 function withoutStrings(json: string): string {
   let rest = "";
   for (let at = 0;;) {
@@ -60,7 +63,10 @@ export class JsonScanner {
   #rest = "";
   #at = 0;
   #depth = 0;
-  /** The offsets in `#rest` of the unfinished row and string, or -1 if there is none. */
+  /**
+   * The offsets in `#rest` at which the unfinished row and the unfinished string start. Each is -1 if there
+   * is none.
+   */
   #start = -1;
   #stringStart = -1;
   #line = 1;
@@ -71,7 +77,7 @@ export class JsonScanner {
   readonly #members = new Set<string>();
   /** Whether the scanner is inside an array that may hold rows. */
   #inArray = false;
-  /** The line of the array's first element that is not an object, and whether the array has rows. */
+  /** The line number of the array's first non-object element. */
   #stray: number | undefined;
   #hasRows = false;
   /** The first text found outside any JSON value. */

@@ -48,8 +48,8 @@ export async function findRejectedLine(
   let line: number | undefined;
   await database.transaction(async (tx) => {
     if (isForeignKey) {
-      // Give up if the table references itself. Without deferred checks, a valid reference to a later row
-      // would be blamed.
+      // Give up if the table references itself. This search does not defer foreign key checks, so it would
+      // mistake a valid reference to a later row for the failure.
       const selfReference = `SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE`;
       if ((await tx.query(selfReference, [steps.table])).rows.length > 0) throw error;
     }

@@ -17,7 +17,10 @@ export type FileFormat = "csv" | "json" | "ndjson";
  */
 export type ColumnType = "text" | "integer" | "real" | "date" | "blob" | "any";
 
-/** Options for reading a file. Each one overrides something that would otherwise be detected or asked. */
+/**
+ * Options for reading a file. Each one sets something that would otherwise be detected automatically or
+ * raised as a question.
+ */
 export interface ReadOptions {
   readonly format?: FileFormat;
   /** A `TextDecoder` label, such as `windows-1252`. */
@@ -141,7 +144,7 @@ export interface FileLayout {
   readonly header: boolean;
   /** Which blank rows are loaded. `inner` omits those at the end of the file. */
   readonly blank: "keep" | "inner" | "skip";
-  /** Whether rows record which cells were quoted. Those are stored as text in an untyped column. */
+  /** Whether rows record which cells were quoted. Quoted cells are stored as text in an untyped column. */
   readonly tracksQuotes: boolean;
   /** The CSV column names or JSON keys. */
   readonly names: readonly string[];

@@ -48,8 +48,9 @@ const isPlainReal = (text: string): boolean =>
  */
 export class TargetCells {
   /**
-   * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number. `respelled`
-   * is a number, such as `1.10`, that would be printed differently, in a column that is not meant for numbers.
+   * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number.
+   * `respelled` applies to columns that are not meant for numbers; it is a number, such as `1.10`, that would
+   * be printed differently once stored.
    */
   readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
   /** The number of cells that are not stored as NULL. */

@@ -108,7 +108,8 @@ export function namesByPosition(
   allowsFewer: boolean,
 ): string[] | undefined {
   if (target === undefined) return undefined;
-  // Such a table was created from a file without a header, and keeps the file's numbering.
+  // A table whose columns are all named `column_N` was created from a file without a header, so keep the
+  // file's column numbering.
   if (target.columns.every(({ name }) => /^column_\d+$/.test(name))) return undefined;
   const columns = target.columns.filter(({ isGenerated }) => !isGenerated || width === target.columns.length);
   return allowsFewer || columns.length === width

@@ -55,7 +55,8 @@ export class TransactionStream {
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
     const all = isList ? [...before, ...statements, { sql: "RELEASE batch" }] : [...before, ...statements];
-    // Each step depends on the previous one. Otherwise a statement after a failed BEGIN would autocommit.
+    // Each step runs only if the previous one succeeded. Otherwise a statement after a failed BEGIN would
+    // autocommit.
     const steps: Json[] = all.map((stmt, i) => i === 0 ? { stmt } : { stmt, condition: ok(i - 1) });
     if (isList) {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];
@@ -103,8 +104,8 @@ export class TransactionStream {
       if (result?.response === undefined) throw toError(result?.error?.error);
       return result.response.result;
     } catch (thrown) {
-      // A baton is rejected if its node restarted or the request was sent twice, as browsers do when a
-      // connection breaks.
+      // A baton is rejected if its node restarted or if the request was sent twice. Browsers resend a request
+      // when its connection breaks.
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
       const isUndone = !isLast || !error.mayHaveCommitted;

@@ -50,8 +50,8 @@ const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
 const CONTROLS = /(?:BEGIN|COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b/iy;
 
 /**
- * VACUUM cannot have an idempotency key, which would have to be stored in the same transaction. Running it
- * twice is harmless.
+ * VACUUM cannot have an idempotency key, because the key would have to be stored in the same transaction.
+ * Running VACUUM twice is harmless.
  */
 const VACUUMS = /VACUUM\b/iy;
 

@@ -29,8 +29,8 @@ export interface Diff {
 
 export interface WholeDiff extends Diff {
   /**
-   * Every differing row, grouped by table. The entries in `tables` list no rows. The node retains both states
-   * until iteration ends.
+   * Every differing row, grouped by table. The entries in `tables` do not include rows. The node retains both
+   * database states until iteration ends.
    */
   readonly rows: AsyncIterableIterator<{ readonly table: TableDiff; readonly row: RowDiff }>;
 }
@@ -53,8 +53,8 @@ export interface SchemaDiff {
 export interface TableDiff {
   readonly table: string;
   /**
-   * The columns of both sides, starting with `rowid` if the table has no declared key. A column that one side
-   * lacks is NULL there.
+   * The columns from both sides, starting with `rowid` if the table has no declared key. If one side lacks a
+   * column, its values on that side are NULL.
    */
   readonly columns: readonly string[];
   /**
@@ -80,7 +80,7 @@ export interface RowDiff {
 
 /**
  * A value in a diff. `{ real: 1 }` is the REAL 1.0, as opposed to the INTEGER 1. Text and blobs over 4 KiB
- * are truncated to `begins`.
+ * are truncated, and `begins` holds the first part.
  */
 export type DiffValue = SqlValue | { readonly real: number } | {
   readonly begins: string | Uint8Array;

@@ -9,8 +9,8 @@ const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
 /**
- * Other keywords that precede an expression. Any other name before a parenthesis, such as a function or
- * VALUES, takes a list.
+ * Other keywords that are followed by a single expression. After any other word, such as a function name or
+ * VALUES, parentheses enclose a list.
  */
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
@@ -79,7 +79,8 @@ function isMisplaced(
     const left = tokens.findLast((token) => !COMPARISON.test(token));
     if (left === undefined || left === "()") return false;
   }
-  // SQLite itself rejects a longer or empty list, but its message does not help with the common mistake.
+  // SQLite rejects a list that is empty or has several elements, but its message is unhelpful. Report only
+  // the common mistake, an array after `=`.
   if (length !== 1) return last === "=";
   const right = following.findIndex((token) => !COMPARISON.test(token));
   const isLeftRow = right > 0 && following[right] === "(" && !/^(?:AND|FROM|WHEN)$/.test(following[0]!);

@@ -1,6 +1,6 @@
 /**
- * The options of `Client`, `Database` and `Transaction` that change a call's result. Others, such as
- * `timeoutMs`, are not checked, because a program that misspells one still gets correct results.
+ * The options of `Client`, `Database` and `Transaction` that change a call's result. Other options, such as
+ * `timeoutMs`, are not checked, because misspelling them does not produce wrong results.
  */
 import { rejectMisspelled } from "./option_checks.ts";
 

@@ -57,8 +57,8 @@ export function rejectMisspelled(
 }
 
 /**
- * Returns the number of typos to tolerate. Short names get none, since they are one letter away from
- * unrelated words (`rows`, `row`).
+ * Returns the maximum number of typos for a name to count as a misspelled option. It is zero for short names,
+ * which can be one letter away from an unrelated word (`rows`, `row`).
  */
 function typosMax(length: number): number {
   return length < 5 ? 0 : length < 12 ? 1 : 2;

@@ -35,7 +35,10 @@ export interface RestoreAsOfResult {
   readonly damagedFiles: readonly string[];
 }
 
-/** The target of a rollback: a point in time, or another database, which is renamed to take this one's place. */
+/**
+ * The target of a rollback: either a point in time, or another database that is renamed to replace this
+ * database.
+ */
 export type RollbackTarget = { readonly asOf: AsOf; readonly to?: never } | {
   readonly to: string;
   readonly asOf?: never;
@@ -57,7 +60,10 @@ export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damag
 }
 
 export interface HistoryOptions extends CallOptions {
-  /** Lists changes before this time, with the most detail just before it. Default: now. */
+  /**
+   * Lists only changes before this time. The changes closest to it are listed in the most detail. Default:
+   * now.
+   */
   readonly until?: Date | string;
 }
 

@@ -105,9 +105,9 @@ export interface ListOptions extends Omit<BackupOptions, "asOf"> {
 
 export interface CheckpointOptions extends CallOptions {
   /**
-   * `passive`, the default, copies only changes that no open query or retention window needs to keep in the
-   * Raft log. `full` waits for older queries to finish, copies all committed changes and discards the earlier
-   * history.
+   * `passive`, the default, copies only the changes that are no longer needed in the Raft log by an open
+   * query or the retention window. `full` waits for older queries to finish, copies all committed changes and
+   * discards the earlier history.
    */
   readonly mode?: "passive" | "full";
 }
@@ -127,8 +127,8 @@ export interface WriteOptions extends CallOptions {
    */
   readonly idempotencyKey?: string | false;
   /**
-   * Rejects an UPDATE or DELETE that has no WHERE clause with `statement_refused`. Write `WHERE true` to
-   * change every row.
+   * Whether to fail with `statement_refused` if an UPDATE or DELETE has no WHERE clause. Write `WHERE true`
+   * to change every row.
    */
   readonly guard?: boolean;
   /**

@@ -80,7 +80,8 @@ function tag<Row extends object = SqlRow>(
   const params: SqlParameter[] = [];
   const lists: ListPosition[] = [];
   values.forEach((value, i) => {
-    // Statements with only longer lists, such as bulk inserts, need no scan.
+    // Check only lists that have one element or follow `=`, so that statements such as bulk inserts need no
+    // scan.
     if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
       lists.push({ offset: text.length, length: value.length });
     }

@@ -69,7 +69,7 @@ function asStatement({ href, pathname, searchParams }: URL, init: RequestInit): 
   return [new URL(`${database}/${level === undefined ? "execute" : "query"}`, href), { ...init, body }];
 }
 
-/** Converts the response to a CALL statement into the response to a procedure call. */
+/** Converts the response for a CALL statement to the format of a procedure call response. */
 export async function asResponseToCall({ pathname }: URL, response: Response): Promise<Response> {
   if (!response.ok || !PROCEDURE.test(pathname)) return response;
   const { rows: [[result, printed]], columns: _, types: __, ...facts } = await response.json();
@@ -83,8 +83,8 @@ const FIELDS = {
 };
 
 /**
- * Throws a WalraftError for options that this protocol lacks. Dropping one is unsafe: a dry run, for example,
- * would write.
+ * Throws a WalraftError for options that this protocol lacks. Ignoring them would be unsafe: for example, a
+ * dry run would really write.
  */
 function rejectUnsupportedFields(fields: Body, isQuery: boolean): void {
   const known = FIELDS[isQuery ? "read" : "write"];
@@ -216,7 +216,7 @@ function meaningOf(code: number): Pick<WalraftErrorFields, "code" | "retry" | "m
   if (code === FailureCode.commitUnknown) {
     return { code: "commit_unknown", retry: "with_key", mayHaveCommitted: true };
   }
-  // A walraft node sends these only when nothing was written.
+  // A walraft node sends these codes only if nothing was written.
   if (isRetriedByClients(code)) return { code: "not_leader", retry: "safe", mayHaveCommitted: false };
   switch (code & 0xff) {
     case FailureCode.busy:

@@ -42,7 +42,8 @@ export class LocalAsyncWork {
       } finally {
         this.#isRunning = false;
       }
-      // Microtasks run in order, so if a turn runs none for this call, none is queued.
+      // Yield until none of this call's microtasks ran in the meantime. Microtasks run in order, so none can
+      // still be queued at that point.
       for (let count = -1; count !== this.#jobCount; await undefined) count = this.#jobCount;
     } finally {
       stopWatching?.();
@@ -61,8 +62,8 @@ export class LocalAsyncWork {
         this.#isRunning = this.#parents.has(promise);
         if (!this.#isRunning) return;
         this.#jobCount++;
-        // V8 also makes an async function's promise the parent of the values it awaits. Those run before it
-        // settles and do not handle it.
+        // V8 also makes an async function's promise the parent of the values that the function awaits. Those
+        // children run before the parent settles, so they do not count as handling it.
         const parent = this.#parents.get(promise);
         if (this.#settled.has(parent)) this.#handled.add(parent);
       },

@@ -54,7 +54,7 @@ Deno.test("the guard error gives the statement and a fix without revealing value
   mustHaveWhere(statements.slice(0, 1));
 });
 
-/** SQLite is the oracle: a statement has no effective WHERE clause exactly if it changes every row. */
+/** SQLite is the oracle: a statement lacks an effective WHERE clause if and only if it changes every row. */
 Deno.test("meansEveryRow() agrees with SQLite on random statements", () => {
   const random = new SeededRandom(7);
   const pick = <T>(items: readonly T[]): T => random.pick(items);

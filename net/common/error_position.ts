@@ -14,7 +14,8 @@ export function withPlace(error: unknown, statements: readonly { readonly sql: s
   const { sql_offset: offsetBytes, statement_index: index = 0 } = error.details;
   const sql = statements[index]?.sql;
   if (sql === undefined || sql.length > CHARACTERS_MAX) return error;
-  // The offset refers to a statement inside the procedure, not to the text that was sent.
+  // Drop the offset of a CALL error, because it refers to a statement inside the procedure, not to the text
+  // that was sent.
   if (isCall(sql)) {
     const { sql_offset: _, ...details } = error.details;
     return new NodeError(error.code, error.message, details, { cause: error });

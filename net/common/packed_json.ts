@@ -1,13 +1,12 @@
 /**
- * Converts values to and from tagged JSON (`core/base/json_tags.ts`), which procedures, jobs and the cache use.
- *
- * These functions also run inside modules, so they use only the language itself.
+ * Converts values to and from tagged JSON (`core/base/json_tags.ts`), which procedures, jobs and the cache
+ * use. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
  */
 import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** Built-in classes whose contents are not in enumerable properties, with what to pass instead. */
+/** Built-in classes whose contents are not in enumerable properties, each with advice on what to pass instead. */
 const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object, advice: string])[] = [
   [Set, "use an array: [...set]"],
   [Map, "use Object.fromEntries(map) or [...map]"],

@@ -37,8 +37,8 @@ export interface Principal {
   /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs?: Milliseconds | undefined;
   /**
-   * When the token was created. It cannot read databases dropped before then. If undefined, it cannot read
-   * any dropped database.
+   * When the token was created. The token cannot read databases that were dropped before that time. If this
+   * is undefined, the token cannot read any dropped database.
    */
   readonly createdMs?: Milliseconds | undefined;
 }

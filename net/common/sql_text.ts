@@ -1,9 +1,9 @@
 import { LIMITS } from "../../core/base/limits.ts";
 
 /**
- * Splits SQL text into statements, finding only where each ends, its type and its parameter count. A mistake
- * here can produce a worse error message but never a wrong result, because SQLite compiles every statement
- * itself and rejects writes in a query.
+ * Splits SQL text into statements, and determines only each statement's end, type and parameter count. A
+ * mistake here can produce a worse error message but never a wrong result, because SQLite compiles every
+ * statement itself and rejects writes in a query.
  */
 
 /**
@@ -126,7 +126,7 @@ export class StatementScanner {
   #closing: string | undefined;
   #draft = new Draft();
   #line = 1;
-  /** The offset in `#text` up to which `#line` has been counted. */
+  /** The offset in `#text` up to which lines have been counted in `#line`. */
   #linePosition = 0;
 
   /** @param text the initial input */
@@ -415,7 +415,10 @@ class Draft {
     this.#last = word;
   }
 
-  /** After the leading words, only `MAIN_WORDS` and END matter, so other lengths need not be uppercased. */
+  /**
+   * After the leading words, only `MAIN_WORDS` and END matter, so words that are too short or too long to
+   * match them need not be uppercased.
+   */
   #mayMatter({ length }: string): boolean {
     return this.#words.length < WORDS_KEPT || (length >= 3 && length <= 7);
   }

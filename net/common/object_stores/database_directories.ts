@@ -10,8 +10,9 @@ import type { Clock } from "../../../core/base/ports.ts";
 const LISTING_MS_MAX = 5_000;
 
 /**
- * Maps database names to the top-level directories of an archive. A directory is named after its database,
- * unless the file system is case-insensitive and a name that differs only in case came first.
+ * Maps database names to the top-level directories of an archive. A directory is normally named after its
+ * database. On a case-insensitive file system, it gets a suffix if a name that differs only in case already
+ * has that directory.
  */
 export class DatabaseDirectories {
   readonly #root: string;
@@ -30,8 +31,8 @@ export class DatabaseDirectories {
   }
 
   /**
-   * Returns the directory to write to. If names that differ only in case race, `mkdir` decides which gets the
-   * plain name.
+   * Returns the directory to write to. If two names that differ only in case are claimed concurrently, the
+   * one whose `mkdir` succeeds gets the unsuffixed directory.
    */
   async claim(name: string): Promise<string> {
     const found = await this.find(name);
@@ -54,12 +55,12 @@ export class DatabaseDirectories {
   async #hasExactly(name: string): Promise<boolean> {
     if (!await this.#exists(name)) return false;
     const other = name === name.toLowerCase() ? name.toUpperCase() : name.toLowerCase();
-    // On a case-sensitive file system, this avoids reading a directory with 100,000 entries.
+    // On a case-sensitive file system, this check avoids listing a directory that may have 100,000 entries.
     if (other === name || !await this.#exists(other)) return true;
     const readMs = this.#clock.wallMs();
     const known = this.#listing;
     if (known?.names.has(name) && Math.abs(readMs - known.readMs) < LISTING_MS_MAX) return true;
-    // The suffix is only used while the plain directory belongs to another spelling.
+    // A suffixed directory exists only if the unsuffixed one belongs to a name with different capitalization.
     if (await this.#exists(withCaseSuffix(name))) return false;
     const names = new Set(await Array.fromAsync(Deno.readDir(this.#root), (entry) => entry.name));
     this.#listing = { names, readMs };

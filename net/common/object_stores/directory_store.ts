@@ -16,8 +16,8 @@ import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 const UNFINISHED = ".unfinished";
 const LEVELS = "ltx/";
 /**
- * A write that stalls for this long is rejected: its process was suspended and has a stale view of the
- * archive. S3 has the same limit.
+ * A write that stalls for this long is rejected, because its process must have been suspended and has a stale
+ * view of the archive. S3 has the same limit.
  */
 const STALL_MS_MAX = 15 * 60_000;
 
@@ -118,7 +118,7 @@ export class DirectoryStore implements ObjectStore {
 
   /**
    * Whether the archive directory was deleted or emptied. Returns false if its disk was unmounted instead,
-   * because the archive must not continue in the empty mount point.
+   * because archiving must not resume in the empty mount point.
    */
   async #wasEmptied(): Promise<boolean> {
     if (await unlessMissing(Deno.stat(`${this.name}/${UNFINISHED}`)) !== undefined) return false;

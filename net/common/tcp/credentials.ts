@@ -97,7 +97,7 @@ export class CredentialFiles {
 type Texts = { readonly [Name in keyof Required<TlsFiles>]: string | Error };
 
 export interface Credentials {
-  /** For functions of `node:tls` that accept no `context` in Deno. */
+  /** The PEM form of the credentials, for the `node:tls` functions that do not accept `context` in Deno. */
   readonly pem: SecureContextOptions;
   readonly context: SecureContext;
   readonly certificate: X509Certificate;

@@ -3,8 +3,8 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 const UNSEEN = -1;
 
 /**
- * A timeout that is cheap enough to set for every request. It starts counting at the first tick that sees it,
- * so setting it does not read the clock. It can fire up to two ticks late, but never early.
+ * A timeout that is cheap enough to set for every request. It starts counting at the next tick, so setting it
+ * does not read the clock. It can fire up to two ticks late, but never early.
  */
 export class Deadline {
   #limitMs: Milliseconds = Infinity;

@@ -36,9 +36,9 @@ export abstract class ServedMessages<T> implements ServedConnection {
 
   /**
    * Handles a message and sends the response.
-   *
    * @param signal aborts when the client disconnects or sends a message for which `isInterrupt` is true.
-   * Using it reads ahead, so protocols whose clients may half-close after their last message must not use it.
+   * Using the signal reads the next message early, so do not use it if clients may half-close the connection
+   * after their last message.
    * @returns whether to keep the connection open
    * @throws SendError, or any error that `refuse` can report
    */

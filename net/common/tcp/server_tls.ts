@@ -75,8 +75,8 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
  * proves only that the client has the certificate's key, not that a trusted CA signed it.
  */
 export function rejectionOf(socket: TLSSocket): unknown {
-  // Only `tls.Server` sets `authorized`, so use the internal call that it uses. We cannot use `tls.Server`
-  // itself, because it does not report which connection finished its handshake.
+  // Only `tls.Server` sets `authorized`, so call the same internal function that it does. We cannot use
+  // `tls.Server` itself, because it does not report which connection finished its handshake.
   const { _handle: handle } = socket as unknown as { readonly _handle: { verifyError(): unknown } };
   return handle.verifyError() || undefined;
 }

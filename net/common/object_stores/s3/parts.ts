@@ -2,8 +2,8 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { ObjectChunks } from "../../../../core/archive/object_store.ts";
 
 /**
- * S3 allows 10,000 parts. Parts after this many are larger, so that an upload can hold the largest database
- * (1 TiB).
+ * The part size increases after this many parts, so that the largest database (1 TiB) fits within S3's limit
+ * of 10,000 parts.
  */
 const SMALL_PARTS = 5_000;
 const LARGER = 26;

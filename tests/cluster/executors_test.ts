@@ -104,7 +104,7 @@ Deno.test("a statement that crashes executors affects no other, and all nodes re
   /** Errors received by a client that retries the statement on each node in turn. */
   const tries: string[] = [];
   const persistent = (async () => {
-    while (tries.length < 12 && !tries.at(-1)?.includes("has ended")) {
+    while (tries.length < 12 && !tries.at(-1)?.includes("has crashed")) {
       const node = cluster.nodes[tries.length % 3]!;
       tries.push((await query(node, DEADLY, 300)).body.error.message);
     }
@@ -122,7 +122,7 @@ Deno.test("a statement that crashes executors affects no other, and all nodes re
   await Promise.all([persistent, ...innocents]);
   for (const node of cluster.nodes) {
     await eventually(`${node.name} rejects the statement`, async () => {
-      return /has ended/.test((await query(node, DEADLY, 300)).body.error.message);
+      return /has crashed/.test((await query(node, DEADLY, 300)).body.error.message);
     });
     const { stdout } = await walraft(["status", node.url]);
     match(

@@ -20,6 +20,8 @@ export async function repositoryFiles(): Promise<RepositoryFiles> {
     for await (const entry of Deno.readDir(new URL(directory, ROOT))) {
       const path = `${directory}${entry.name}`;
       if (entry.isDirectory && !SKIPPED_DIRECTORIES.has(path)) await walk(`${path}/`);
+      // Pages link to images, so they are listed without their contents.
+      if (entry.isFile && path.endsWith(".png")) files.set(path, "");
       if (entry.isFile && TEXT_EXTENSIONS.test(path)) {
         files.set(path, await Deno.readTextFile(new URL(path, ROOT)));
       }

@@ -65,7 +65,10 @@ Deno.test("modules.deploy continues a client's migrations and rejects a modified
     call(database, "deploy", withMigrations(migration(ITEM), migration("DROP TABLE item")))
   );
   assert.deepEqual([code, details], ["bad_request", { migration: 2 }]);
-  assert.match(message, /^Cannot deploy shop: migration 2 was applied on \d{4}-.* with different SQL, "ALTER/);
+  assert.match(
+    message,
+    /^Cannot deploy shop: migration 2 was applied on \d{4}-.* with different SQL, "ALTER/,
+  );
 });
 
 Deno.test("a second module gets its own migration list, and a renamed module keeps the original list", async () => {

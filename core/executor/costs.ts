@@ -11,7 +11,7 @@ export type ReadLane = "short" | "unknown" | "long";
 /** Maximum duration of a short query. A slower query would delay the other queries in the same message. */
 const SHORT_MS_MAX = 1;
 /** The threshold for writes is higher because a write delays only the next write in the queue. */
-const SHORT_WRITE_MS_MAX = 20;
+const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
 const SLOW_MS_MIN = 100;
 /** These limits on the number and length of remembered statements bound the cache at about 1 MB. */
@@ -39,7 +39,7 @@ export class QueryCosts {
    */
   laneOfWrites(texts: readonly string[]): ReadLane {
     const lanes = new Set([...new Set(texts)].map((sql) => {
-      const lane = this.laneOf(sql, SHORT_WRITE_MS_MAX);
+      const lane = this.laneOf(sql, INLINE_WRITE_MS_MAX);
       return lane === "unknown" && isCall(sql) ? "short" : lane;
     }));
     return lanes.has("long") ? "long" : lanes.has("unknown") ? "unknown" : "short";

@@ -220,7 +220,7 @@ export class ExecutorCore {
       this.#runningJobId = 0;
       const cpuMs = this.#cpu.usedMs();
       this.#cpu.suspend();
-      const shortText = outcome.ok ? findShort(readers, message.groupId, job) : undefined;
+      const shortText = outcome.ok ? findInline(readers, message.groupId, job) : undefined;
       this.#held.add(job.jobId, cpuMs, outcome, shortText);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
@@ -338,7 +338,7 @@ export class ExecutorCore {
         cpuMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
-        shortTexts: shared === undefined ? this.#findShort(writers, message, results) : undefined,
+        shortTexts: shared === undefined ? this.#findInline(writers, message, results) : undefined,
         isSessionLost: diedAt === undefined && !writers.has(databaseId),
       };
     } catch (error) {
@@ -349,13 +349,13 @@ export class ExecutorCore {
     }
   }
 
-  #findShort(
+  #findInline(
     writers: OpenWriters,
     { groupId, databaseId, requests }: WriteMessage,
     results: readonly { readonly ok: boolean }[],
   ): ShortText[] {
     const succeeded = requests.filter((_, i) => results[i]?.ok);
-    return writers.findShort(databaseId, succeeded).map((text) => ({ groupId, ...text }));
+    return writers.findInline(databaseId, succeeded).map((text) => ({ groupId, ...text }));
   }
 
   /** Discards the whole batch and closes the session. */
@@ -489,13 +489,13 @@ function countStatements(requests: WriteMessage["requests"]): number {
   return count;
 }
 
-function findShort(
+function findInline(
   readers: OpenReaders,
   groupId: GroupId,
   { databaseId, sql }: ReadJob,
 ): ShortText | undefined {
   try {
-    const schemaCookie = readers.session(databaseId)?.findShort(sql);
+    const schemaCookie = readers.session(databaseId)?.findInline(sql);
     return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };
   } catch {
     // If EXPLAIN fails, the statement is not known to be safe to run inline.

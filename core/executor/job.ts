@@ -15,7 +15,7 @@ import type {
 import type { Work } from "./quarantine.ts";
 
 /** A query that may run inline on the main thread. */
-export interface ShortQuery {
+export interface InlineQuery {
   readonly sql: string;
   readonly parameters: SqlParameters;
   readonly format: ResultFormat;
@@ -23,7 +23,7 @@ export interface ShortQuery {
 }
 
 /** A query that any executor can run. */
-export interface PoolQuery extends ShortQuery, Pick<ReadJob, "pages" | "diff"> {
+export interface PoolQuery extends InlineQuery, Pick<ReadJob, "pages" | "diff"> {
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;

@@ -5,20 +5,20 @@ import { RecentMap } from "../base/recent_map.ts";
 import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
-import type { ShortQuery } from "./job.ts";
+import type { InlineQuery } from "./job.ts";
 import type { MessageToExecutor, ShortText, WriteRequestData, WriteResults } from "./messages.ts";
-import { isRequestError, RunGuard, SHORT_SESSION_LIMITS } from "./run_guard.ts";
+import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 
 /** Options for running inline statements on the main thread. */
-export interface ShortWorkOptions {
+export interface InlineWorkOptions {
   /** Loads SQLite and the executor code. It is not called until the first inline statement is found. */
   readonly load: () => Promise<(options: Omit<ExecutorCoreOptions, "engineFor">) => ExecutorCore>;
   /** The size of each session's SQLite page cache. */
   readonly cacheKib: number;
 }
 
-export interface LocalExecutorOptions extends ShortWorkOptions {
+export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly diskOf: (groupId: GroupId) => Disk;
   readonly clock: Clock;
   readonly random: Random;
@@ -90,7 +90,7 @@ export class LocalExecutor implements Executor {
       this.#core = makeCore({
         ...others,
         clock,
-        limits: { ...SHORT_SESSION_LIMITS, cacheKib },
+        limits: { ...INLINE_SESSION_LIMITS, cacheKib },
         jobToStop: () => 0,
         shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
         // Corrupt pages are not reported here. The executor that retries the statement reads the same page
@@ -109,7 +109,7 @@ export class LocalExecutor implements Executor {
   /** Inline statements finish too quickly to need stopping. */
   stopJob(): void {}
 
-  giveWay(): void {}
+  lowerPriority(): void {}
 
   terminate(): void {
     this.#isStopped = true;
@@ -118,7 +118,7 @@ export class LocalExecutor implements Executor {
   }
 
   /** Runs a query at the published index. Returns undefined if an executor must run it instead. */
-  read(database: Database, query: ShortQuery): EncodedFields | undefined {
+  read(database: Database, query: InlineQuery): EncodedFields | undefined {
     const key = keyOf(database.groupId, database.id, query.sql);
     const schemaCookie = this.#texts.get(key);
     if (schemaCookie === undefined) return undefined;

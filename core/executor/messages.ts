@@ -217,7 +217,7 @@ export interface ReadsReturned {
 }
 
 /**
- * A statement that the main thread may run inline (`short_program.ts`). Each executor reports it once, after
+ * A statement that the main thread may run inline (`inline_program.ts`). Each executor reports it once, after
  * running it.
  */
 export interface ShortText {

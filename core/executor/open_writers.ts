@@ -167,7 +167,7 @@ export class OpenWriters {
    * Returns the statements of successful requests that may run inline. The check itself can crash and close
    * the session.
    */
-  findShort(
+  findInline(
     databaseId: DatabaseId,
     requests: readonly Pick<WriteJob, "statements">[],
   ): Omit<ShortText, "groupId">[] {

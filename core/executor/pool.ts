@@ -24,9 +24,9 @@ import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
 import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
 import {
   type FileSize,
+  type InlineQuery,
   type PoolQuery,
   type Running,
-  type ShortQuery,
   type TransactionWork,
   workOf,
   worksOf,
@@ -36,7 +36,7 @@ import type { Difference } from "./pages_job.ts";
 import { type PagesWithCode, withoutMissing } from "./pages_with_code.ts";
 import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "./active_statement.ts";
-import { LocalExecutor, type LocalExecutorOptions, type ShortWorkOptions } from "./local_executor.ts";
+import { type InlineWorkOptions, LocalExecutor, type LocalExecutorOptions } from "./local_executor.ts";
 import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import { ExecutorShares } from "./executor_shares.ts";
@@ -66,7 +66,7 @@ export interface PoolOptions {
   readonly onCorruptPage?: (report: CorruptPageReport) => void;
   readonly onFatal: (message: string) => void;
   /** Enables inline statements on the calling thread. Without it, executors run every statement. */
-  readonly shortWork?: ShortWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
+  readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
 }
 
 /** How long an idle executor is kept. It uses 50 MiB, and a new one can start within 200 ms. */
@@ -132,9 +132,9 @@ export class SqlPool {
     this.#files = new FilePool({ clock: options.clock, makeSlot });
     // One executor is reserved for writes.
     this.#shares = new ExecutorShares(options.executorCount - 1);
-    if (options.shortWork !== undefined) {
+    if (options.inlineWork !== undefined) {
       const onResults = (results: WriteResults): void => this.#writers.onWriteResults(local.slot, results);
-      const local: LocalExecutor = new LocalExecutor({ ...options, ...options.shortWork, onResults });
+      const local: LocalExecutor = new LocalExecutor({ ...options, ...options.inlineWork, onResults });
       this.#local = local;
     }
     const deps = { ...options, newJobId: () => this.#newJobId(), local: this.#local };
@@ -146,11 +146,11 @@ export class SqlPool {
   }
 
   /** The number of queries run inline. */
-  get shortReadCount(): number {
+  get inlineReadCount(): number {
     return this.#local?.readCount ?? 0;
   }
 
-  get shortWriteCount(): number {
+  get inlineWriteCount(): number {
     return this.#writers.shortCount;
   }
 
@@ -169,7 +169,7 @@ export class SqlPool {
   }
 
   /** Runs a query inline at the published index. Returns undefined if the caller must use `read` instead. */
-  readShort(database: Database, query: ShortQuery): EncodedFields | undefined {
+  readShort(database: Database, query: InlineQuery): EncodedFields | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
     return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query);

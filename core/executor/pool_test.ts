@@ -442,7 +442,7 @@ Deno.test("SqlPool does not start an executor for each archive round, even if pa
   bench.reader(1).finish();
   await measured;
   wait(10_000);
-  deepStrictEqual([executor.givesWay, executor.isTerminated], [true, false]);
+  deepStrictEqual([executor.isEvictable, executor.isTerminated], [true, false]);
   // Unlike packing, a statement may have used any amount of memory.
   const long = bench.read("a");
   executor.finish();
@@ -462,7 +462,7 @@ Deno.test("SqlPool does not replace executors that only wait for a core", async 
     await response;
     executor.messages.length = 0;
   }
-  deepStrictEqual(bench.executors.map(({ givesWay }) => givesWay), [false, false, false]);
+  deepStrictEqual(bench.executors.map(({ isEvictable }) => isEvictable), [false, false, false]);
 });
 
 Deno.test("SqlPool starts another executor next to a stalled one, which stays in use when it finishes", async () => {
@@ -479,7 +479,7 @@ Deno.test("SqlPool starts another executor next to a stalled one, which stays in
   executor.finish();
   await stalled;
   bench.write(12);
-  deepStrictEqual([bench.writerOf(12), executor.givesWay], [executor, false]);
+  deepStrictEqual([bench.writerOf(12), executor.isEvictable], [executor, false]);
 });
 
 Deno.test("SqlPool lowers the priority of an executor that cannot report during one long operation", () => {
@@ -488,7 +488,7 @@ Deno.test("SqlPool lowers the priority of an executor that cannot report during 
   executor.answer({ kind: "ready" });
   void bench.read("one long operation");
   bench.clock.advance(4_900);
-  strictEqual(executor.givesWay, false);
+  strictEqual(executor.isEvictable, false);
   bench.clock.advance(200);
-  strictEqual(executor.givesWay, true);
+  strictEqual(executor.isEvictable, true);
 });

@@ -262,7 +262,7 @@ export class ReaderPool {
     // Starting an executor costs as much as packing 10,000 pages. An executor that is busy packing therefore
     // justifies starting another only if writes would otherwise wait.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
-    if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.giveWay(slot);
+    if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }
 

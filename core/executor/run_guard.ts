@@ -7,7 +7,7 @@ const OPERATIONS_PER_QUESTION = 20;
 export const QUESTIONS_MAX = 64;
 
 /** Limits for sessions on the main thread, where copying larger values or results would block for milliseconds. */
-export const SHORT_SESSION_LIMITS: Partial<SessionLimits> = {
+export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
   progressOperations: OPERATIONS_PER_QUESTION,
   valueBytesMax: 16 * 1024,
   resultBytesMax: 64 * 1024,

@@ -20,7 +20,7 @@ export interface Executor {
   /** Stops the job, whether it is running now or starts later. Pass 0 to clear the request. */
   stopJob(jobId: number): void;
   /** Lowers the process's scheduling priority. This cannot be undone. */
-  giveWay(): void;
+  lowerPriority(): void;
   /**
    * Kills the executor immediately.
    * @param isHung true if the executor overran its time limit. It may then be kept alive for a few more
@@ -192,10 +192,10 @@ export class ExecutorSlot {
   }
 
   /** Marks the executor as slow and lowers its priority. */
-  giveWay(): void {
+  lowerPriority(): void {
     this.isSlow = true;
     if (!this.isPacking) this.mayBeLarge = true;
-    this.executor.giveWay();
+    this.executor.lowerPriority();
   }
 
   /**
@@ -372,19 +372,19 @@ export class ExecutorSlots {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
       // Lowering the priority during a module load would make the sessions move and reload their modules on
       // every call.
-      if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.giveWay(slot);
+      if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.lowerPriority(slot);
     }
   }
 
   /** Handles an executor's report of its running statement's CPU time. */
   onCpuUsed(slot: ExecutorSlot, cpuMs: Milliseconds): void {
     const isLenient = slot.lane === "short" || slot.isNew;
-    if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.giveWay(slot);
+    if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.lowerPriority(slot);
   }
 
   /** Lowers an executor's priority, unless `EXTRA_MAX` executors already run at low priority. */
-  giveWay(slot: ExecutorSlot): void {
-    if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < EXTRA_MAX) slot.giveWay();
+  lowerPriority(slot: ExecutorSlot): void {
+    if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < EXTRA_MAX) slot.lowerPriority();
   }
 
   /** @returns the replacement, which has not been started */

@@ -44,17 +44,17 @@ Deno.test("SqlPool moves a writer session when its executor is busy with another
   bench.clock.advance(900);
   executor!.answer({ kind: "cpu_used", cpuMs: 900 });
   executor!.finishWrite();
-  strictEqual(executor!.givesWay, false);
+  strictEqual(executor!.isEvictable, false);
   bench.clock.advance(200);
   bench.write(12);
   executor!.finishWrite();
   bench.write(11, "CREATE INDEX");
   bench.write(12);
   bench.clock.advance(90);
-  deepStrictEqual([bench.executors.length, executor!.givesWay], [1, false]);
+  deepStrictEqual([bench.executors.length, executor!.isEvictable], [1, false]);
   executor!.answer({ kind: "cpu_used", cpuMs: 100 });
   // The executor's priority is lowered, and another executor takes its place.
-  deepStrictEqual([bench.executors.length, executor!.givesWay], [2, true]);
+  deepStrictEqual([bench.executors.length, executor!.isEvictable], [2, true]);
   bench.reader(1).answer({ kind: "ready" });
   deepStrictEqual(bench.opened, [11, 12, 12]);
   strictEqual(bench.writerOf(12), bench.reader(1));
@@ -134,7 +134,7 @@ Deno.test("SqlPool keeps long queries off a low-priority executor with an open t
   const kept = bench.writerOf(11)!;
   // The step is slow, so the executor's priority is lowered.
   kept.answer({ kind: "cpu_used", cpuMs: 2_000 });
-  strictEqual(kept.givesWay, true);
+  strictEqual(kept.isEvictable, true);
   kept.finishStep();
   const first = bench.read("long");
   bench.executorOf("read").finish();
@@ -165,7 +165,7 @@ Deno.test("SqlPool runs sixteen slow statements concurrently and still serves sh
       executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
     }
   }
-  strictEqual(bench.executors.filter(({ givesWay }) => givesWay).length, 16);
+  strictEqual(bench.executors.filter(({ isEvictable }) => isEvictable).length, 16);
   strictEqual(bench.executors.length, 19);
   const quick = bench.read("short");
   bench.executors.find(({ reads }) => reads.at(-1)?.jobs[0]?.sql === "short")!.finish();
@@ -287,7 +287,7 @@ Deno.test("SqlPool does not classify a call as long because it was first tried a
   respond({ ok: false, error: { code: "read_only", message: "It may write", details: {} } });
   await rejects(rejected, { code: "read_only" });
   const again = bench.read(sql);
-  strictEqual(executor.givesWay, false);
+  strictEqual(executor.isEvictable, false);
   // This time the call runs, and it is slow.
   respond({ ok: true, value: { format: "json", count: 0, bytes: new Uint8Array() } });
   await again;
@@ -300,7 +300,7 @@ Deno.test("SqlPool does not classify a call as long because it was first tried a
   } as const;
   bench.pool.write(bench.database(11), { ...WORK, requests: [request] });
   executor.answer({ kind: "cpu_used", cpuMs: 500 });
-  deepStrictEqual([executor.writes.length, executor.givesWay], [1, false]);
+  deepStrictEqual([executor.writes.length, executor.isEvictable], [1, false]);
 });
 
 Deno.test("SqlPool keeps a session in place during a slow module load, and gives other work another executor", () => {
@@ -327,7 +327,7 @@ Deno.test("SqlPool keeps a session in place during a slow module load, and gives
   pass(50);
   executor.finishWrite();
   call();
-  deepStrictEqual([executor.givesWay, executor.writes.length], [false, 2]);
+  deepStrictEqual([executor.isEvictable, executor.writes.length], [false, 2]);
   executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
-  strictEqual(executor.givesWay, true, "the call's own CPU time still counts");
+  strictEqual(executor.isEvictable, true, "the call's own CPU time still counts");
 });

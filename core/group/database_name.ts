@@ -2,7 +2,7 @@ import { NodeError } from "../base/errors.ts";
 import { DATABASE_NAME_PATTERN, LIMITS } from "../base/limits.ts";
 
 /** @throws NodeError `bad_request` if the name is invalid */
-export function mustBeName(name: string): void {
+export function requireValidName(name: string): void {
   if (DATABASE_NAME_PATTERN.test(name)) return;
   throw new NodeError(
     "bad_request",

@@ -134,14 +134,14 @@ function snapshotHandlers(
         requirePublished(store, atLeast);
         return begin(atLeast);
       }
-      mustLead(driver, "send a snapshot");
+      requireLeadership(driver, "send a snapshot");
       // A node that is participating in Raft must not wait for the leader to confirm its commit index,
       // because the confirmation may need that node's acknowledgement. It must not wait for a large
       // transaction to end either: if the leader that started the transaction died, ending it may also need
       // that node's acknowledgement.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
-      mustLead(driver, "send a snapshot");
+      requireLeadership(driver, "send a snapshot");
       // Entries beyond the end of this leader's log were never committed, so the caller does not need to
       // recover them.
       return begin(Math.max(confirmed, Math.min(atLeast, driver.raft.lastIndex)));
@@ -180,7 +180,7 @@ function requirePublished({ publishedIndex }: PageStore, index: LogIndex): void 
  * Throws `not_leader` with the leader's peer address, because a node that is not participating yet may call
  * any node.
  */
-export function mustLead(driver: Driver, what: string): void {
+export function requireLeadership(driver: Driver, what: string): void {
   if (driver.role === "leader") return;
   const leader = driver.raft.membership.members.find((member) => member.id === driver.leader);
   const details = leader === undefined ? {} : { leader: leader.raftAddress };

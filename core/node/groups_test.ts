@@ -75,8 +75,8 @@ Deno.test("a node with two groups writes and reads in both, each with its own lo
   // Inline queries run on the main thread, which must also find the right group's files.
   const { pool } = machine.node.member;
   for (const [at, group] of groups.entries()) {
-    const { shortReadCount } = pool;
-    for (let round = 0; pool.shortReadCount < shortReadCount + 3; round++) {
+    const { inlineReadCount } = pool;
+    for (let round = 0; pool.inlineReadCount < inlineReadCount + 3; round++) {
       ok(round < 100, "the main thread runs the query");
       deepStrictEqual(await cluster.finish(names(group, "id = 20")), [`${"ab"[at]}19`]);
       await cluster.advance(200);

@@ -3,7 +3,7 @@ import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { inRange, type NameRange } from "../base/name_range.ts";
 import { crc32 } from "../codec/crc32.ts";
-import { mustBeName } from "../group/database_name.ts";
+import { requireValidName } from "../group/database_name.ts";
 import { markingUndone } from "../group/final_call.ts";
 import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
@@ -161,7 +161,7 @@ export class Node implements NodeService {
   }
 
   async write(request: WriteRequest): Promise<WriteResponse> {
-    mustBeName(request.database);
+    requireValidName(request.database);
     const method = writeMethod(request);
     const { traffic, options: { clock } } = this.member;
     const startMs = clock.nowMs();
@@ -224,7 +224,7 @@ export class Node implements NodeService {
     if (this.runsHere(options.access)) {
       return this.#group.writes.beginTransaction(database, options, this.#deadline(options.timeoutMs));
     }
-    mustBeName(database);
+    requireValidName(database);
     const { calls, transactions, options: { clock } } = this.member;
     return RemoteTransaction.begin({ calls, clock, key: transactions.newKey() }, database, options);
   }
@@ -275,7 +275,7 @@ export class Node implements NodeService {
     timeoutMs: Milliseconds,
     idempotencyKey?: string,
   ): Promise<{ index: LogIndex; created: boolean }> {
-    mustBeName(name);
+    requireValidName(name);
     const request = { name, mustBeNew };
     if (idempotencyKey === undefined || !mustBeNew) {
       return this.#atLeader("create_database", request, timeoutMs);
@@ -315,7 +315,7 @@ export class Node implements NodeService {
   }
 
   async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
-    mustBeName(name);
+    requireValidName(name);
     this.#requireDatabases("restore to a point in time");
     const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
     return await this.#keyed.run(
@@ -325,7 +325,7 @@ export class Node implements NodeService {
   }
 
   async branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
-    mustBeName(options.name);
+    requireValidName(options.name);
     this.#requireDatabases("make a branch");
     return await this.#branches.make(from, options);
   }
@@ -398,7 +398,7 @@ export class Node implements NodeService {
     idempotencyKey?: string,
     isUndone = false,
   ): Promise<{ index: LogIndex; pages: number; pageSize: number }> {
-    mustBeName(name);
+    requireValidName(name);
     const file = { bytes: 0, checksum: 0 };
     const parts = idempotencyKey === undefined ? chunks : checksummed(chunks, file);
     return await this.member.uploads.restore(name, parts, timeoutMs, unchangedSince, (store) => {

@@ -230,8 +230,8 @@ function silence({ admin, driver }: Group): number {
 function poolMetrics(pool: SqlPool): Metric[] {
   return [
     gauge("waiting_reads", "Queries waiting for an executor", pool.waitingReadCount),
-    counter("short_reads_total", "Queries run on the main thread", pool.shortReadCount),
-    counter("short_writes_total", "Writes run on the main thread", pool.shortWriteCount),
+    counter("short_reads_total", "Queries run on the main thread", pool.inlineReadCount),
+    counter("short_writes_total", "Writes run on the main thread", pool.inlineWriteCount),
     counter(
       "executors_replaced_total",
       "Executors replaced after they crashed or hung",

@@ -111,12 +111,12 @@ export class NodeRuntime implements TransportHandler {
   }
 
   #makePool(slow: SlowStatements, quarantine: Quarantine): SqlPool {
-    const { startExecutor, shortWork, readerCount, clock, random, endOfTurn, events } = this.options;
+    const { startExecutor, inlineWork, readerCount, clock, random, endOfTurn, events } = this.options;
     const groupOf = (groupId: GroupId): Group => mustHave(this.groups.get(groupId), `group ${groupId}`);
     const diskOf = (groupId: GroupId): Disk => groupOf(groupId).options.disk;
     return new SqlPool({
       start: startExecutor,
-      ...(shortWork === undefined ? {} : { shortWork: { ...shortWork, diskOf, random } }),
+      ...(inlineWork === undefined ? {} : { inlineWork: { ...inlineWork, diskOf, random } }),
       executorCount: readerCount + 1,
       clock,
       endOfTurn,

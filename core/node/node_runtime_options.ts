@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { CallOnce, Transport } from "../base/ports.ts";
 import type { StartExecutor } from "../executor/slots.ts";
-import type { ShortWorkOptions } from "../executor/local_executor.ts";
+import type { InlineWorkOptions } from "../executor/local_executor.ts";
 import type { GroupFiles } from "../group/group_files.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import type { NodeIdentity } from "../log/node_identity.ts";
@@ -33,7 +33,7 @@ export interface NodeRuntimeOptions extends Omit<GroupOptions, OfGroup> {
   readonly transport: Transport;
   readonly callOnce: CallOnce;
   readonly startExecutor: StartExecutor;
-  readonly shortWork?: ShortWorkOptions;
+  readonly inlineWork?: InlineWorkOptions;
   readonly readerCount: number;
   /** Statements that take at least this long are logged. If 0 or omitted, none are. */
   readonly slowMs?: Milliseconds;

@@ -37,7 +37,7 @@ export function meansEveryRow(sql: string): boolean {
  *
  * @throws NodeError statement_refused, naming the first UPDATE or DELETE that would change every row
  */
-export function mustHaveWhere(statements: readonly { readonly sql: string }[]): void {
+export function requireWhere(statements: readonly { readonly sql: string }[]): void {
   const index = statements.findIndex(({ sql }) => meansEveryRow(sql));
   const sql = statements[index]?.sql;
   if (sql === undefined) return;

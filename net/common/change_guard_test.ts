@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import type { NodeError } from "../../core/base/errors.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { meansEveryRow, mustHaveWhere } from "./change_guard.ts";
+import { meansEveryRow, requireWhere } from "./change_guard.ts";
 
 Deno.test("meansEveryRow() detects an UPDATE or DELETE without a top-level WHERE clause", () => {
   const texts = [
@@ -45,13 +45,13 @@ Deno.test("meansEveryRow() is false for all other statements", () => {
 
 Deno.test("the guard error gives the statement and a fix without revealing values", () => {
   const statements = [{ sql: "DELETE FROM t WHERE id = 1" }, { sql: "UPDATE person SET name = 'Ada'" }];
-  assert.throws(() => mustHaveWhere(statements), (error: NodeError) => {
+  assert.throws(() => requireWhere(statements), (error: NodeError) => {
     assert.equal(error.code, "statement_refused");
     assert.equal(error.details.statement_index, 1);
     assert.match(error.message, /statement 2 of 2, UPDATE person SET name = \?: .*write WHERE true/);
     return true;
   });
-  mustHaveWhere(statements.slice(0, 1));
+  requireWhere(statements.slice(0, 1));
 });
 
 /** SQLite is the oracle: a statement lacks an effective WHERE clause if and only if it changes every row. */

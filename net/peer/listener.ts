@@ -111,7 +111,7 @@ export class Listener {
     const unopened: Unopened = {
       tcp: socket,
       close,
-      get givesWay() {
+      get isEvictable() {
         return this.handshake?.hasHello !== true;
       },
     };

@@ -18,7 +18,7 @@ import { recognizeFirstRelease, usualEngine } from "../../core/node/start/first_
 import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { AddressName } from "../../core/raft/membership.ts";
 import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
-import type { ShortWorkOptions } from "../../core/executor/local_executor.ts";
+import type { InlineWorkOptions } from "../../core/executor/local_executor.ts";
 import { executorCountMax } from "../../core/executor/pool.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
@@ -343,7 +343,7 @@ async function nodeOptions(
       scriptFile: scriptFile(),
       log: [options.logLevel, options.logFormat],
     }),
-    shortWork: shortWork(engine, cacheKib),
+    inlineWork: inlineWork(engine, cacheKib),
     readerCount,
     electionTimeoutMs: options.electionTimeoutMs,
     heartbeatMs: options.heartbeatMs,
@@ -363,8 +363,8 @@ async function nodeOptions(
  * Configures inline execution of SQL on the main thread. The engine is loaded lazily, because most nodes do
  * not need it at startup.
  */
-function shortWork(engine: () => EngineName, cacheKib: number): ShortWorkOptions {
-  const load: ShortWorkOptions["load"] = async () => {
+function inlineWork(engine: () => EngineName, cacheKib: number): InlineWorkOptions {
+  const load: InlineWorkOptions["load"] = async () => {
     const [{ ExecutorCore }, { loadEngineAside }] = await Promise.all([
       import("../../core/executor/executor_core.ts"),
       import("../../core/sql/wasm/load_engine.ts"),

@@ -9,7 +9,7 @@ import { DqliteServer, type DqliteServerOptions } from "../../net/protocols/dqli
 import { listen } from "../../net/common/tcp/listen.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { MemoryNetwork, MemoryTransport } from "../support/memory_transport.ts";
-import { shortWork, startExecutor } from "../support/node_cluster.ts";
+import { inlineWork, startExecutor } from "../support/node_cluster.ts";
 import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { SimDisk } from "../support/sim_disk.ts";
@@ -65,7 +65,7 @@ export class WireNode {
         {},
         enginesOf(engine),
       ),
-      shortWork: shortWork(enginesOf(engine)),
+      inlineWork: inlineWork(enginesOf(engine)),
       readerCount: 1,
       endOfTurn: queueMicrotask,
       // A long timeout keeps the only node from losing leadership if the machine stalls.

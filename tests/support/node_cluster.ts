@@ -26,10 +26,10 @@ import { SeededRandom } from "./seeded_random.ts";
 import { CaseFoldingDisk } from "./case_folding_disk.ts";
 import { SimDisk } from "./sim_disk.ts";
 
-export const SHORT_WORK = shortWork(enginesOf());
+export const INLINE_WORK = inlineWork(enginesOf());
 
 /** Returns the options that run inline reads and writes on the test's thread. */
-export function shortWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["shortWork"]> {
+export function inlineWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["inlineWork"]> {
   return {
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor, ...SQL_ADDITIONS })),
     cacheKib: 1024,
@@ -226,7 +226,7 @@ export class NodeCluster {
         return await transport.serve(0, method, body);
       },
       startExecutor: startExecutor({ ...shell, isDeadly: (statement) => this.isDeadly(statement) }, clock),
-      shortWork: SHORT_WORK,
+      inlineWork: INLINE_WORK,
       readerCount: 2,
       endOfTurn: queueMicrotask,
       electionTimeoutMs: 500,
@@ -400,7 +400,7 @@ export function startExecutor(
       stopJob: (jobId) => {
         jobToStop = jobId;
       },
-      giveWay: () => {},
+      lowerPriority: () => {},
       terminate: () => {
         isAlive = false;
       },

@@ -24,7 +24,7 @@ export class ScriptedExecutor {
   readonly messages: MessageToExecutor[] = [];
   isTerminated = false;
   stoppedJobId = 0;
-  givesWay = false;
+  isEvictable = false;
   isUp = false;
   hasReturned = false;
   /** The CPU time reported for each query. */
@@ -138,8 +138,8 @@ export class PoolFixture {
         this.executors.push(executor);
         return {
           post: (message) => executor.messages.push(message),
-          giveWay: () => {
-            executor.givesWay = true;
+          lowerPriority: () => {
+            executor.isEvictable = true;
           },
           stopJob: (jobId) => {
             executor.stoppedJobId = jobId;

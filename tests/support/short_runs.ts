@@ -3,7 +3,7 @@
  * sessions have the same configuration as those on the main thread.
  */
 import process from "node:process";
-import { RunGuard, SHORT_SESSION_LIMITS } from "../../core/executor/run_guard.ts";
+import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/run_guard.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
 import { loadEngineModule } from "../../core/sql/wasm/load_engine.ts";
@@ -99,8 +99,8 @@ export class ShortRuns {
     if (known !== undefined) return known;
     const job = { sql, parameters: [], viewIndex: this.#database.pages.tip, deadlineMs: Infinity } as const;
     this.#reader.query({ ...job, format: "json", rowShape: "arrays", isDescribed: true });
-    this.#reader.findShort(sql);
-    const isShort = this.#reader.findShort(sql) !== undefined;
+    this.#reader.findInline(sql);
+    const isShort = this.#reader.findInline(sql) !== undefined;
     this.#known.set(sql, isShort);
     return isShort;
   }
@@ -132,7 +132,7 @@ export class ShortRuns {
   get #ports() {
     const { clock, random, pages } = this.#database;
     const own = { module: loadEngineModule(), source: pages.source(), pageSize: pages.pageSize };
-    return { ...own, clock, random, cancel: this.#guard, limits: SHORT_SESSION_LIMITS, stopsAtPages: true };
+    return { ...own, clock, random, cancel: this.#guard, limits: INLINE_SESSION_LIMITS, stopsAtPages: true };
   }
 
   async #openReader() {

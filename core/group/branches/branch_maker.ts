@@ -54,7 +54,7 @@ export class BranchMaker {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey } = request;
     const { term } = driver;
-    this.#mustLead(term);
+    this.#requireLeadership(term);
     const key = `${from} ${idempotencyKey}`;
     const existing = store.findAtTip(name);
     if (existing !== undefined) {
@@ -111,7 +111,7 @@ export class BranchMaker {
     const failure = (code: NodeError["code"], reason: string) =>
       new NodeError(code, `Cannot branch ${from} as ${name}: ${reason}`);
     for (;;) {
-      this.#mustLead(term);
+      this.#requireLeadership(term);
       const { membership } = driver.raft;
       states.set(nodeId, copies.stateOf(branch.id));
       const [full] = states.entries().find(([, state]) => state === "no_room") ?? [];
@@ -189,7 +189,7 @@ export class BranchMaker {
     return !this.#isStopped && driver.role === "leader" && driver.term === term;
   }
 
-  #mustLead(term: number): void {
+  #requireLeadership(term: number): void {
     if (this.#leads(term)) return;
     throw new NodeError(
       "not_leader",

@@ -52,7 +52,7 @@ export class FeatureGate {
   }
 
   /** @throws NodeError if the joining node is too old to read the log */
-  mustAdmit({ version = READS_GATED_ENTRIES }: Caller): void {
+  requireAdmission({ version = READS_GATED_ENTRIES }: Caller): void {
     if (version >= READS_GATED_ENTRIES || !this.areInLog) return;
     throw new NodeError(
       "membership_change_refused",

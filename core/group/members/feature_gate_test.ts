@@ -25,9 +25,9 @@ Deno.test("no rollback is logged until every node is known to support it", async
   });
   await bootWith(bench, 3, undefined);
   const { featureGate } = cluster.node(bench.leader).member.group;
-  featureGate.mustAdmit({ id: 0, version: OLDER });
+  featureGate.requireAdmission({ id: 0, version: OLDER });
   await bench.rollBack();
-  throws(() => featureGate.mustAdmit({ id: 0, version: OLDER }), /Upgrade the new node/);
+  throws(() => featureGate.requireAdmission({ id: 0, version: OLDER }), /Upgrade the new node/);
   await bench.expect({ main: [1], undone: [1, 2] });
   await cluster.close();
 });

@@ -99,7 +99,7 @@ export class MemberAdmin {
    * connection that is closing.
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
-    await this.#giveWay(id, deadlineMs);
+    await this.#handOffLeadership(id, deadlineMs);
     await this.#change(() => [{ kind: "remove", id }], deadlineMs, id);
     this.#deps.events.event("member_removed", { id });
   }
@@ -110,7 +110,7 @@ export class MemberAdmin {
    */
   async changeMember(id: NodeId, change: MemberChange, deadlineMs: Milliseconds): Promise<void> {
     const losesVote = change.role !== undefined && change.role !== "voter";
-    if (losesVote) await this.#giveWay(id, deadlineMs);
+    if (losesVote) await this.#handOffLeadership(id, deadlineMs);
     const plan = (membership: Membership) => planMemberChange(membership, id, change);
     await this.#change(plan, deadlineMs, losesVote ? id : undefined);
     if (change.role === "voter") await this.#promoted(id, deadlineMs);
@@ -154,7 +154,7 @@ export class MemberAdmin {
     return this.#deps.versions.readCertificates ? member : readable;
   }
 
-  async #giveWay(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
+  async #handOffLeadership(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver } = this.#deps;
     if (driver.role !== "leader" || driver.leader !== id) return;
     if (driver.raft.membership.voters.length === 1) return;

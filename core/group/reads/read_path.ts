@@ -51,7 +51,7 @@ export class ReadPath {
 
   /** See `NodeService`. */
   query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer> {
-    return this.#queryShort(request, false) ?? this.#queryLater(request);
+    return this.#queryInline(request, false) ?? this.#queryLater(request);
   }
 
   async #queryLater(request: QueryRequest): Promise<QueryAnswer> {
@@ -65,11 +65,11 @@ export class ReadPath {
       );
     }
     await this.reach(level, index, maxAgeMs, deadlineMs);
-    return this.#queryShort(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
+    return this.#queryInline(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
-  #queryShort(request: QueryRequest, hasWaited: boolean): QueryAnswer | undefined {
+  #queryInline(request: QueryRequest, hasWaited: boolean): QueryAnswer | undefined {
     const { install, store, pool } = this.#deps;
     if (request.isDescribed || request.signal?.aborted || install.isChangingOver) return undefined;
     const database = store.find(request.database);

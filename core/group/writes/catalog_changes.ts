@@ -12,7 +12,7 @@ import {
   encodeDrop,
 } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
-import { mustBeName } from "../database_name.ts";
+import { requireValidName } from "../database_name.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { DatabaseWriters } from "./database_writer.ts";
@@ -60,7 +60,7 @@ export class CatalogChanges {
     mustBeNew: boolean,
     deadlineMs: Milliseconds,
   ): Promise<{ index: LogIndex; created: boolean }> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const existing = this.#deps.store.findAtTip(name);
     if (existing !== undefined) {
       this.#madeForWrites.delete(existing.id);
@@ -75,7 +75,7 @@ export class CatalogChanges {
   }
 
   async drop(name: string, deadlineMs: Milliseconds, expectedId?: DatabaseId): Promise<{ index: LogIndex }> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const database = this.#deps.store.findAtTip(name);
     if (database === undefined) return await this.notFound(name, deadlineMs);
     if ((expectedId ?? database.id) !== database.id) {
@@ -144,7 +144,7 @@ export class CatalogChanges {
 
   /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     return await this.#log.committed(this.#create(name, true, pageSize), deadlineMs);
   }
 
@@ -154,7 +154,7 @@ export class CatalogChanges {
     // Append first, because the entry must record the source's size including all earlier proposals.
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const source = store.findAtTip(from);
     if (source === undefined) return undefined;
     const { id: sourceId, pageSize, tipPageCount: pageCount } = source;
@@ -170,7 +170,7 @@ export class CatalogChanges {
 
   /** Adds pages to a database that is being imported. @param body the result of `encodePages` */
   async importPages(databaseId: DatabaseId, body: Uint8Array, deadlineMs: Milliseconds): Promise<LogIndex> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     // Append earlier proposals first so that the page order can be checked.
     this.#log.appendProposed();
     const database = this.stagedOrThrow(databaseId);
@@ -195,7 +195,7 @@ export class CatalogChanges {
     deadlineMs: Milliseconds,
     options: ActivateOptions = {},
   ): Promise<LogIndex> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const { systemTables } = this.#deps;
     const upload = this.stagedOrThrow(databaseId);
     const own = await systemTables.addFrom(upload);
@@ -245,7 +245,7 @@ export class CatalogChanges {
   }
 
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const { name } = this.stagedOrThrow(databaseId);
     // Settings may still be being copied into the upload, and no write may follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was aborted`));
@@ -280,7 +280,7 @@ export class CatalogChanges {
   /** Proposes the entry and appends it immediately, so that the database exists for subsequent operations. */
   #add(name: string, body: Uint8Array): EntryAt & { readonly database: Database } {
     const { store } = this.#deps;
-    mustBeName(name);
+    requireValidName(name);
     if (store.databaseCount >= LIMITS.databaseCountMax) {
       throw new NodeError(
         "bad_request",

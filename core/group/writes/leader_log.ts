@@ -21,7 +21,7 @@ export class LeaderLog {
     this.#commits = commits;
   }
 
-  mustLead(): void {
+  requireLeadership(): void {
     if (this.#driver.role !== "leader") {
       throw new NodeError("not_leader", "Cannot write: this node is not the leader; nothing was logged");
     }

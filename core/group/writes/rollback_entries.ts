@@ -7,7 +7,7 @@ import type { Database } from "../../pages/database.ts";
 import { encodeRollback } from "../../pages/entry_body.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { RollbackNames } from "../call_types.ts";
-import { mustBeName } from "../database_name.ts";
+import { requireValidName } from "../database_name.ts";
 import type { FeatureGate } from "../members/feature_gate.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -44,7 +44,7 @@ export class RollbackEntries {
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
     const { log } = this.#deps;
-    log.mustLead();
+    log.requireLeadership();
     // Confirm leadership, because a newer leader may have different databases.
     await log.confirmed(log.tip(), deadlineMs);
     this.#findUndone(names);
@@ -86,8 +86,8 @@ export class RollbackEntries {
 
   #findUndone({ name, keepAs, to, expectedId }: RollbackNames): Database {
     const { log, store, featureGate } = this.#deps;
-    log.mustLead();
-    mustBeName(keepAs);
+    log.requireLeadership();
+    requireValidName(keepAs);
     if (keepAs === name || to === name) {
       throw cannot("bad_request", name, "the other database must have a different name");
     }

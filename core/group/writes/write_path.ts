@@ -14,7 +14,7 @@ import type { Quarantine } from "../../executor/quarantine.ts";
 import { CatalogChanges } from "./catalog_changes.ts";
 import { CommitNotices } from "./commit_notices.ts";
 import { CommitQueue } from "./commit_queue.ts";
-import { mustBeName } from "../database_name.ts";
+import { requireValidName } from "../database_name.ts";
 import { DatabaseWriters } from "./database_writer.ts";
 import { DeferredTransaction } from "./deferred_transaction.ts";
 import type { Driver } from "../driver.ts";
@@ -115,7 +115,7 @@ export class WritePath {
   ): Promise<WriteResponse & Pick<WriteResult, "isCancelled">> {
     const { clock, quotas, quarantine } = this.#deps;
     const queuedMs = clock.nowMs();
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     const runsAlone = quarantine.admit(request);
     // Do not await between finding the database and queuing the write, or the database could be dropped in
     // between.
@@ -188,7 +188,7 @@ export class WritePath {
     const { store, clock } = this.#deps;
     const database = SETTINGS_DATABASE;
     if (upload !== undefined) {
-      this.#log.mustLead();
+      this.#log.requireLeadership();
       this.catalog.requireOpen(upload);
       const queuedMs = clock.nowMs();
       const request = {
@@ -244,8 +244,8 @@ export class WritePath {
   }
 
   #forTurn(name: string): Database | undefined {
-    this.#log.mustLead();
-    mustBeName(name);
+    this.#log.requireLeadership();
+    requireValidName(name);
     return this.catalog.forWrite(name);
   }
 
@@ -274,7 +274,7 @@ export class WritePath {
 
   /** Resolves once everything currently in the log is committed. */
   async barrier(deadlineMs: Milliseconds): Promise<LogIndex> {
-    this.#log.mustLead();
+    this.#log.requireLeadership();
     return await this.#log.committed(this.#log.tip(), deadlineMs);
   }
 

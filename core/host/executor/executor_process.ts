@@ -87,7 +87,12 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
 }
 
 /** Stands in for a process that could not be created, until `onDied` is called. */
-const NOT_STARTED: Executor = { post: () => {}, stopJob: () => {}, giveWay: () => {}, terminate: () => {} };
+const NOT_STARTED: Executor = {
+  post: () => {},
+  stopJob: () => {},
+  lowerPriority: () => {},
+  terminate: () => {},
+};
 
 function connect(
   child: ChildProcessByStdio<Writable, Readable, null>,
@@ -109,7 +114,7 @@ function connect(
   return {
     post: (message: MessageToExecutor) => pipe.send(message),
     stopJob: (jobId) => file.stopJob(record, jobId),
-    giveWay: () => giveWay(child.pid),
+    lowerPriority: () => lowerPriority(child.pid),
     terminate: (isHung) => {
       if (!isHung) return void child.kill("SIGKILL");
       wasComputing = new Promise((resolve) =>
@@ -153,7 +158,7 @@ const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
 /** The nice value for low-priority work. The maximum, 19, would starve the process on a busy machine. */
 const LOW_PRIORITY = 10;
 
-function giveWay(processId: number | undefined): void {
+function lowerPriority(processId: number | undefined): void {
   try {
     if (processId !== undefined) setPriority(processId, LOW_PRIORITY);
   } catch {

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Group } from "../../group/group.ts";
-import { groupHandlers, mustLead, withCertificate } from "../../group/group_handlers.ts";
+import { groupHandlers, requireLeadership, withCertificate } from "../../group/group_handlers.ts";
 import type { Activities } from "../activities.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import { beganWithFirstRelease } from "../start/first_release.ts";
@@ -36,12 +36,12 @@ export function peerHandlers(
     ...groupHandlers(group),
     write_queued: (request, timeoutMs) => queued.add({ ...request, timeoutMs }, clock.nowMs() + timeoutMs),
     queued_write: async ({ database, key }, timeoutMs) => {
-      mustLead(driver, "report a write's outcome");
+      requireLeadership(driver, "report a write's outcome");
       return await queued.stateOf(database, key, clock.nowMs() + timeoutMs);
     },
     pass_on: (message, timeoutMs) => passed.answer(message, timeoutMs),
     transaction: async (call, timeoutMs, from) => {
-      if (call.step === "begin") mustLead(driver, "begin a transaction");
+      if (call.step === "begin") requireLeadership(driver, "begin a transaction");
       return await transactions.answer(call, timeoutMs, from.id);
     },
     activity: ({ database }) => Promise.try(() => activities.here(database)),
@@ -55,8 +55,8 @@ export function peerHandlers(
       Promise.resolve({ kind: "member", clusterId, nodeId, reached: transport.reached(), ...origin }),
     join: async ({ birthId, ...member }, timeoutMs, from) => {
       const deadlineMs = clock.nowMs() + timeoutMs;
-      mustLead(driver, "add a member");
-      group.featureGate.mustAdmit(from);
+      requireLeadership(driver, "add a member");
+      group.featureGate.requireAdmission(from);
       if (birthId !== undefined) await requireReachable(member.raftAddress, birthId, options);
       const { id, membership } = await admin.add(withCertificate(member, from), deadlineMs);
       return { clusterId, nodeId: id, membership };

@@ -11,7 +11,7 @@ import { type PageSource, sqliteVersionIn } from "../page_source.ts";
 import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
-import { isShortText } from "../policy/short_program.ts";
+import { isShortText } from "../policy/inline_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";

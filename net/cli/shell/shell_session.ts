@@ -6,7 +6,7 @@ import { caretHint } from "./error_hint.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
 import { ScriptTranslator } from "../scripts/script_translator.ts";
-import { mustHaveWhere } from "../../common/change_guard.ts";
+import { requireWhere } from "../../common/change_guard.ts";
 import { StatementScanner, type StatementText } from "../../common/sql_text.ts";
 import type { StatementOutcome, StatementRunner } from "./statement_runner.ts";
 import { formatRows, type OutputMode, type ResultStyle } from "./result_format.ts";
@@ -197,7 +197,7 @@ export class ShellSession implements Disposable {
    */
   async #run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     const { runner } = this;
-    if (this.guard) mustHaveWhere([{ sql: statement.text }]);
+    if (this.guard) requireWhere([{ sql: statement.text }]);
     const translator = this.#translator;
     if (translator === undefined) return await runner.run(statement, signal);
     const before = translator.foreignKeys;

@@ -1,7 +1,7 @@
 /** A connection that occupies one of a listener's slots. */
 export interface Placed {
   /** Whether the connection may be evicted, because it is unauthenticated and has no request in flight. */
-  readonly givesWay: boolean;
+  readonly isEvictable: boolean;
   close(): void;
 }
 
@@ -31,7 +31,7 @@ export class Places {
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= this.#countOfSourceMax;
     if (!isShareTaken && this.#taken.size < this.#countMax) return true;
     for (const [connection, other] of this.#taken) {
-      if (!connection.givesWay || isShareTaken && other !== source) continue;
+      if (!connection.isEvictable || isShareTaken && other !== source) continue;
       this.leave(connection);
       connection.close();
       return true;

@@ -11,10 +11,10 @@ class Guests {
   }
 
   /** @returns whether a slot was available, followed by the names of any evicted connections */
-  arrives(name: string, address: string, givesWay = true): [boolean, ...string[]] {
+  arrives(name: string, address: string, isEvictable = true): [boolean, ...string[]] {
     this.#closed.length = 0;
     const hasSpace = this.places.makeSpaceFor(address);
-    if (hasSpace) this.places.take({ givesWay, close: () => this.#closed.push(name) }, address);
+    if (hasSpace) this.places.take({ isEvictable, close: () => this.#closed.push(name) }, address);
     return [hasSpace, ...this.#closed];
   }
 }
@@ -61,7 +61,7 @@ Deno.test("Places groups IPv6 addresses by network but keeps IPv4-mapped address
 
 Deno.test("Places frees a slot only once when a connection leaves", () => {
   const places = new Places(1);
-  const connection = { givesWay: false, close: () => {} };
+  const connection = { isEvictable: false, close: () => {} };
   places.take(connection, "::1");
   equal(places.makeSpaceFor("::1"), false);
   places.leave(connection);

@@ -132,7 +132,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
     this.stream.moveTo(this.#deps.memory.requests);
   }
 
-  get givesWay(): boolean {
+  get isEvictable(): boolean {
     return !this.#isAdmitted && this.#interruption === undefined;
   }
 

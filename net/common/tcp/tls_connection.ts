@@ -44,8 +44,8 @@ export class TlsConnection implements ServedConnection {
     await this.#opened?.run();
   }
 
-  get givesWay(): boolean {
-    return this.#opened?.givesWay ?? true;
+  get isEvictable(): boolean {
+    return this.#opened?.isEvictable ?? true;
   }
 
   drain(): void {

@@ -14,7 +14,7 @@ function saying(word: string, stream: ByteStream): ServedConnection {
     stream.close();
   };
   const ignore = (): void => {};
-  return { run, drain: ignore, close: ignore, expire: ignore, givesWay: true };
+  return { run, drain: ignore, close: ignore, expire: ignore, isEvictable: true };
 }
 
 async function withPort(

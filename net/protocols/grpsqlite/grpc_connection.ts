@@ -104,7 +104,7 @@ export class GrpcConnection implements ServedConnection {
     this.#memory = memory;
   }
 
-  get givesWay(): boolean {
+  get isEvictable(): boolean {
     return !this.#caller.isAdmitted && this.#servedCount === 0;
   }
 

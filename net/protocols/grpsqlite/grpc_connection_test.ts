@@ -153,10 +153,10 @@ Deno.test("GrpcConnection releases memory when calls continuously overlap", asyn
     caller.isAdmitted = true;
     return Promise.resolve(new Uint8Array(1));
   });
-  equal(client.connection.givesWay, true);
+  equal(client.connection.isEvictable, true);
   await client.send(begin(1));
   for (let id = 1; id < 1_000; id += 2) await client.send(begin(id + 2), body(id));
-  equal(client.connection.givesWay, false);
+  equal(client.connection.isEvictable, false);
   equal(client.memory.unauthenticated.bytes, 0);
   ok(client.memory.requests.bytes < 100, `${client.memory.requests.bytes}`);
   client.close();

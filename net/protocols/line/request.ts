@@ -7,7 +7,7 @@ import type { Statement } from "../../../core/sql/values.ts";
 import { decodeJsonBody } from "../../server/api/json_body.ts";
 import { DatabasePath, IDEMPOTENCY_KEY, StatementRequest, TimeoutQuery } from "../../server/api/schemas.ts";
 import { validate } from "../../server/api/validate.ts";
-import { mustHaveWhere } from "../../common/change_guard.ts";
+import { requireWhere } from "../../common/change_guard.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import type { RequestText } from "./request_reader.ts";
 
@@ -88,7 +88,7 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
     throw badRequest(`it has ${texts.length} statements, but Params requires a single statement`);
   }
   const statements = texts.map(({ text }) => ({ sql: text, parameters: params }));
-  if (rest.guard === "true") mustHaveWhere(statements);
+  if (rest.guard === "true") requireWhere(statements);
   const [isDry, isQueued] = [rest["dry-run"] === "true", rest.queued === "true"];
   if (isDry && isQueued) throw badRequest("Dry-Run and Queued cannot be combined");
   if (isQueued && rest["idempotency-key"] === undefined) {

@@ -84,7 +84,7 @@ export class HttpConnection implements ServedConnection {
     metrics.connections--;
   }
 
-  get givesWay(): boolean {
+  get isEvictable(): boolean {
     return !this.#isAdmitted && (this.#isUpgraded || this.io.phase !== "handling");
   }
 

@@ -120,7 +120,7 @@ export class HttpServer implements HttpConnectionDeps {
     const io = this.#io(stream);
     const close = (): void => io.close();
     const expire = (nowMs: Milliseconds): void => io.expire(nowMs);
-    return { run: () => this.#reject(io, error), drain: close, close, expire, givesWay: true };
+    return { run: () => this.#reject(io, error), drain: close, close, expire, isEvictable: true };
   }
 
   async #reject(io: ConnectionIo, error: NodeError): Promise<void> {

@@ -5,7 +5,7 @@ import { toErrorBody } from "../../../common/error_body.ts";
 import { ExecuteRequestBody } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
-import { mustHaveWhere } from "../../../common/change_guard.ts";
+import { requireWhere } from "../../../common/change_guard.ts";
 import { requirePermission } from "../../../common/principal.ts";
 import { withPlace } from "../../../common/error_position.ts";
 
@@ -13,7 +13,7 @@ import { withPlace } from "../../../common/error_position.ts";
 export async function execute(exchange: Exchange): Promise<HttpResponse> {
   const database = exchange.database;
   const body = await exchange.body(ExecuteRequestBody);
-  if (body.guard) mustHaveWhere([body]);
+  if (body.guard) requireWhere([body]);
   return await write(exchange, {
     database,
     kind: "execute",
@@ -29,7 +29,7 @@ export async function execute(exchange: Exchange): Promise<HttpResponse> {
 export async function batch(exchange: Exchange): Promise<HttpResponse> {
   const database = exchange.database;
   const body = await exchange.batch();
-  if (body.guard) mustHaveWhere(body.statements);
+  if (body.guard) requireWhere(body.statements);
   return await write(exchange, {
     database,
     kind: "batch",

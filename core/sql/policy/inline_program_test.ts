@@ -45,15 +45,15 @@ const LONG = [
   "PRAGMA user_version",
 ];
 
-/** Compiles the query, then calls `findShort` twice, as if the query had run twice. */
+/** Compiles the query, then calls `findInline` twice, as if the query had run twice. */
 function isShortQuery(reader: ReaderSession, sql: string, viewIndex: number): boolean {
   try {
     queryJson(reader, sql, [], viewIndex);
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(reader.findShort(sql), undefined, "after the first run");
-  return reader.findShort(sql) !== undefined;
+  strictEqual(reader.findInline(sql), undefined, "after the first run");
+  return reader.findInline(sql) !== undefined;
 }
 
 function isShortWrite(database: SqlDatabase, sql: string): boolean {
@@ -74,7 +74,7 @@ for (const engine of ENGINE_NAMES) {
     const { tip } = database.pages;
     for (const sql of SHORT) strictEqual(isShortQuery(reader, sql, tip), true, sql);
     for (const sql of LONG) strictEqual(isShortQuery(reader, sql, tip), false, sql);
-    strictEqual(reader.findShort(SHORT[0]!), undefined, "an inline query is reported only once");
+    strictEqual(reader.findInline(SHORT[0]!), undefined, "an inline query is reported only once");
     reader.close();
   });
 }
@@ -158,18 +158,18 @@ Deno.test("ReaderSession runs an inline query only under the schema it was check
       ...{ sql, parameters: [], schemaCookie, viewIndex: database.pages.tip, deadlineMs: Infinity },
       ...{ format: "json", rowShape: "arrays" },
     });
-  const findShort = () => {
+  const findInline = () => {
     for (let round = 0; round < 2; round++) {
       run(undefined);
-      const found = reader.findShort(sql);
+      const found = reader.findInline(sql);
       if (found !== undefined) return found;
     }
   };
-  const before = findShort();
+  const before = findInline();
   run(before);
   database.execute("CREATE TABLE other (a)");
   throws(() => run(before), { code: "statement_refused" });
-  const after = findShort();
+  const after = findInline();
   notStrictEqual(after, before);
   run(after);
 });

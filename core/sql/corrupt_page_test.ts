@@ -185,7 +185,7 @@ Deno.test("SqlPool forwards corrupt page reports", () => {
     quarantine: new Quarantine({ clock: new ManualClock(), events: { event: () => {} }, tell: () => {} }),
     start: ({ onMessage }) => {
       executors.push(onMessage);
-      return { post: () => {}, stopJob: () => {}, giveWay: () => {}, terminate: () => {} };
+      return { post: () => {}, stopJob: () => {}, lowerPriority: () => {}, terminate: () => {} };
     },
     segments: () => ({ version: 1, list: [] }),
     onFatal: (message) => ok(false, message),

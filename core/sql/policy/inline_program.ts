@@ -18,7 +18,7 @@ const SCHEMA_SIZE_MAX = 500;
  * can run arbitrarily long; `Count` and `Clear`, which scan a whole table in one step; `RowData`, which
  * drives recursive queries; triggers, which are separate programs; and virtual tables.
  */
-const SHORT_OPERATIONS = words(`
+const INLINE_OPERATIONS = words(`
   Init Goto Halt Transaction Noop Explain Trace Once Close Gosub Return BeginSubrtn InitCoroutine
   EndCoroutine Yield Jump Compare Permutation OpenRead ReopenIdx OpenDup OpenEphemeral OpenPseudo
   NullRow Rewind Last Next Prev SeekRowid NotExists SeekGE SeekGT SeekLE SeekLT Found NotFound
@@ -33,12 +33,12 @@ const SHORT_OPERATIONS = words(`
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
 /** Functions that cost no more than arithmetic on the same values. */
-const SHORT_FUNCTIONS = words(`
+const INLINE_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
 `);
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
 /** Aggregates that only add or compare. */
-const SHORT_AGGREGATES = words("count sum total avg min max");
+const INLINE_AGGREGATES = words("count sum total avg min max");
 
 /** Column indexes in the output of EXPLAIN. */
 const OPCODE_COLUMN = 1;
@@ -72,10 +72,10 @@ export function isShortText(session: SqlSession, sql: string): boolean {
 
 /** @param operand the P4 operand as EXPLAIN prints it, which for a function is its name and argument count */
 function isShort(opcode: string, operand: string): boolean {
-  if (SHORT_OPERATIONS.has(opcode)) return true;
+  if (INLINE_OPERATIONS.has(opcode)) return true;
   const functionName = operand.replace(/\(.*$/, "");
-  if (FUNCTION_OPERATIONS.has(opcode)) return SHORT_FUNCTIONS.has(functionName);
-  return AGGREGATE_OPERATIONS.has(opcode) && SHORT_AGGREGATES.has(functionName);
+  if (FUNCTION_OPERATIONS.has(opcode)) return INLINE_FUNCTIONS.has(functionName);
+  return AGGREGATE_OPERATIONS.has(opcode) && INLINE_AGGREGATES.has(functionName);
 }
 
 function words(text: string): ReadonlySet<string> {

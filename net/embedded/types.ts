@@ -6,8 +6,8 @@ export interface OpenOptions {
   /** This node's data directory. No other process may use it. */
   readonly data: string;
   /**
-   * The `raft` addresses of all nodes; use the same list on each. If omitted, the first start bootstraps a
-   * single-node cluster.
+   * The `raft` addresses of all nodes. Use the same list on every node. If omitted, the node bootstraps a
+   * single-node cluster when it first starts.
    */
   readonly join?: readonly string[];
   /** The HOST:PORT that other nodes connect to. Default: 127.0.0.1:7001. */
@@ -18,8 +18,8 @@ export interface OpenOptions {
   readonly advertiseRaft?: string;
   readonly advertiseHttp?: string;
   /**
-   * The shared secret, at least 32 characters, that encrypts traffic between nodes. Required if `raft` is not
-   * on loopback.
+   * The shared secret that encrypts traffic between nodes. It must have at least 32 characters. Required if
+   * `raft` is not a loopback address.
    */
   readonly clusterSecret?: string | undefined;
   /** A directory with this node's certificate from `walraft certs`, as an alternative to `clusterSecret`. */
@@ -38,7 +38,7 @@ export interface OpenOptions {
   readonly retain?: string;
   /** The archive location: `s3://BUCKET/PREFIX` or a directory. It must be the same on all nodes. */
   readonly archive?: string | undefined;
-  /** The interval between archive uploads of a changing database, such as `10s`. */
+  /** How often a database is uploaded to the archive while it is being modified, such as `10s`. */
   readonly archiveEvery?: string;
   /** How far back point-in-time recovery can go, such as `30d`. */
   readonly archiveKeep?: string;

@@ -5,13 +5,13 @@ const MIB = 1024 * 1024;
 /** Limits on the resources that remote peers can consume. The defaults derive from LIMITS; tests lower them. */
 export interface PeerBounds {
   /**
-   * The maximum number of incoming connections still in the handshake. Each uses a few KiB for at most
-   * `openMs`.
+   * The maximum number of incoming connections that have not finished the handshake. Each uses a few KiB of
+   * memory for at most `openMs`.
    */
   readonly unopenedConnectionsMax: number;
   /**
-   * The maximum number of established incoming connections. Each node opens two, and a cluster has at most
-   * tens of nodes. Each incoming connection may also cause two outgoing connections.
+   * The maximum number of established incoming connections. Each peer opens two, and a cluster has at most a
+   * few dozen nodes. Each incoming connection may also cause this node to open two outgoing connections.
    */
   readonly connectionsMax: number;
   /** The maximum number of incoming connections on the `join` channel, each of which makes one short call. */
@@ -20,7 +20,10 @@ export interface PeerBounds {
   readonly queueBytesMax: number;
   /** The part of the send queue that is reserved for small messages. Appends and snapshots cannot use it. */
   readonly queueReserveBytes: number;
-  /** The maximum number of calls in flight, per peer on the client side and per connection on the server side. */
+  /**
+   * The maximum number of calls in flight. The client side applies this limit per peer, and the server side
+   * applies it per connection.
+   */
   readonly callsMax: number;
   /** The maximum total body size of the calls being served on one connection. */
   readonly servedBytesMax: number;

@@ -9,7 +9,7 @@ import type { SendQueue } from "./send_queue.ts";
 
 interface PendingCall {
   readonly method: string;
-  /** Whether any of the request was passed to the socket, in which case the peer may have received it. */
+  /** Whether any part of the request was written to the socket. If so, the peer may have received the request. */
   isWritten: boolean;
   readonly cancelTimeout: () => void;
   readonly resolve: (body: Uint8Array) => void;
@@ -17,7 +17,7 @@ interface PendingCall {
 }
 
 export interface CallClientOptions {
-  /** The peer's ID, or 0 on the `join` channel, where it is unknown. */
+  /** The peer's ID, or 0 on the `join` channel, where the ID is unknown. */
   readonly peer: NodeId;
   readonly queue: SendQueue;
   readonly clock: Clock;
@@ -44,8 +44,8 @@ export class CallClient {
   }
 
   /**
-   * Rejects with a NodeError, whose code is `commit_unknown` if the request may have reached the peer but got
-   * no response.
+   * Rejects with a NodeError on failure. The error code is `commit_unknown` if the request may have reached
+   * the peer but no response arrived.
    */
   call(method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array> {
     const { peer, queue, callsMax, clock, onQueued } = this.#options;
@@ -76,8 +76,7 @@ export class CallClient {
   }
 
   /**
-   * Handles a response. It is dropped if its call is no longer pending.
-   *
+   * Handles a response, or drops it if the call is no longer pending.
    * @throws WireError
    */
   onFrame(frame: Frame): void {
@@ -88,9 +87,8 @@ export class CallClient {
   }
 
   /**
-   * Fails all pending calls after the connection is lost. Each error code indicates whether the request may
-   * have arrived.
-   *
+   * Fails all pending calls after the connection is lost. Each call's error code indicates whether its
+   * request may have reached the peer.
    * @param unwrittenCode the error code for requests that were never sent
    */
   failAll(unwrittenCode: ErrorCode, reason: string): void {

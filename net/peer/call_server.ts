@@ -13,8 +13,8 @@ export interface CallServerOptions {
   /** @returns false if the response cannot be queued */
   readonly send: (frame: EncodedFrame) => boolean;
   /**
-   * Called when the response queue is full because the caller is not reading. The caller then sees its calls
-   * as lost.
+   * Called when the response queue is full because the remote caller is not reading. That caller then treats
+   * its pending calls as lost.
    */
   readonly onOverflow: () => void;
   readonly callsMax: number;
@@ -22,8 +22,8 @@ export interface CallServerOptions {
 }
 
 /**
- * The server side of one call connection. Limits the number and size of concurrent calls and responds in
- * completion order.
+ * The server side of one call connection. Limits the number and size of concurrent calls, and sends responses
+ * in the order in which the calls finish.
  */
 export class CallServer {
   readonly #options: CallServerOptions;

@@ -12,11 +12,11 @@ export class CertificateOwners {
   }
 
   /**
-   * Returns the reason why the certificate `name` cannot authenticate `peer`, or undefined if it can. An
-   * unknown member is admitted because it may be the leader, and this node can learn the new membership only
-   * from the leader.
-   * @param peer 0 for a new node, or for a machine that lost its disk and is rejoining in place of its former
-   * member
+   * Returns the reason why the certificate `name` cannot authenticate `peer`, or undefined if it can. A peer
+   * that is missing from this node's member list is admitted, because it may be a new leader, and only the
+   * leader can send this node the current membership.
+   * @param peer 0 for a new node, or for a machine that lost its disk and is rejoining to replace its old
+   * membership
    */
   problem(name: string, peer: NodeId): string | undefined {
     const owner = this.#members.find(({ certificateName }) => certificateName === name);

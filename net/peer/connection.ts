@@ -21,9 +21,9 @@ const WRITE_BYTES_MAX = 256 * 1024;
 
 /** Why a connection ended. */
 export type CloseReason =
-  /** This side closed it deliberately. */
+  /** This side closed the connection deliberately. */
   | { readonly kind: "closed" }
-  /** The peer closed or reset it, often because its process died. */
+  /** The peer closed or reset the connection, often because the peer's process died. */
   | { readonly kind: "ended"; readonly text: string }
   /** Nothing was received for too long, so the host or the network has probably failed. */
   | { readonly kind: "silent"; readonly text: string }
@@ -32,7 +32,7 @@ export type CloseReason =
 
 export interface ConnectionOptions {
   readonly socket: ByteStream;
-  /** Whether this side opened the connection. Only that side sends pings. */
+  /** Whether this side opened the connection. Only the side that opened it sends pings. */
   readonly isDialler: boolean;
   /** The session keys from the handshake. Without them, frames are sent unencrypted. */
   readonly keys: SessionKeys | undefined;
@@ -40,9 +40,9 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly timing: PeerTiming;
   readonly traffic: Traffic;
-  /** Receives every frame except ping and pong. Throwing a WireError closes the connection. */
+  /** Receives every frame except ping and pong. If this callback throws a WireError, the connection is closed. */
   readonly onFrame: (frame: Frame) => void;
-  /** Called exactly once, including after `close()`. */
+  /** Called exactly once when the connection ends, even if `close()` ended it. */
   readonly onClosed: (reason: CloseReason) => void;
 }
 
@@ -55,9 +55,12 @@ export class Connection {
   #isClosed = false;
   #isWriting = false;
   #cancelCheck: (() => void) | undefined;
-  /** Whether the peer is suspected dead. Liveness checks run more often until a byte arrives. */
+  /** Whether the peer is suspected to be dead. If so, liveness checks run more often until data arrives. */
   #isDoubted = false;
-  /** The number of liveness checks since the last received byte, and since the current incomplete frame began. */
+  /**
+   * These fields count the liveness checks since the last byte was received and since the current incomplete
+   * frame began, respectively.
+   */
   #unresponsiveChecks = 0;
   #unfinishedChecks = 0;
 
@@ -99,8 +102,8 @@ export class Connection {
   }
 
   /**
-   * Marks the peer as suspected dead. Checks liveness now and at short intervals until data arrives or the
-   * connection times out.
+   * Marks the peer as possibly dead. Checks liveness now, and then at short intervals until data arrives or
+   * the connection times out.
    */
   doubt(): void {
     if (this.#isClosed || this.#isDoubted) return;
@@ -128,8 +131,8 @@ export class Connection {
             traffic.sentBytes += chunk.byteLength;
           }
         }
-        // Do not release after closing. Closing cleared the queue, and the next connection may already be
-        // using it.
+        // Skip `release()` if the connection has closed. Closing cleared the queue, and the next connection
+        // may already be using that queue.
         if (!this.#isClosed) queue.release();
       }
     } catch (error) {

@@ -10,7 +10,7 @@ export interface TransportContext {
   /** The identity changes once, when this node becomes a member. */
   identity: Identity;
   /**
-   * The handler, set when this node becomes a member. Before that, the node has no peers and no events to
+   * The handler is set when this node becomes a member. Until then, the node has no peers and no events to
    * handle.
    */
   member: TransportHandler | undefined;

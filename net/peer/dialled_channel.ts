@@ -21,8 +21,8 @@ export interface DialledChannelOptions extends Omit<TransportContext, "member" |
   /** Called when a connection is established. */
   readonly onUp: (version: number) => void;
   /**
-   * Called when a connection is lost or an attempt fails, after queued frames are discarded. `close()` does
-   * not call it.
+   * Called when a connection is lost or an attempt to connect fails, after the queued frames have been
+   * discarded. `close()` does not trigger this callback.
    */
   readonly onDown: () => void;
 }
@@ -44,7 +44,7 @@ export class DialledChannel {
   #state: State = { kind: "closed" };
   /** The number of consecutive failed attempts. A short-lived connection counts as a failure. */
   #failures = 0;
-  /** The last error logged. It is not logged again until a connection has succeeded. */
+  /** The last error that was logged. The same error is not logged again until a connection has succeeded. */
   #reportedTrouble = "";
   #hasOtherSecret = false;
 

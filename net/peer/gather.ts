@@ -1,15 +1,15 @@
 import type { EncodedFrame } from "./wire/frame.ts";
 
 /**
- * Chunks up to this size are copied into one buffer; larger ones are written in place. On loopback, copying
- * 32 KiB takes about 1 µs and a separate write takes 2 µs.
+ * Chunks up to this size are copied into one buffer, and larger chunks are written without copying. On
+ * loopback, copying 32 KiB takes about 1 µs, whereas a separate write takes 2 µs.
  */
 const COPY_BYTES_MAX = 32 * 1024;
 const BUFFER_BYTES = 256 * 1024;
 
 /**
- * Coalesces frames into a few chunks, to be written in order. Each call to `gather()` reuses the buffer, so
- * the previous chunks must be written first.
+ * Coalesces frames into a few chunks, which must be written in order. `gather()` reuses its buffer, so write
+ * all the chunks from one call before calling it again.
  */
 export class Gatherer {
   #buffer: Uint8Array<ArrayBuffer> | undefined;

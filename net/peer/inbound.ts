@@ -32,8 +32,8 @@ export class Inbound {
   }
 
   /**
-   * Takes ownership of a socket after its handshake. An earlier connection for the same member and channel is
-   * presumed dead and replaced.
+   * Takes ownership of a socket after its handshake. If the same member already has a connection on this
+   * channel, the old connection is presumed dead and is replaced.
    */
   add(socket: ByteStream, opening: Opening): void {
     const { version, channel, peer } = opening;
@@ -65,8 +65,8 @@ export class Inbound {
   }
 
   /**
-   * Records a peer's address. Peers older than protocol version 4 send it in a call. The address is valid
-   * while the peer stays connected.
+   * Records the address that a peer sent in a call, as peers older than protocol version 4 do. The address is
+   * valid while the peer stays connected.
    */
   introduced({ id, raftAddress }: PeerAddress): void {
     if (!this.#members.has(keyOf("raft", id))) return;
@@ -75,8 +75,8 @@ export class Inbound {
   }
 
   /**
-   * Closes a removed member's Raft connection. Its call connection stays open because the removal request may
-   * be awaiting a response on it.
+   * Closes a removed member's Raft connection. The call connection stays open, because the member may have
+   * requested its own removal and still be waiting for the response.
    */
   remove(peer: NodeId): void {
     this.#members.get(keyOf("raft", peer))?.close();

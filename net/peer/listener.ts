@@ -10,11 +10,11 @@ import { openConnection } from "./open_connection.ts";
 import { inTime } from "./socket.ts";
 
 /**
- * The delay after a failed accept. The process is out of file descriptors, so an immediate retry would only
- * waste CPU.
+ * The delay after a failed accept. Such a failure means that the process is out of file descriptors, so an
+ * immediate retry would only waste CPU.
  */
 const ACCEPT_PAUSE_MS = 100;
-/** The delay after evicting a socket, which lets pending handshakes progress before more are evicted. */
+/** The delay after evicting a socket. It lets pending handshakes make progress before more sockets are evicted. */
 const CROWDED_PAUSE_MS = 1;
 /**
  * The minimum interval between log events about unauthenticated connections, so that they cannot flood the
@@ -155,9 +155,11 @@ export class Listener {
     const { clock, events, tls, secrets } = this.#options.context;
     const text = error instanceof Error ? error.message : String(error);
     const code = error instanceof HandshakeRejected ? error.code : undefined;
-    // If this node uses secrets, the dialer may retry with another one, so the rejection is not final.
+    // If this node authenticates with secrets, the dialer may retry with a different secret, so the rejection
+    // is not final.
     const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0);
-    // Operators need to see this, but it is rate-limited because a rejected peer may retry indefinitely.
+    // Operators need to see final rejections. The event is rate-limited because a rejected peer may retry
+    // indefinitely.
     if (isFinal && clock.nowMs() - this.#reportedRejectionMs >= REPORT_REJECTION_MS) {
       this.#reportedRejectionMs = clock.nowMs();
       events.event("access_refused", { from, text });

@@ -21,8 +21,8 @@ const NO_CERTIFICATE = "one side presented no certificate; start all nodes with 
 const OPTIONS = {
   minVersion: "TLSv1.3",
   requestCert: true,
-  // The walraft handshake checks the certificate instead, so that both sides learn the reason for a
-  // rejection.
+  // The certificate is checked in the walraft handshake rather than by TLS, so that both sides learn the
+  // reason for a rejection.
   rejectUnauthorized: false,
   // A node is identified by its certificate name, regardless of its address.
   checkServerIdentity: () => undefined,
@@ -55,7 +55,8 @@ export class MemberTls {
     const problem = (certificate: X509Certificate): string | undefined => {
       const { subject, raw } = certificate.toLegacyObject();
       const name = nameOf(subject);
-      // If the name changed, peers would reject this node on its next reconnect.
+      // A reloaded certificate must keep the same name, or peers would reject this node when it next
+      // reconnects.
       if (known !== undefined && name !== known) return `it belongs to ${name}, but this node is ${known}`;
       return problemWith(name, raw);
     };
@@ -76,7 +77,10 @@ export class MemberTls {
     this.#endWatch();
   }
 
-  /** Returns the time until the certificate used for new connections expires. */
+  /**
+   * Returns the time remaining before the current certificate expires. The current certificate is the one
+   * that new connections use.
+   */
   leftMs(): Milliseconds {
     return this.#credentials.leftMs();
   }
@@ -127,8 +131,8 @@ export class MemberTls {
   }
 
   /**
-   * Explains why a certificate is untrusted, since `node:tls` uses one code for every cause. The peer
-   * receives this text too.
+   * Explains why a certificate is untrusted, because `node:tls` reports the same error code for every cause.
+   * The explanation is also sent to the peer.
    */
   #distrust(name: string, shown: PeerCertificate, authority: X509Certificate | undefined): string {
     if (shown.raw === undefined) return NO_CERTIFICATE;

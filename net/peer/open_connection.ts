@@ -29,7 +29,8 @@ export async function openConnection(
   } catch (error) {
     cancel();
     const rejection = toRejection(error);
-    // Await the write, so that a rejected socket counts as a pending handshake until it is closed.
+    // Wait until the rejection has been written, so that the socket counts as a pending handshake until it is
+    // closed.
     if (rejection === undefined || rejection.byPeer || isLate) closeSocket(socket);
     else await writeLast(socket, frameBytes(rejection.frame()), clock, timing.lingerMs);
     if (isLate) throw new Error(`The handshake timed out after ${timing.openMs} ms`, { cause: error });
@@ -54,7 +55,8 @@ async function exchange(socket: ByteStream, handshake: Handshake): Promise<Openi
     const frames = reader.received(count);
     const frame = frames[0];
     if (frame === undefined) continue;
-    // Each side waits for a reply before it sends again, so data beyond one frame violates the protocol.
+    // Each side waits for a reply before it sends again, so receiving more than one frame at a time is a
+    // protocol violation.
     if (frames.length > 1 || reader.isMidFrame) {
       throw new WireError("Cannot complete the handshake: the peer sent a frame out of turn");
     }

@@ -65,8 +65,8 @@ export class PeerLink {
   }
 
   /**
-   * Sends without acknowledgment. If disconnected or the queue is full, drops the message and reports the
-   * peer as unreachable.
+   * Sends a message without waiting for an acknowledgment. If the connection is down or the queue is full,
+   * drops the message and reports the peer as unreachable.
    */
   send(message: Message): void {
     const lane: Lane = message.kind === "append" || message.kind === "snapshot" ? "bulk" : "urgent";
@@ -117,7 +117,10 @@ export class PeerLink {
     return new DialledChannel({ ...this.#context, peer: this.address, channel, queue, ...callbacks });
   }
 
-  /** Reports in a microtask, because the Raft core may be in the middle of sending and is not reentrant. */
+  /**
+   * Defers the report to a microtask, because the Raft core is not reentrant and may be in the middle of
+   * sending a message.
+   */
   #reportUnreachable(): void {
     const { clock, timing, member } = this.#context;
     const nowMs = clock.nowMs();

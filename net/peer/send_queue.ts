@@ -1,13 +1,19 @@
 import { assert, mustHave } from "../../core/base/assert.ts";
 import type { EncodedFrame } from "./wire/frame.ts";
 
-/** `urgent` frames overtake `bulk` ones: a heartbeat must not wait behind megabytes of entries. */
+/**
+ * `urgent` frames are sent before `bulk` frames, so that a heartbeat never waits behind megabytes of log
+ * entries.
+ */
 export type Lane = "urgent" | "bulk";
 
 export interface QueuedFrame {
   readonly frame: EncodedFrame;
   readonly lane: Lane;
-  /** A new frame replaces a queued frame with the same slot and takes its position in the queue. */
+  /**
+   * If a frame with the same slot is already queued, the new frame replaces it and keeps its position in the
+   * queue.
+   */
   readonly slot?: string;
   /**
    * Called just before the frame is written. Returning `false` skips the frame, for example because its call
@@ -17,8 +23,8 @@ export interface QueuedFrame {
 }
 
 /**
- * The outgoing frames of one connection, in order within each lane. The size limit includes frames being
- * written, so a peer that stops reading uses a bounded amount of memory.
+ * The outgoing frames of one connection, in order within each lane. The size limit includes frames that are
+ * being written, so memory use stays bounded even if the peer stops reading.
  */
 export class SendQueue {
   readonly #bytesMax: number;
@@ -63,8 +69,9 @@ export class SendQueue {
   }
 
   /**
-   * Removes the next frames to write, urgent ones first. Takes at least one frame, and more while they fit in
-   * `bytesMax`. They count toward the size limit until `release()`.
+   * Removes and returns the next frames to write, starting with urgent frames. Takes at least one frame, and
+   * continues while the total fits in `bytesMax`. The returned frames count toward the queue's size limit
+   * until `release()` is called.
    */
   take(bytesMax: number): EncodedFrame[] {
     const frames: EncodedFrame[] = [];

@@ -1,6 +1,6 @@
 /**
- * Checks whether a certificate allows server authentication, because node:crypto does not expose that
- * information. Only node certificates allow it.
+ * Parses a certificate to check whether it allows server authentication, which node:crypto does not expose.
+ * Only node certificates allow server authentication.
  */
 
 /** The OIDs of the extended key usage extension (RFC 5280, 4.2.1.12) and of its serverAuth value. */

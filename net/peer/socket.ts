@@ -4,7 +4,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import { type ByteStream, closeSocket, writeAll } from "../common/tcp/byte_stream.ts";
 import type { PeerTiming } from "./timing.ts";
 
-/** The maximum number of incoming bytes to discard while the peer reads a rejection. */
+/** The maximum number of incoming bytes to discard while waiting for the peer to read a rejection. */
 const LINGER_BYTES_MAX = 64 * 1024;
 
 export const BEGIN_BYTES = 3;
@@ -12,7 +12,7 @@ export const BEGIN_BYTES = 3;
 /** @param begun the first BEGIN_BYTES from the peer, or fewer if it sent no more */
 export function beginsTls(begun: Uint8Array): boolean {
   const [type, major, minor = 0] = begun;
-  // A walraft handshake starts with a small frame length, so its third byte is 0.
+  // A walraft handshake cannot match this test. It starts with a small frame length, so its third byte is 0.
   return type === 22 && major === 3 && minor > 0;
 }
 

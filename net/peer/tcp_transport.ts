@@ -27,11 +27,14 @@ export interface TcpTransportOptions {
   /** Omitted if this node does not belong to a cluster yet. */
   readonly identity?: Identity;
   /**
-   * The cluster secrets. Either every node has a secret or none does. Two nodes can connect if they have any
-   * secret in common, which allows secrets to be rotated.
+   * The cluster secrets. Either all nodes must have a secret, or none of them. Two nodes can connect if they
+   * have any secret in common, which allows secrets to be rotated.
    */
   readonly secrets?: readonly string[];
-  /** Mutual TLS, as an alternative to a secret. If both are set, as during a migration, a peer may use either. */
+  /**
+   * Mutual TLS, as an alternative to a secret. If both `tls` and `secrets` are set, as during a migration, a
+   * peer may authenticate with either.
+   */
   readonly tls?: MemberTls | undefined;
   /** Whether to accept older nodes that cannot encrypt traffic, for use during a rolling upgrade. */
   readonly allowOldMembers?: boolean;
@@ -44,7 +47,10 @@ export interface TcpTransportOptions {
   readonly bounds?: Partial<PeerBounds>;
 }
 
-/** The identity of a node that is not a member yet. Connections meant for a member are rejected. */
+/**
+ * The identity of a node that is not a member yet. Such a node rejects connections that are addressed to a
+ * member.
+ */
 const NO_IDENTITY: Identity = { clusterId: "", nodeId: 0 };
 
 /**
@@ -165,8 +171,8 @@ export class TcpTransport implements Transport {
   }
 
   /**
-   * Updates the outgoing links. The address that a connected peer advertises is newer than the configured one
-   * and overrides it.
+   * Updates the outgoing links. If a connected peer advertises an address, that address overrides the
+   * configured address because it is more recent.
    */
   #connect(): void {
     if (this.#isClosed) return;

@@ -119,7 +119,8 @@ withHarness("TcpTransport reports an unreachable peer at most once per interval"
   harness.connect(1, [2]);
   await harness.until("the first attempt failed", () => harness.eventsNamed("peer_unreachable").length > 0);
   for (const interval of [1, 2]) {
-    // Advancing the clock may start connection attempts. They fail later, within the same interval.
+    // Advancing the clock may start new connection attempts, but they fail within the same reporting
+    // interval.
     harness.clock.advance(100);
     heard.unreachable.length = 0;
     for (let count = 0; count < 50; count++) one.send(heartbeat(1, 2, count));

@@ -6,22 +6,23 @@ export interface PeerTiming {
   readonly openMs: Milliseconds;
   /** The interval at which the dialer sends a ping and both sides check liveness. */
   readonly pingMs: Milliseconds;
-  /** The interval that replaces `pingMs` while the peer is suspected dead. */
+  /** The interval used instead of `pingMs` while the peer is suspected to be dead. */
   readonly doubtMs: Milliseconds;
   /**
-   * A connection is considered dead after this many consecutive liveness checks without data. Counting checks
-   * instead of time ensures that a pause of the local process counts as only one missed check.
+   * A connection is considered dead after this many consecutive liveness checks without incoming data. The
+   * limit counts checks rather than elapsed time, so that a pause in the local process, however long, adds
+   * only one missed check.
    */
   readonly unresponsiveChecksMax: number;
   /**
-   * The number of consecutive checks for which a frame may stay incomplete. This catches corrupt lengths and
-   * stalling peers.
+   * The maximum number of consecutive liveness checks during which a frame may remain incomplete. This limit
+   * detects corrupt frame lengths and stalled peers.
    */
   readonly unfinishedChecksMax: number;
   /** The initial and maximum delay between connection attempts. */
   readonly backoffMsMin: Milliseconds;
   readonly backoffMsMax: Milliseconds;
-  /** A connection that lasts this long resets the backoff to its minimum. */
+  /** Once a connection has lasted this long, the backoff is reset to its minimum. */
   readonly stableMs: Milliseconds;
   /** The minimum interval between `onUnreachable` calls for one peer. */
   readonly unreachableMs: Milliseconds;

@@ -5,10 +5,11 @@ import { UsageError } from "../common/usage_error.ts";
 import type { ServeOptions } from "./serve_options.ts";
 
 /**
- * Returns the addresses to advertise. A node that listens on a wildcard address advertises the `--join` entry
- * that matches this machine and the node's port, so that the same command line works on every machine.
+ * Returns the addresses to advertise. If the node listens on a wildcard address, it looks for the `--join`
+ * entry that names this machine and the node's port, and advertises that entry. This lets every machine use
+ * the same command line.
  * @param isOwnHost whether a host name or address belongs to this machine
- * @param lastRaftAddress the previously advertised address, used if zero or several entries are local
+ * @param lastRaftAddress the previously advertised address, used unless exactly one entry is local
  * @throws NodeError if no entry is local yet; UsageError if a retry would not help
  */
 export function advertisedAddresses(
@@ -53,8 +54,8 @@ function ownAddress(
 }
 
 /**
- * Whether the address belongs to one of these interfaces. All of 127.0.0.0/8 is local, although only one
- * address is listed.
+ * Whether the address belongs to one of these interfaces. All of 127.0.0.0/8 is local, although the loopback
+ * interface lists only one address.
  */
 export function isOwnAddress(address: string, interfaces: readonly { readonly address: string }[]): boolean {
   return address.startsWith("127.") || interfaces.some((each) => each.address === address);

@@ -1,6 +1,6 @@
 /**
- * Serves the web console at `/console/`: one page, a script and a stylesheet. They reveal only the node
- * addresses; all data comes from the API.
+ * Serves the web console at `/console/`: one page, a script and a stylesheet. These files reveal nothing but
+ * the node addresses, because the console loads all data from the API.
  */
 import type { HttpExtension, HttpRequest, HttpResponse } from "./http/http_message.ts";
 import { type ConsoleFile, loadConsoleFiles } from "./console_files.ts";
@@ -89,7 +89,7 @@ export class ConsolePages implements HttpExtension {
   }
 }
 
-/** Content Security Policy has no syntax for IPv6 addresses. Browsers ignore them with a warning. */
+/** Content Security Policy has no syntax for IPv6 addresses. Browsers ignore such addresses and log a warning. */
 function canBeInPolicy(origin: string): boolean {
   return !origin.includes("[");
 }

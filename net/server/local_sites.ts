@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import type { Site, Sites } from "../../core/archive/history/site.ts";
 import { DataDirLock } from "../../core/host/data_dir_lock.ts";
 
-/** Locates data directories on this host. The node's own directory must exist by the time of the first call. */
+/** Locates data directories on this host. The node's own directory must exist before any method is called. */
 export class LocalSites implements Sites {
   readonly #dataDirectory: string;
   #own: Site | undefined;
@@ -17,8 +17,8 @@ export class LocalSites implements Sites {
     const host = unlessFailing(hostname) ?? "";
     return this.#own = {
       host,
-      // Only Linux has these files. On other systems, the host name replaces the boot ID and there is only
-      // one mount namespace.
+      // Only Linux has these files. On other systems, the host name is used as the boot ID, and all processes
+      // are assumed to share one mount namespace.
       machine: readId("/etc/machine-id"),
       boot: readId("/proc/sys/kernel/random/boot_id") ?? host,
       mounts: unlessFailing(() => Deno.readLinkSync("/proc/self/ns/mnt")) ?? "",
@@ -34,14 +34,14 @@ export class LocalSites implements Sites {
     if (found?.directory === other.directory && found.device === other.device) {
       return unlessFailing(() => DataDirLock.isTaken(other.path));
     }
-    // The directory was removed or replaced, unless the path belongs to another container or this user lacks
-    // permission to read it.
+    // The directory was probably removed or replaced. The result is unknown if the path belongs to another
+    // container or this user lacks permission to read it.
     const isVisible = other.host === own.host && other.mounts === own.mounts;
     return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
   }
 }
 
-/** Returns a hash of the ID in the file, because a machine ID must not leave its machine. */
+/** Returns a hash of the ID in the file, because the raw machine ID must not be exposed to other machines. */
 function readId(path: string): string | undefined {
   const id = unlessFailing(() => Deno.readTextFileSync(path).trim());
   return id ? createHash("sha256").update(`walraft ${id}`).digest("hex").slice(0, 16) : undefined;

@@ -13,8 +13,8 @@ export interface OpenArchive {
 }
 
 /**
- * Opens the store that `--archive` names, loading its code only if the option is set. Throws UsageError if
- * credentials are missing. It does not contact the store.
+ * Opens the store that `--archive` names, without contacting it. The store's code is loaded only if the
+ * option is set. Throws UsageError if credentials are missing.
  */
 export async function openArchive(
   { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory }:
@@ -45,7 +45,10 @@ export async function openArchive(
   }
 }
 
-/** Throws UsageError if the archive URL is invalid or points into the data directory. It needs no credentials. */
+/**
+ * Throws UsageError if the archive URL is invalid or points into the data directory. This check needs no
+ * credentials.
+ */
 export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string): void {
   if (url === undefined) return;
   try {

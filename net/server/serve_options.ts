@@ -6,7 +6,7 @@ import type { TlsFiles } from "../common/tcp/credentials.ts";
 /** Options that all nodes of a cluster share. */
 export interface NodeTuning {
   readonly token: string | undefined;
-  /** The current secret, followed by those that are still accepted. */
+  /** The current secret, followed by any other secrets that are still accepted. */
   readonly clusterSecrets: readonly string[];
   readonly jwtKeyFile: string | undefined;
   readonly corsOrigin: readonly string[];
@@ -31,7 +31,7 @@ export interface NodeTuning {
   readonly logFormat: "text" | "json";
 }
 
-/** An undefined trait keeps its current value. */
+/** If a trait is undefined, the member keeps its current value for that trait. */
 export interface MemberTraits {
   readonly role: "voter" | "stand_by" | "spare" | undefined;
   readonly weight: number | undefined;
@@ -80,8 +80,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
 }
 
 /**
- * A marker file that records that version 0.1 created the data directory. It is written when a later version
- * runs there.
+ * The marker file that identifies a data directory created by version 0.1. A later version writes the file
+ * when it runs in such a directory.
  */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =

@@ -63,8 +63,8 @@ const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
 const DRAIN_MS = 5_000;
 
 /**
- * The protocols that `--listen` accepts, each loaded on demand. To add one, add a line here and a directory
- * in net/protocols.
+ * The protocols that `--listen` accepts, each loaded on demand. A new protocol needs a line here and a
+ * directory in net/protocols.
  */
 const PROTOCOLS: ReadonlyMap<string, () => Promise<ProtocolServer>> = new Map<
   string,
@@ -103,8 +103,7 @@ export interface RunningNode {
 }
 
 /**
- * Resolves once the node belongs to a cluster. Until then, its HTTP port reports what it is waiting for.
- *
+ * Resolves once the node belongs to a cluster. Until then, HTTP responses state what the node is waiting for.
  * @param entry URL of main.ts or the bundle, used to start executor processes
  */
 export async function startNode(entry: string, options: ServeOptions): Promise<RunningNode> {
@@ -205,16 +204,16 @@ function forPages(
 }
 
 /**
- * Records that version 0.1 created the directory. Without the marker, that could no longer be detected once
- * this version has written its own files.
+ * Records that version 0.1 created the directory. Once this version has written its own files, the marker is
+ * the only evidence of that.
  */
 function markOlderDirectory(directory: string): void {
   const path = `${directory}/${OLDER_DIRECTORY_MARK}`;
   try {
     if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_DIRECTORY_TEXT, { mode: 0o600 });
   } catch {
-    // The disk is full. The node can still serve reads, but the next start may reject options that only
-    // version 0.1 allowed.
+    // Ignore a full disk. The node can still serve reads, but without the marker, the next start may reject
+    // options that only version 0.1 allowed.
   }
 }
 
@@ -294,7 +293,10 @@ function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: C
   return connections;
 }
 
-/** Exits immediately, because nothing more may be acknowledged, not even by work in progress (promise 1). */
+/**
+ * Exits immediately, so that no further write is acknowledged, not even one that is already in progress
+ * (promise 1).
+ */
 function fatal(events: ConsoleEvents): (error: Error) => void {
   return (error) => {
     events.event("fatal", { reason: error.message });

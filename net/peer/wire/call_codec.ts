@@ -94,7 +94,7 @@ export function decodeResponse(frame: Frame): CallAnswer {
   reader.end();
   checkBody(frame, 0, "failure");
   if (isErrorCode(code)) return { id, kind: "failure", error: { code, message, details } };
-  // An unknown error code does not reveal whether the request took effect.
+  // This node does not recognize the error code, so it cannot tell whether the request took effect.
   return { id, kind: "failure", error: { code: "commit_unknown", message: `${code}: ${message}`, details } };
 }
 
@@ -118,7 +118,7 @@ function decodeDetails(reader: ControlReader): ErrorDetails {
   };
 }
 
-/** Drops a detail that cannot be encoded, so that the error itself can still be sent. */
+/** Returns null for an error detail that cannot be encoded, so that the rest of the error can still be sent. */
 function unsignedOrNull(value: number | undefined): number | null {
   return value !== undefined && Number.isSafeInteger(value) && value >= 0 ? value : null;
 }

@@ -80,7 +80,7 @@ export class ControlReader {
     return undefined;
   }
 
-  /** Throws if unread fields remain, because the negotiated version fixes the number of fields. */
+  /** Throws if any fields remain unread. The negotiated version determines the exact number of fields. */
   end(): void {
     if (this.remaining !== 0) {
       throw new WireError(`Cannot read ${this.#what}: it has ${this.remaining} extra fields`);

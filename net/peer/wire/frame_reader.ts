@@ -5,7 +5,7 @@ import { WireError } from "./wire_error.ts";
 
 /** The size of each connection's read buffer, which lets one read receive many small frames. */
 const CHUNK_BYTES = 64 * 1024;
-/** If at least this much of a frame is outstanding, it is read directly into the frame's buffer. */
+/** If at least this many bytes of a frame have yet to arrive, they are read directly into the frame's buffer. */
 const DIRECT_BYTES_MIN = 16 * 1024;
 
 /**
@@ -56,8 +56,8 @@ export class FrameReader {
   }
 
   /**
-   * Consumes `count` bytes that were read into the start of the last `space()`.
-   *
+   * Consumes `count` bytes that the caller read into the start of the buffer most recently returned by
+   * `space()`.
    * @returns the frames that are now complete
    * @throws WireError
    */
@@ -88,7 +88,7 @@ export class FrameReader {
     return this.#finish(rest);
   }
 
-  /** Consumes the next frame head. Returns false if it has not fully arrived. */
+  /** Consumes the head of the next frame. Returns false if only part of the head has arrived. */
   #begin(): boolean {
     if (this.#end - this.#start < FRAME_HEAD_BYTES) return false;
     const length = this.#chunkView.getUint32(this.#start, true);

@@ -49,15 +49,18 @@ export interface Opening {
   /** The peer's identity. Its node ID is 0 if it is not a member yet. */
   readonly peer: Identity;
   readonly certificate?: ShownCertificate;
-  /** The keys that encrypt all later frames. Undefined if there is no secret or the peer is too old to encrypt. */
+  /**
+   * The keys that encrypt all later frames, or undefined if there is no secret or the peer is too old to
+   * support encryption.
+   */
   readonly keys: SessionKeys | undefined;
 }
 
 /** The TLS certificate that the peer presented before the handshake. */
 export interface ShownCertificate {
   /**
-   * Returns why the certificate cannot authenticate `peer`, which is 0 for a new node. Without `peer`, checks
-   * only its validity.
+   * Returns the reason why the certificate cannot authenticate `peer`, or undefined if it can. `peer` is 0
+   * for a new node. If `peer` is omitted, checks only that the certificate is valid.
    */
   problem(peer?: NodeId): string | undefined;
 }
@@ -69,7 +72,7 @@ export class HandshakeRejected extends Error {
   constructor(
     readonly code: RejectionCode,
     message: string,
-    /** Whether the peer sent the rejection. If not, this side must send it. */
+    /** Whether the peer sent the rejection. If false, this side must send the rejection to the peer. */
     readonly byPeer: boolean,
   ) {
     super(message);
@@ -245,8 +248,8 @@ export class ListenerHandshake implements Handshake {
         `Cannot use protocol versions ${min} to ${max}: this node supports ${spoken.min} to ${spoken.max}; ${advice}`,
       );
     }
-    // Only the `raft` channel checks the certificate's owner here. Calls are authorized individually, because
-    // a removed member may still ask whether it was removed.
+    // The certificate's owner is checked here only for the `raft` channel. On the other channels, each call
+    // is authorized separately, so that a removed member can still ask whether it was removed.
     checkCertificate(this.#options.certificate, hello.channel === "raft" ? hello.nodeId : undefined);
     checkSecretPresence(hasSecret, hello.hasSecret);
     this.#hello = hello;
@@ -270,8 +273,8 @@ export class ListenerHandshake implements Handshake {
         );
       }
     } else {
-      // A plain Error closes the connection without a rejection. The dialer retries until this node is a
-      // member.
+      // Throwing a plain Error closes the connection without sending a rejection, so the dialer keeps
+      // retrying until this node is a member.
       if (identity.nodeId === 0) {
         throw new Error("Cannot accept a member connection: this node has not joined a cluster yet");
       }
@@ -307,7 +310,10 @@ export class ListenerHandshake implements Handshake {
   }
 }
 
-/** A node with a secret offers only protocol versions that encrypt, unless `allowOldMembers` is set. */
+/**
+ * A node that has a secret offers only the protocol versions that support encryption, unless
+ * `allowOldMembers` is set.
+ */
 function versionsOf(
   { allowOldMembers, versions = SPOKEN_VERSIONS }: HandshakeOptions,
   hasSecret: boolean,

@@ -70,7 +70,10 @@ interface Case {
 
 const SECRET = { dialler: { secret: "s" }, listener: { secrets: ["s"] } } as const;
 
-/** Returns options in which one side is too old to encrypt. The other side can be set to allow such peers. */
+/**
+ * Returns options in which `side` is too old to support encryption. `allowOldMembers` sets whether the other
+ * side accepts such a peer.
+ */
 function withOlder(
   side: "dialler" | "listener",
   allowOldMembers = false,

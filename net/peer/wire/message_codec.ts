@@ -39,7 +39,7 @@ export function messageBytes(message: Message): number {
   return bytes;
 }
 
-/** @param version the negotiated protocol version; fields that it lacks are omitted */
+/** @param version the negotiated protocol version. Fields that this version does not support are omitted. */
 export function encodeMessage(message: Message, version = SPOKEN_VERSIONS.max): EncodedFrame {
   const { fields, bodies } = encodeFields(message, version);
   const control = encodeControl([message.from, message.to, message.term, ...fields]);
@@ -78,7 +78,7 @@ function encodeFields(message: Message, version: number): EncodedFields {
   }
 }
 
-/** If the version lacks the field, no lease is requested or granted. */
+/** Versions before LEASE_VERSION have no lease field, so they neither request nor grant a lease. */
 function leaseFields({ leaseMs }: HeartbeatMessage | HeartbeatReply, version: number): number[] {
   return version < LEASE_VERSION ? [] : [leaseMs];
 }

@@ -1,4 +1,4 @@
-/** Proves that both ends of a connection know the cluster secret, without sending it. */
+/** Lets both ends of a connection prove that they know the cluster secret without sending the secret itself. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { ByteWriter } from "../../../core/codec/byte_writer.ts";
 import { PROOF_BYTES } from "./hello.ts";
@@ -9,10 +9,12 @@ const PURPOSE = "walraft peer proof 1";
 const NO_PROOF = new Uint8Array(0);
 
 /**
- * Computes an HMAC-SHA256 (RFC 2104), keyed with the secret, over the purpose, the role and the transcript.
- * `transcript` holds the control parts of the frames so far. They include both nonces, the IDs, the channel and the
- * versions, so a proof is valid for only one handshake, direction and pair of nodes. Returns an empty proof
- * if there is no secret.
+ * Computes an HMAC-SHA256 (RFC 2104) of the purpose, the role and the transcript, using the secret as the
+ * key.
+ *
+ * `transcript` holds the control parts of the frames exchanged so far. These parts include both nonces, the
+ * IDs, the channel and the versions, so a proof is valid for only one handshake, direction and pair of nodes.
+ * Returns an empty proof if there is no secret.
  */
 export function makeProof(
   secret: string | undefined,

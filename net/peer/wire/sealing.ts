@@ -15,7 +15,7 @@ const TAG_BYTES = 16;
 /** Sealing a chunk of this size blocks the main thread for 0.1 ms. */
 export const SEALED_CHUNK_BYTES_MAX = 64 * 1024;
 const NO_FIELDS = encodeControl([]);
-/** The maximum allocation for data that has not been authenticated yet. */
+/** The maximum number of bytes to allocate for data that has not been authenticated yet. */
 const SEALED_FRAME_BYTES_MAX = SEALED_CHUNK_BYTES_MAX + 64;
 
 /** Both sides use the chunk count as the nonce, so an out-of-order chunk fails to decrypt. */
@@ -36,8 +36,8 @@ export class Sealer {
   readonly #key: Uint8Array;
   readonly #nonce = new ChunkNonce();
   /**
-   * A reused buffer that grows to fit the largest chunk. Allocating one per chunk would double the cost of
-   * sealing.
+   * A reusable buffer that grows to fit the largest chunk. Allocating a new buffer for each chunk would
+   * double the cost of sealing.
    */
   #buffer = new Uint8Array(0);
 
@@ -46,7 +46,10 @@ export class Sealer {
     this.#key = key;
   }
 
-  /** Yields sealed chunks in write order. Each is valid only until the next one is requested. */
+  /**
+   * Yields sealed chunks in the order in which they must be written. Each chunk is valid only until the next
+   * is requested.
+   */
   *seal(bytes: Uint8Array): Generator<Uint8Array> {
     for (let start = 0; start < bytes.byteLength; start += SEALED_CHUNK_BYTES_MAX) {
       const cipher = createCipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });

@@ -2,8 +2,9 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
 /**
- * An integral number that the request wrote as a REAL (`3.0`, `1e3` or a msgpack float64). The distinction
- * matters only for SQL parameters; `plainNumbers` unwraps it everywhere else.
+ * A whole number that was encoded as a REAL in the request (`3.0`, `1e3` or a msgpack float64). The
+ * difference between REAL and INTEGER matters only for SQL parameters, so `plainNumbers` unwraps these values
+ * everywhere else.
  */
 export class RealLiteral {
   constructor(readonly value: number) {}
@@ -40,12 +41,15 @@ export function decodeUtf8(bytes: Uint8Array): string {
 }
 
 /**
- * V8 copies string slices up to this length. A longer slice references the original string, which keeps the
- * whole body in memory.
+ * V8 copies string slices up to this length. A longer slice references the original string, and so would keep
+ * the whole body in memory.
  */
 const SLICE_COPIED_MAX = 12;
 const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?$/;
-/** No double has this many digits. A longer number is infinite as a REAL and out of range as an INTEGER. */
+/**
+ * No double has this many digits. A number with more digits would be infinite as a REAL and out of range as
+ * an INTEGER.
+ */
 const DIGITS_MAX = 400;
 const BEYOND_ANY_NUMBER = 10n ** BigInt(DIGITS_MAX);
 
@@ -87,8 +91,8 @@ export class JsonReader {
   }
 
   /**
-   * Parses the whole input, but passes each item of the top-level array field `name` to `take`, one at a
-   * time, instead of storing it.
+   * Parses the whole input. The items of the top-level array field `name` are not stored; they are passed to
+   * `take` one at a time.
    */
   async readWithList(name: string, take: (item: unknown) => Promise<void>): Promise<unknown> {
     if (this.#next() !== OBJECT) return this.#whole(this.read(0));
@@ -98,7 +102,8 @@ export class JsonReader {
     else {
       do {
         const key = this.#key();
-        // A duplicate field cannot override the first one, whose items were already consumed.
+        // Reject a second occurrence of the field, because the items of the first were already passed to
+        // `take`.
         if (key === name && Object.hasOwn(map, name)) {
           throw new NodeError("bad_request", `Cannot read the body: it has the field "${name}" twice`);
         }
@@ -253,8 +258,8 @@ export function setField(map: Record<string, unknown>, key: string, value: unkno
 }
 
 /**
- * Limits the number of values in a body. A parsed value costs far more than its encoded size suggests, and
- * parsing blocks the thread that sends heartbeats.
+ * Limits the number of values in a body. A value is far more expensive once parsed than its encoded size
+ * suggests, and parsing blocks the thread that sends heartbeats.
  */
 export class ValueBudget {
   readonly #valuesMax: number;

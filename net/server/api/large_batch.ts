@@ -1,4 +1,4 @@
-/** Parses large batch bodies incrementally, because the parsing thread also sends heartbeats. */
+/** Parses large batch bodies incrementally, so that parsing does not block the thread that sends heartbeats. */
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeUtf8, JsonReader, ValueBudget } from "./json_body.ts";

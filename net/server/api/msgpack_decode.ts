@@ -5,13 +5,13 @@ import { narrowInteger } from "./json_values.ts";
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Parses a msgpack body (github.com/msgpack/msgpack, spec.md). Safe integers become numbers and others become
- * bigints. Integral floats become RealLiteral, because both msgpack and SQLite distinguish 3 from 3.0. Byte
- * strings are copied out of `bytes`.
+ * Parses a msgpack body (github.com/msgpack/msgpack, spec.md). Safe integers become numbers, and larger
+ * integers become bigints. Integral floats become RealLiteral, because both msgpack and SQLite distinguish 3
+ * from 3.0. Byte strings are copied out of `bytes`.
  *
- * Throws NodeError bad_request unless the body is exactly one complete value, and for extension types,
- * non-string or duplicate map keys, and nesting deeper than `requestDepthMax`. Throws body_too_large for more
- * than `requestValuesMax` values.
+ * Throws NodeError bad_request if the body is not exactly one complete value, or if it contains extension
+ * types, non-string or duplicate map keys, or nesting deeper than `requestDepthMax`. Throws body_too_large if
+ * the body has more than `requestValuesMax` values.
  */
 export function decodeMsgpackBody(bytes: Uint8Array): unknown {
   const reader = new MsgpackReader(bytes);
@@ -133,7 +133,10 @@ class MsgpackReader {
     return map;
   }
 
-  /** Checks a declared item count against the remaining input, since each item takes at least one byte. */
+  /**
+   * Checks that the remaining input can hold the declared number of items, given that each item takes at
+   * least one byte.
+   */
   #enter(values: number, bytesMin: number, depth: number): void {
     checkDepth(depth);
     if (bytesMin > this.#bytes.length - this.#at) throw broken("unexpected end of input");

@@ -1,6 +1,6 @@
 const utf8 = new TextEncoder();
 
-/** Returns the header for a map with `count` keys, which must be fewer than 65,536. */
+/** Returns the header for a map with `count` keys. `count` must be less than 65,536. */
 export function msgpackMapHeader(count: number): Uint8Array {
   return count < 16 ? Uint8Array.of(0x80 | count) : Uint8Array.of(0xde, count >> 8, count & 0xff);
 }
@@ -130,8 +130,8 @@ class MsgpackWriter {
   }
 
   /**
-   * Reserves `count` bytes and returns their position. This may replace the buffer and view, so read those
-   * fields afterward.
+   * Reserves `count` bytes and returns their position. This may replace the buffer and its view, so access
+   * those fields only after the call.
    */
   #reserve(count: number): number {
     const at = this.#length;

@@ -32,7 +32,7 @@ const scalar = fc.oneof(
   fc.boolean(),
   fc.integer(),
   fc.maxSafeInteger(),
-  // The reference writes -0 as the integer 0.
+  // Convert -0 to 0, because the reference implementation encodes -0 as the integer 0.
   fc.double({ noNaN: true }).map((value) => value + 0),
   fc.string({ unit: "binary" }),
   fc.uint8Array({ maxLength: 300 }),

@@ -186,7 +186,10 @@ function reference(schemaName: string): { readonly $ref: string } {
   return { $ref: `#/components/schemas/${schemaName}` };
 }
 
-/** The JSON schemas for the input of `toSqlParameters`, which validates by hand and has no zod schema. */
+/**
+ * The JSON schemas for the input of `toSqlParameters`. That function validates its input manually, so there
+ * is no zod schema to convert.
+ */
 const PARAMETERS = [
   { type: "array" as const, maxItems: LIMITS.parametersPerStatementMax, items: reference("Parameter") },
   { type: "object" as const, additionalProperties: reference("Parameter") },
@@ -215,8 +218,8 @@ function componentSchemas(): Record<string, Json> {
 }
 
 /**
- * Removes `{}` union members. They represent values that have no JSON schema, because those values come only
- * from msgpack or from our own parser.
+ * Removes `{}` members from unions. These members stand for values that JSON Schema cannot describe, which
+ * come only from msgpack or from our own JSON parser.
  */
 function withoutEmptyBranches(json: Json): Json {
   if (isList(json)) return json.map(withoutEmptyBranches);

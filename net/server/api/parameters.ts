@@ -1,7 +1,7 @@
 /**
- * Validates statement parameters by hand and stops at the first invalid one. A zod union would build an error
- * for each union member (40 µs per invalid value) and then continue with the next value, which can take 27 s
- * for one body.
+ * Validates statement parameters without zod, stopping at the first invalid parameter. A zod union would
+ * build an error for each union member (40 µs per invalid value) and then continue with the next value, so a
+ * single body could take 27 s to validate.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { SqlParameter, SqlParameters } from "../../../core/sql/values.ts";

@@ -57,21 +57,24 @@ const TableChanges = z.strictObject({
 const WRITE_FACTS = {
   index: Index,
   time_ms: z.number(),
-  /** Set if the idempotency key was already used. This is the original response, and nothing was written again. */
+  /**
+   * Set if the idempotency key was already used. In that case, this is a replay of the original response, and
+   * the write was not repeated.
+   */
   replayed: z.literal(true).optional(),
   /** Set if the request was a dry run, so nothing was written. */
   dry_run: z.literal(true).optional(),
   /**
-   * The rows that a dry run would change, including through triggers and foreign keys. Omitted if the engine
-   * cannot count them.
+   * The rows that the request would change if it were not a dry run, including changes made by triggers and
+   * foreign keys. Omitted if the engine cannot count them.
    */
   would_change: z.array(TableChanges).optional(),
 };
 
 export const ExecuteAnswer = StatementResult.extend(WRITE_FACTS);
 /**
- * The result of a procedure. A read-only call has the metadata of a query, and any other call has the
- * metadata of a write.
+ * The result of a procedure call. A read-only call returns the same metadata as a query, and any other call
+ * returns the same metadata as a write.
  */
 export const CallAnswer = z.strictObject({
   result: z.unknown(),
@@ -99,11 +102,14 @@ export const Database = z.strictObject({
   checkpoint_index: Index,
   /** The index at which the database was uploaded or restored. Omitted if it was created empty. */
   uploaded_index: Index.optional(),
-  /** True if this is the former version of a database, kept by a rollback. Omitted otherwise. */
+  /** True if this database is a copy that a rollback kept of the data it replaced. Omitted otherwise. */
   undone: z.boolean().optional(),
   /** The oldest index that this node can currently read with `as_of`. */
   history_index: Index.optional(),
-  /** The oldest readable time, in ISO 8601. Omitted if nothing has changed since the node started. */
+  /**
+   * The oldest point in time that can be read, in ISO 8601. Omitted if nothing has changed since the node
+   * started.
+   */
   history_time: z.string().optional(),
 });
 export const DatabaseList = z.strictObject({ databases: z.array(Database) });
@@ -118,12 +124,15 @@ export const CheckpointAnswer = z.strictObject({
   complete: z.boolean(),
 });
 export const Activity = z.strictObject({
-  /** The running and waiting statements and transactions, longest-running first, at most 200 per node. */
+  /**
+   * The statements and transactions that are running or waiting, longest-running first. Each node lists at
+   * most 200.
+   */
   activity: z.array(z.strictObject({
     /** The ID to pass to `DELETE /v1/databases/{database}/activity/{id}`. */
     id: z.string(),
     kind: z.enum(["query", "write", "transaction"]),
-    /** `idle` is a transaction that holds the write lock and is waiting for its client. */
+    /** `idle` means that a transaction holds the write lock and is waiting for its client. */
     state: z.enum(["running", "idle", "waits_for_executor", "waits_for_writer", "waits_for_majority"]),
     /** The ID of the blocking activity, which holds the write lock. */
     waits_for: z.string().nullable(),
@@ -149,21 +158,21 @@ export const CancelAnswer = z.strictObject({
 export const RestoreAnswer = z.strictObject({ index: Index, pages: Count, page_size: Count });
 export const History = z.strictObject({
   /**
-   * The changes, oldest first. Each item also summarizes the period leading up to it. Older items cover
-   * longer periods.
+   * The changes, oldest first. Each item describes one change and summarizes the period before it. Older
+   * items cover longer periods.
    */
   changes: z.array(z.strictObject({
     /** The time of the change, in ISO 8601. */
     time: z.string(),
     /** Null for changes that were never in this cluster's Raft log. */
     index: Index.nullable(),
-    /** The amount written: whole pages in the Raft log, or compressed pages in the archive. */
+    /** The number of bytes written, counting whole pages for the Raft log and compressed pages for the archive. */
     bytes: Count,
     source: z.enum(["log", "archive"]),
   })),
 });
 export const RestoreAsOfAnswer = RestoreAnswer.extend({
-  /** The last change that the database includes. */
+  /** The last change that the restored database includes. */
   shows: z.strictObject({
     /** The time in ISO 8601, or null if the responding node does not know it. */
     time: z.string().nullable(),
@@ -178,7 +187,7 @@ export const RollbackAnswer = z.strictObject({
   index: Index,
   /** The new name of the database that the rollback replaced. */
   kept_as: z.string(),
-  /** Null after a rollback `to` another database. */
+  /** Null if the rollback used `to` to name another database. */
   shows: RestoreAsOfAnswer.shape.shows.nullable(),
   damaged_files: RestoreAsOfAnswer.shape.damaged_files,
 });
@@ -187,7 +196,7 @@ const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z
 /** A row in a diff. An integral REAL is always tagged, and long strings and blobs are truncated. */
 const DiffRow = z.array(z.union([Value, z.strictObject({ begins: Value, bytes: Count })])).nullable();
 export const Diff = z.strictObject({
-  /** The last change that each side includes. */
+  /** `from` and `to` give the last change that each side of the comparison includes. */
   from: DiffSide,
   to: DiffSide,
   schema: z.array(z.strictObject({
@@ -220,18 +229,18 @@ export const Member = z.strictObject({
   /** A learner becomes a voter when it catches up. Standbys and spares keep their roles. */
   role: z.enum(["leader", "voter", "learner", "stand_by", "spare"]),
   /**
-   * The last index known to be durable on the member. Null if the responding node does not know it, and for
-   * spares.
+   * The last index known to be durable on the member. Null if the member is a spare or the responding node
+   * does not know the index.
    */
   match_index: Index.nullable(),
-  /** The number of entries by which the member trails the leader's tip. */
+  /** The number of entries by which the member lags behind the end of the leader's log. */
   lag: Count.nullable(),
   last_contact_ms: z.number().nullable(),
   weight: Unsigned,
   failure_domain: Unsigned,
   /**
-   * Why the member cannot participate, if known: its secret or certificate is rejected, its log conflicts
-   * with the majority's, or it is too old.
+   * The reason why the member cannot participate, if known: its secret or certificate was rejected, its Raft
+   * log conflicts with the majority's, or its version is too old.
    */
   trouble: z.enum(["other_secret", "other_log", "too_old"]).nullable(),
 });
@@ -266,7 +275,7 @@ export const Cluster = z.strictObject({
     /** The time until the statement may run again. */
     again_in_ms: z.number(),
   })).optional(),
-  /** The archive status. Omitted if no archive is configured, and for tokens limited to specific databases. */
+  /** The archive status. Omitted if no archive is configured or the token is limited to specific databases. */
   archive: z.strictObject({
     url: z.string(),
     /** The archive lag: every change older than this is archived. */
@@ -276,8 +285,8 @@ export const Cluster = z.strictObject({
     /** The value of `--archive-every`. */
     every_ms: z.number(),
     /**
-     * The actual upload interval of a busy database. It exceeds `every_ms` when `--archive-requests` or the
-     * store limits the rate.
+     * The actual interval between uploads of a busy database. It exceeds `every_ms` when uploads are
+     * throttled by `--archive-requests` or by the store.
      */
     interval_ms: z.number(),
     /** The start time of the last fully successful verification. */
@@ -330,7 +339,7 @@ export const Traffic = z.strictObject({
 });
 export const MemberId = z.strictObject({ id: z.int() });
 export const TransferAnswer = z.strictObject({ leader_id: z.int() });
-/** The cluster's archive, if it has one, and whether it is the archive that the cluster was restored from. */
+/** The cluster's archive, if any, and a flag that indicates whether the cluster was restored from that archive. */
 export const TakeoverAnswer = z.strictObject({ archive: z.string().nullable(), continued: z.boolean() });
 /** The only response that contains the secret token. */
 export const CreateTokenAnswer = z.strictObject({ id: z.string(), token: z.string() });
@@ -432,14 +441,17 @@ export const QueuedAnswer = z.strictObject({
 });
 
 /**
- * The outcome of a write. `committed` includes the fields of the original response, and `failed` includes the
- * error.
+ * The outcome of a write. If the outcome is `committed`, the fields of the original response are included. If
+ * it is `failed`, the error is included.
  */
 export const OutcomeAnswer = StatementResult.partial().extend({
   results: z.array(StatementResult).optional(),
   outcome: z.enum(["committed", "failed", "waiting", "not_done"]),
   error: ErrorResponse.shape.error.optional(),
-  /** The index at which the original response was read. It may be later than the index of the write. */
+  /**
+   * The index at which the stored original response was looked up. This may be later than the index of the
+   * write.
+   */
   index: Index.optional(),
   time_ms: z.number(),
 });

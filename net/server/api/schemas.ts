@@ -12,10 +12,7 @@ import type { SqlParameters } from "../../../core/sql/values.ts";
 import { Value } from "./response_schemas.ts";
 import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 
-/**
- * This schema is only for the OpenAPI document. `toSqlParameters` does the validation, because zod is too
- * slow for it.
- */
+/** Used only for the OpenAPI document. `toSqlParameters` validates parameters, because zod is too slow. */
 export const Parameter = z.union([...Value.options, z.boolean()]);
 
 export const Parameters = z.unknown().transform((params, context): SqlParameters => {
@@ -139,7 +136,7 @@ export const BatchRequestBody = z.strictObject({
   ...WRITE_OPTIONS,
 });
 
-/** The input is validated where the procedure runs. */
+/** The input is not validated here. It is validated where the procedure runs. */
 const CallInput = z.unknown().describe(
   'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
     'number, and {"object":{…}} is the inner object. Results use the same encoding.',
@@ -310,7 +307,10 @@ export const CallQuery = TimeoutQuery.extend({
 
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
-  /** Marks the database as a former version kept by a rollback. Its timers are paused, and patterns skip it. */
+  /**
+   * Marks the database as a copy kept by a rollback. Its timers are paused, and database name patterns do not
+   * match it.
+   */
   undone: z.enum(["true", "false"]).optional(),
 });
 

@@ -2,7 +2,7 @@ import type { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import { RealLiteral } from "./json_body.ts";
 
-/** A schema from `schemas.ts`. `Output` is the type of a body that passed it. */
+/** A schema from `schemas.ts`. `Output` is the type of a body after validation. */
 export type Schema = z.ZodType;
 export type Output<S extends Schema> = z.output<S>;
 
@@ -32,8 +32,8 @@ export function validate<S extends Schema>(schema: S, body: unknown, at: Path = 
 }
 
 /**
- * Unwraps REAL literals such as `{"timeout_ms": 1e3}`, because the distinction matters only inside `params`.
- * All numeric fields are at the top level of a body.
+ * Converts REAL literals, as in `{"timeout_ms": 1e3}`, to plain numbers, because REAL and INTEGER differ only
+ * inside `params`. Only the top level of the body has numeric fields.
  */
 function plainNumbers(body: unknown): unknown {
   if (typeof body !== "object" || body === null || Array.isArray(body)) return body;
@@ -49,7 +49,7 @@ function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeE
   const { path, inner } = descend(issue, []);
   if (inner.code === "unrecognized_keys") {
     const field = formatPath([...at, ...path, inner.keys[0] ?? ""]);
-    // Released clients detect an older node by the prefix "Unknown field", so it must not change.
+    // Do not change the prefix "Unknown field". Released clients rely on it to detect an older node.
     return new NodeError("bad_request", `Unknown field "${field}"`, { field, unrecognized: "field" });
   }
   const field = formatPath([...at, ...path]);

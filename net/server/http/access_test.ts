@@ -55,7 +55,7 @@ Deno.test("every route admits exactly the tokens that have the required access",
       const parts = { method, target, headers, ...(body === undefined ? {} : { body }) };
       const { status } = await cluster.finish(fixture.app(request(parts)));
       const who = `${method} ${path} by ${role} ${JSON.stringify(grants)}: ${status}`;
-      // A branch also requires schema permission on its new name.
+      // Creating a branch also requires schema permission on the name of the new database.
       const needed = id === "branch" ? "schema" : needs;
       assert.equal(status === 403, !(given.includes(needed) || seesState(role, id)), who);
       assert.notEqual(status, 401, who);

@@ -56,12 +56,12 @@ export interface AppOptions {
   readonly access: Access;
   /** The metrics, shared with the server. */
   readonly metrics?: HttpMetrics;
-  /** The long polls for jobs. End them before stopping the node. */
+  /** The long polls for jobs, which must be ended before the node stops. */
   readonly jobWaits?: JobWaits;
   readonly events?: EventSink;
   /** Origins, such as `https://app.example`, whose pages may use the API from a browser. */
   readonly corsOrigins?: readonly string[];
-  /** Returns the origins of the consoles that cluster nodes serve. See `member_origins.ts`. */
+  /** Returns the origins of the web consoles served by the cluster's nodes. See `member_origins.ts`. */
   readonly memberOrigins?: () => readonly string[];
   /** Whether to serve proxied requests even though authentication is off. */
   readonly allowsProxies?: boolean;
@@ -133,7 +133,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   set_quota: setQuota,
 };
 
-/** Creates the handler for API version 1. The handler never rejects. */
+/** Creates the handler for API version 1. The promise that the handler returns never rejects. */
 export function createApp(options: AppOptions): HttpHandler {
   const app = new App(options);
   return (request) => app.handle(request);

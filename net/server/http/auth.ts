@@ -34,15 +34,14 @@ const PROXY_HEADERS = [
 ];
 
 /**
- * Throws NodeError if a request came from a proxy or a foreign web page. A node without a token listens on
- * loopback and grants full access, which is intended only for local programs.
- *
- * @param allowsProxies accept proxied requests and any IP address as the host; domain names are still
- * rejected
+ * Throws NodeError if a request came from a proxy or a third-party web page. A node that has no token listens
+ * on loopback and grants full access, so only local programs should be able to use it.
+ * @param allowsProxies whether to accept proxied requests and any IP address as the host. Domain names are
+ * still rejected.
  */
 export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
-  // By default nginx adds no proxy header, but it can be recognized by its use of HTTP/1.0, which other
-  // clients no longer use.
+  // By default, nginx adds no proxy header. However, it uses HTTP/1.0, which other clients no longer do, so
+  // that version indicates a proxy.
   const sign = version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(
@@ -51,8 +50,9 @@ export function requireLocalClient({ version, headers }: HttpRequest, allowsProx
         "proxy could read and change all data; start the node with --token",
     );
   }
-  // A page can make its own domain resolve to 127.0.0.1 (DNS rebinding) and then appear to be same-origin. A
-  // proxy may forward the host name or address that its client used.
+  // Check the host header for two reasons. A web page can make its own domain resolve to 127.0.0.1 (DNS
+  // rebinding) and then appear to be same-origin. Also, a proxy may forward the host name or address that its
+  // client used.
   const hostname = (headers.get("host") ?? "").replace(/:[0-9]*$/, "");
   if (isLocalName(hostname, allowsProxies)) return;
   throw new NodeError(

@@ -6,7 +6,10 @@ const SEMICOLON = 0x3b;
 
 /** The maximum number of hex digits in a chunk size. 12 digits allow 256 TiB, more than any real chunk. */
 const SIZE_DIGITS_MAX = 12;
-/** The limit on extension and trailer bytes, which are skipped. Without it, a client could send them forever. */
+/**
+ * The maximum number of bytes in chunk extensions and trailers. These bytes are skipped, so without a limit a
+ * client could send them forever.
+ */
 const IGNORED_BYTES_MAX = 16 * 1024;
 
 type State =
@@ -40,9 +43,8 @@ export class ChunkedDecoder {
   /**
    * Decodes from `start` until it reaches a span of data, the end of the body, or `end`. Throws NodeError
    * bad_request.
-   *
-   * @returns `next`, the first unconsumed byte, and the data from `dataStart` to `dataEnd`, which may be
-   * empty
+   * @returns the position of the first unconsumed byte (`next`) and a possibly empty span of data
+   * (`dataStart` to `dataEnd`)
    */
   decode(
     bytes: Uint8Array,

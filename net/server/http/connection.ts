@@ -40,13 +40,16 @@ export interface HttpConnectionDeps {
   onFailure(error: unknown): void;
 }
 
-/** The time and byte limits for discarding input after a request head is rejected. The socket is then closed. */
+/**
+ * After a request head is rejected, further input is discarded up to these time and byte limits, and then the
+ * socket is closed.
+ */
 export const LINGER_MS = 2_000;
 const LINGER_BYTES = 256 * 1024;
 /**
  * The limits for discarding an unread body. Many clients write the whole body before reading, and would miss
- * the response if the socket closed early. Oversized bodies are usually only slightly over the limit, so a
- * much larger body is not read to the end.
+ * the response if the socket closed early. Most oversized bodies exceed the size limit only slightly, so a
+ * much larger body is not worth reading to the end.
  */
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
@@ -187,7 +190,7 @@ export class HttpConnection implements ServedConnection {
     const rejection = metrics.responses.refusal();
     if (rejection !== undefined) return errorResponse(rejection, "json");
     const result = handler(request);
-    // Start the next request's read now, so that a client disconnect is detected.
+    // Start reading the next request now, in order to detect a client disconnect.
     if (request.isBodyRead) this.io.readAhead();
     try {
       return await result;
@@ -206,7 +209,8 @@ export class HttpConnection implements ServedConnection {
     metrics.responses.bytes += bytes;
     try {
       const written = writeResponse(this.io, response, { ...facts, date: this.#deps.date });
-      // Stop timing once the first write is issued. The rest depends on how fast the client reads.
+      // Stop the timer once the first write has been issued, because the remaining time depends on how fast
+      // the client reads.
       if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
       await written;
     } finally {

@@ -3,8 +3,8 @@ import { type ByteStream, closeSocket } from "../../common/tcp/byte_stream.ts";
 import { Deadline } from "../../common/tcp/deadline.ts";
 
 /**
- * The phase of a connection determines how a timeout is handled. In `head` and `body` it interrupts the read,
- * so that an error can still be sent. In the other phases it closes the socket.
+ * The phase of a connection determines how a timeout is handled. In `head` and `body`, a timeout interrupts
+ * the read, so that an error response can still be sent. In the other phases, a timeout closes the socket.
  */
 export type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingering";
 
@@ -83,13 +83,13 @@ export class ConnectionIo {
       this.#makeSpace();
       this.#reading = this.#readIntoBuffer();
     }
-    // An idle timeout needs no error response. It closes the socket, which ends the read.
+    // An idle timeout needs no error response, so it simply closes the socket, which ends the read.
     return this.#phase === "idle" ? this.#reading : this.#interruptible(this.#reading);
   }
 
   /**
-   * Starts a read in order to detect a client disconnect. It uses only free space at the end of the buffer,
-   * so views stay valid.
+   * Starts a read in order to detect a client disconnect. The read uses only the free space at the end of the
+   * buffer, so existing views of the buffer stay valid.
    */
   readAhead(): void {
     if (this.hasEnded || this.#reading !== undefined || this.end === this.#bytes.length) return;
@@ -97,8 +97,8 @@ export class ConnectionIo {
   }
 
   /**
-   * Reads directly into `into`, bypassing the buffer, which must be empty. Returns 0 at end of input. Rejects
-   * with ReadExpired.
+   * Reads directly into `into`, bypassing the connection's buffer. That buffer must be empty. Returns 0 at
+   * end of input. Rejects with ReadExpired on timeout.
    */
   async readDirect(into: Uint8Array): Promise<number> {
     if (this.hasEnded) return 0;

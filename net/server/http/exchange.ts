@@ -117,7 +117,7 @@ export class Exchange {
     return this.#variable;
   }
 
-  /** The statement ID in the path. Only the node can validate it. */
+  /** The statement ID in the path. It is not validated here, because only the node can do that. */
   get statement(): string {
     return this.#inner;
   }
@@ -138,7 +138,10 @@ export class Exchange {
     return validate(schema, await readValue(this.request, requestBodyBytesMax, space, VALUES));
   }
 
-  /** Reads the body as a procedure's input: a JSON string that is parsed only where the procedure runs. */
+  /**
+   * Reads the body as a procedure's input. Returns unparsed JSON, because the input is parsed only where the
+   * procedure runs.
+   */
   input(): string | Promise<string> {
     const { requestBodyBytesMax, space } = this.deps;
     return readValue(this.request, requestBodyBytesMax, space, INPUT);
@@ -222,8 +225,8 @@ export class Exchange {
   }
 
   /**
-   * Runs an admin request, or returns the original result if its idempotency key was already used. If the
-   * caller is not an admin, the key is ignored and `run` rejects the request.
+   * Runs an admin request, or returns the original result if the idempotency key was already used. If the
+   * caller is not an admin, the key is ignored and `run` is left to reject the request.
    */
   once<Result>(
     request: readonly unknown[],
@@ -285,8 +288,8 @@ export class Exchange {
   }
 
   /**
-   * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller that sends `?`
-   * receives this cluster's ID.
+   * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller can send `?` as the
+   * expected ID to learn this cluster's ID.
    */
   requireCluster(): void {
     const meant = this.request.headers.get(CLUSTER_HEADER);
@@ -308,7 +311,7 @@ export function indexHeader(index: LogIndex): string {
   return `walraft-index: ${index}`;
 }
 
-/** Released clients detect an older node by the phrase `"NAME" is not known`, so it must not change. */
+/** Do not change the phrase `"NAME" is not known`. Released clients rely on it to detect an older node. */
 function unknownQuery(name: string): NodeError {
   const { code, message, details } = badQuery(name, "is not known here");
   return new NodeError(code, message, { ...details, unrecognized: "query_parameter" });

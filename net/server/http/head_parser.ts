@@ -18,7 +18,10 @@ export interface RequestHead {
   readonly query: string;
   readonly headers: ReadonlyMap<string, string>;
   readonly framing: BodyFraming;
-  /** Whether to close the connection after this request. HTTP/1.0 closes unless the client asks for keep-alive. */
+  /**
+   * Whether to close the connection after this request. An HTTP/1.0 connection is closed unless the client
+   * requests keep-alive.
+   */
   readonly wantsClose: boolean;
   readonly expectsContinue: boolean;
 }
@@ -64,10 +67,9 @@ const SINGLE_HEADERS = new Set([
 
 /**
  * Finds the empty line that ends a request head.
- *
  * @param from where to start: the beginning of the head, or `resume` from the previous call
- * @returns `end`, the position after the empty line or -1, and `resume`, the start of the first incomplete
- * line
+ * @returns `end` (the position after the empty line, or -1 if there is none yet) and `resume` (the start of
+ * the first incomplete line)
  */
 export function findHeadEnd(
   bytes: Uint8Array,
@@ -148,8 +150,8 @@ function parseVersion(version: string): HttpVersion {
 }
 
 /**
- * HTTP/1.0 has no upgrade or expect, so they are ignored. Transfer-encoding is rejected, because it makes the
- * body length ambiguous.
+ * HTTP/1.0 does not define the upgrade and expect headers, so they are ignored. A transfer-encoding header is
+ * rejected, because it makes the body length ambiguous.
  */
 function dropNewerHeaders(headers: Map<string, string>): void {
   if (headers.has("transfer-encoding")) {
@@ -235,7 +237,8 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
     return "chunked";
   }
   if (length === undefined) return 0;
-  // Up to 15 digits always form a safe integer. Anything else is rejected, even a list of equal lengths.
+  // A number with up to 15 digits is always a safe integer. Any other value is rejected, even a list that
+  // repeats the same length.
   if (!/^[0-9]{1,15}$/.test(length)) throw new HeadRejected(400, "The content-length is not a number");
   return Number(length);
 }

@@ -34,7 +34,10 @@ export interface HttpRequest {
   readonly body: Uint8Array | BodyReader;
   /** When the head was fully received, by the server's clock. */
   readonly arrivedMs?: Milliseconds;
-  /** Aborted if the client disconnects before receiving the whole response. This is what ends an event stream. */
+  /**
+   * Aborted if the client disconnects before receiving the whole response. An event stream runs until this
+   * signal is aborted.
+   */
   readonly signal: CancelSignal;
   /** The application calls this once the client is authenticated, which protects the connection from eviction. */
   admit?(): void;
@@ -57,7 +60,10 @@ export interface UpgradedConnection {
   read(): Promise<Uint8Array | null>;
   /** Rejects if the client disconnects or stops reading for too long. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Closes the connection after the client, which may still be sending, has had time to read the last write. */
+  /**
+   * Closes the connection once the client has had time to read the last response. The client may still be
+   * sending.
+   */
   linger(): Promise<void>;
   close(): void;
 }
@@ -71,8 +77,8 @@ export interface HttpResponse {
   readonly headers: readonly string[];
   readonly body: ResponseBody;
   /**
-   * If set, the connection is handed to this function, which writes its own response. The other fields are
-   * not sent.
+   * If set, this function takes over the connection and writes its own response. The other fields are not
+   * sent.
    */
   readonly upgrade?: (connection: UpgradedConnection) => Promise<void>;
   /**
@@ -83,8 +89,8 @@ export interface HttpResponse {
 }
 
 /**
- * Extra paths that another module serves on the API's port. They require the same token unless they are
- * public.
+ * Extra paths that another module serves on the API's port. Unless they are public, they require the same
+ * token as the API.
  */
 export interface HttpExtension {
   /** The route label used in metrics. */

@@ -33,7 +33,10 @@ export class HttpMetrics {
    * committed as leader.
    */
   writeParseMs = 0;
-  /** The total time between the commit and writing the response to the socket, for the same writes. */
+  /**
+   * The total time between the commit and writing the response to the socket, for the writes counted in
+   * `writeParseMs`.
+   */
   writeResponseMs = 0;
   readonly #timerDelays: TimerDelays;
 

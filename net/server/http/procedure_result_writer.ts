@@ -9,8 +9,8 @@ const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder();
 
 /**
- * Writes the row of a CALL as response fields: `result`, which is already JSON, and `printed` if there was
- * output.
+ * Converts the result row of a CALL into response fields. `result` is already encoded as JSON, and `printed`
+ * is included only if the procedure printed something.
  */
 export class ProcedureResultWriter implements ResultWriter {
   readonly #format: BodyFormat;

@@ -7,8 +7,8 @@ import { type BodyFormat, isMsgpack, mediaType } from "./response_encoding.ts";
 import type { BodyReader, HttpRequest } from "./http_message.ts";
 
 /**
- * Tracks the memory used by request bodies in flight. A body that arrives with its head stays in the
- * connection's buffer and is not counted.
+ * Tracks the memory used by request bodies in flight. A body that arrives together with the request head
+ * stays in the connection's buffer and is not counted.
  */
 export class BodySpace {
   readonly #budget: ByteBudget;
@@ -33,7 +33,7 @@ export class BodySpace {
     this.#held.set(request, (this.#held.get(request) ?? 0) + bytes);
   }
 
-  /** Frees the request's share of the budget once it has been served. */
+  /** Frees the request's share of the budget after the request has been served. */
   release(request: HttpRequest): void {
     if (this.#held.size === 0) return;
     this.#budget.bytes -= this.#held.get(request) ?? 0;
@@ -50,9 +50,9 @@ export const VALUES: BodyDecoders<unknown> = { json: decodeJsonBody, msgpack: de
  * Reads and parses a JSON or msgpack body. Throws NodeError unsupported_media_type, body_too_large (before
  * reading, if the length is declared), bad_request, request_timeout or queue_full.
  *
- * A body without a content type is treated as JSON, unless the request has an origin header and so comes from
- * a browser. Any web page can send such a POST to any address, including loopback, whereas a JSON or msgpack
- * content type requires a CORS preflight.
+ * A body without a content type is treated as JSON, unless an origin header shows that the request came from
+ * a browser. The reason is that any web page can send a POST without a content type to any address, including
+ * loopback, whereas a JSON or msgpack content type requires a CORS preflight.
  */
 export function readValue<T>(
   request: HttpRequest,
@@ -129,7 +129,7 @@ async function unzip(
       yield bytes.slice(at, at + ZIPPED_CHUNK_BYTES);
     }
   };
-  // Errors surface on the readable side.
+  // Errors can be ignored here, because the readable side reports them too.
   ReadableStream.from(chunks()).pipeTo(writable).catch(() => {});
   const unzipped: Uint8Array[] = [];
   let [length, turnBytes] = [0, 0];
@@ -158,7 +158,8 @@ export async function readAll<T>(
   use: (bytes: Uint8Array) => T | Promise<T>,
 ): Promise<T> {
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
-  // Grow the buffer as data arrives, so that a declared length alone cannot consume memory.
+  // Grow the buffer as data arrives, so that a client cannot consume memory merely by declaring a large
+  // length.
   let bytes = new Uint8Array(0);
   let length = 0;
   for (;;) {

@@ -44,8 +44,8 @@ const HEAD_ENCODER = new TextEncoder();
 
 export interface ResponseFacts {
   /**
-   * The request's HTTP version. HTTP/1.0 has no chunked encoding, so a stream of unknown length ends by
-   * closing the connection.
+   * The request's HTTP version. HTTP/1.0 has no chunked encoding, so the server ends a stream of unknown
+   * length by closing the connection.
    */
   readonly version: HttpVersion;
   readonly isHead: boolean;
@@ -120,7 +120,7 @@ async function writeEach(
   for (const part of sent) await io.write(typeof part === "string" ? HEAD_ENCODER.encode(part) : part);
 }
 
-/** Adjacent strings are encoded together, because the per-call overhead of the encoder dominates. */
+/** Adjacent strings are encoded together, because most of the encoder's cost is per-call overhead. */
 function join(head: string, parts: readonly (Uint8Array | string)[], length: number): Uint8Array {
   const bytes = new Uint8Array(head.length + length);
   let text = head;
@@ -182,8 +182,8 @@ async function writeToEnd(io: ConnectionIo, body: StreamBody): Promise<void> {
 }
 
 /**
- * Suspends the connection's deadline while waiting for the source, because that delay is not the client's
- * fault.
+ * Suspends the connection's deadline while waiting for the next chunk of the body, because that delay is not
+ * the client's fault.
  */
 async function nextChunk(io: ConnectionIo, body: StreamBody): Promise<Uint8Array | undefined> {
   io.enter("handling", Infinity);

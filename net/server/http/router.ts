@@ -28,7 +28,7 @@ export function matchRoute(method: string, given: string): RouteMatch {
   const path = withoutLastSlash(given, method);
   const { methods, variable, inner } = lookUp(path);
   if (methods === undefined) {
-    // Released clients detect an older node by the prefix "There is no /v1/", so it must not change.
+    // Do not change the prefix "There is no /v1/". Released clients rely on it to detect an older node.
     const message = `There is no ${clip(path)}; see /v1/openapi.json for the list of routes`;
     throw new NodeError("not_found", message, { unrecognized: "route" });
   }

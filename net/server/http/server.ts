@@ -14,8 +14,8 @@ import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
 /**
- * The maximum number of rejected connections that can be receiving an error response at the same time. Any
- * more are closed without a response.
+ * The maximum number of rejected connections that can be sent an error response concurrently. Further
+ * connections are closed without a response.
  */
 const CONCURRENT_REJECTIONS_MAX = 64;
 
@@ -45,7 +45,7 @@ const DEFAULT_LIMITS: HttpServerLimits = {
   connectionCountMax: LIMITS.connectionCountMax,
 };
 
-/** An HTTP/1.1 server that limits all the time and memory that a client can consume. */
+/** An HTTP/1.1 server that limits how much time and memory each client can consume. */
 export class HttpServer implements HttpConnectionDeps {
   readonly handler: HttpHandler;
   readonly clock: Clock;

@@ -21,7 +21,10 @@ export interface AccessDeps {
 /** The size of the digest cache. Each entry takes about 100 bytes. */
 const DIGESTS_MAX = 10_000;
 
-/** Authenticates clients and restricts the node to their permissions. All protocols use it. */
+/**
+ * Authenticates clients and limits each client to the operations that it is permitted. All protocols use this
+ * class.
+ */
 export class Access {
   readonly tokens: Tokens;
   readonly links: DownloadLinks;
@@ -35,7 +38,10 @@ export class Access {
   /** The digest of the initial admin token. */
   readonly #digest: Uint8Array | undefined;
   readonly #signed: SignedTokens | undefined;
-  /** Cached digests of valid tokens. Hashing on every request would cost a third as much as a short query. */
+  /**
+   * Cached digests of valid tokens. Hashing the token on every request would add a third to the cost of a
+   * short query.
+   */
   readonly #digests = new Map<string, Uint8Array>();
 
   constructor(node: NodeService, { clock, random, token, signed, links }: AccessDeps) {

@@ -204,8 +204,8 @@ Deno.test("signed tokens grant the same access as on a libSQL server", async () 
 });
 
 /**
- * The minimum access for each method. Adding a method to NodeService without listing it here is a compile
- * error.
+ * The minimum access that each method requires. If a NodeService method is missing from this list,
+ * compilation fails.
  */
 type Need = "nothing" | "monitor" | "read" | "write" | "schema" | "admin";
 const bytes = async function* (): AsyncGenerator<Uint8Array> {
@@ -306,7 +306,7 @@ Deno.test("every NodeService method rejects callers without the required access"
       await cluster.finish(
         access.nodeFor({ id: "admin", ...principal }).createDatabase("shop", false, 1_000),
       );
-      // Read permission on a database includes seeing its status.
+      // Read permission on a database also allows the client to see the database's status.
       const isAllowed = may.includes(need) || (STATE_OF_DATABASE.has(name) && may.includes("read"));
       const code = await codeOf(cluster, async () => await call(node));
       equal(code === "forbidden", !isAllowed, `${name} by ${JSON.stringify(principal)}: ${code}`);

@@ -1,4 +1,4 @@
-/** Tests who may call procedures, and that call permission grants nothing else. */
+/** Tests which clients may call procedures, and checks that the `call` permission grants nothing else. */
 import assert from "node:assert/strict";
 import { BUILT_IN_PERMISSIONS, parseCall } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";

@@ -9,8 +9,8 @@ export class ClientMemory {
   /** Unauthenticated clients have a separate budget, so that they cannot starve authenticated ones. */
   readonly unauthenticated: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
   /**
-   * The budget for requests. A request counts against it from its first byte until the response is sent,
-   * because its decoded values stay in memory.
+   * The budget for requests. A request counts against this budget from its first byte until the response is
+   * sent, because the decoded request stays in memory that long.
    */
   readonly requests: ByteBudget = { bytes: 0, bytesMax: LIMITS.requestBodiesBytesMax };
   /** The budget for SQL and values that connections retain between requests. See `Kept`. */

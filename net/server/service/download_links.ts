@@ -6,7 +6,7 @@ import type { Clock, Random } from "../../../core/base/ports.ts";
 import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Principal } from "../../common/principal.ts";
 
-/** A backup that can be downloaded without a token, since browsers do not send one when following a link. */
+/** A backup that can be downloaded without a token, because browsers do not send a token when following a link. */
 export interface Download {
   /** The client that created the link. Its permissions are checked again when the link is used. */
   readonly principal: Principal;
@@ -54,7 +54,7 @@ export class DownloadLinks {
   make(download: Download): string {
     this.#forgetOld();
     const { id, role, grants } = download.principal;
-    // Signed tokens have no ID, so signed tokens with the same grants count as one owner.
+    // Signed tokens have no ID, so all signed tokens with the same grants are treated as one owner.
     const owner = id ?? JSON.stringify(grants);
     const { size } = this.#downloads;
     const own = this.#downloads.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);

@@ -32,14 +32,14 @@ export type CheckToken = () => void | Promise<void>;
 type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
 
 /**
- * A required role, and the action to name in the error. `member` means that only other nodes may make the
- * call.
+ * A required role, and the action that the error message mentions. The role `member` means that only other
+ * nodes may make the call.
  */
 type RoleNeed = readonly [role: "monitor" | "admin" | "member", action: string];
 
 /**
- * The access that each member of NodeService requires. Omitting one is a compile error, and clients cannot
- * reach unlisted members.
+ * The access that each NodeService method or property requires. A missing entry is a compile error, and
+ * clients cannot access anything that is not listed.
  */
 const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   nodeId: "nothing",
@@ -64,14 +64,15 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   diff: "read",
   openPages: "read",
   writeOutcome: "write",
-  // Write permission is enough. Canceling can undo another client's changes, but so can any write.
+  // Write permission is enough. Canceling can discard another client's changes, but an ordinary write can
+  // undo them too.
   cancel: "write",
   createDatabase: "schema",
   dropDatabase: "schema",
   restore: "schema",
   restoreAsOf: "schema",
   rollback: "schema",
-  // Raw pages can change anything, including the schema.
+  // Writing raw pages can change anything, including the schema.
   openPageWriter: "schema",
   metrics: ["monitor", "read the metrics"],
   checkpoint: ["admin", "run a checkpoint"],
@@ -108,7 +109,7 @@ const OVERRIDES: {
   async cluster(client) {
     const { refusedStatements = [], archive, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
-    // Hide the archive status from clients, because its errors can name any database.
+    // Hide the archive status from the `client` role, because archive errors can mention any database.
     return {
       ...status,
       refusedStatements: seen,
@@ -175,7 +176,10 @@ const OVERRIDES: {
     const [fromAsOf, asOf] = [options.fromAsOf, options.asOf].map((each) => each && client.limit(each));
     return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
   },
-  /** A rollback creates the database `keepAs` and may rename a third one, so it needs permission on those too. */
+  /**
+   * A rollback creates the database `keepAs` and may rename a third database, so the client needs permission
+   * on those databases too.
+   */
   rollback(client, name, options) {
     const { node, principal } = client;
     const { keepAs, target } = options;
@@ -206,8 +210,8 @@ export function grantedNode(node: NodeService, principal: Principal, checkToken:
 }
 
 /**
- * A node whose members are generated from `NEEDS`. They are defined once on the prototype, because most
- * instances serve one short query.
+ * A node whose methods and properties are generated from `NEEDS`. They are defined once on the prototype to
+ * keep instances cheap, because most instances serve only one short query.
  */
 class GrantedNode {
   readonly #client: Client;
@@ -264,7 +268,10 @@ class Client {
     return (this.node[name] as (...given: readonly unknown[]) => unknown)(...given);
   }
 
-  /** @param subject the database name or a request that contains it, used only if `need` concerns a database */
+  /**
+   * @param subject the database name, or a request that contains the name. It is used only if `need` applies
+   * to a database.
+   */
   #authorize(need: Exclude<Need, "nothing">, subject: unknown): void {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
@@ -291,7 +298,10 @@ class Client {
     return role === "admin" ? undefined : createdMs;
   }
 
-  /** Restricts a point in time to the databases that the client may read. */
+  /**
+   * Adds `tokenCreatedMs` to a point in time, so that the client cannot read databases that were dropped
+   * before its token was created.
+   */
   limit(asOf: AsOf): AsOf {
     const { tokenCreatedMs } = this;
     return tokenCreatedMs === undefined ? asOf : { ...asOf, tokenCreatedMs };
@@ -317,7 +327,10 @@ class Client {
     await this.node.describeDatabase(database);
   }
 
-  /** Read permission also allows read-only procedures. No other procedure can run as a query. */
+  /**
+   * Read permission also allows calling procedures as queries. This is safe because only read-only procedures
+   * can run as queries.
+   */
   authorizeRead(statement: Pick<Statement, "sql">, database: string): void {
     if (may(this.principal, "read", database)) return;
     if (isCall(statement.sql)) this.#authorizeCall(statement, database);
@@ -343,7 +356,8 @@ class Client {
     if (access === "read") return this.authorizeRead(statement, database);
     const keyword = keywordOf(statement.sql);
     if (CHANGES_NOTHING.test(keyword)) return;
-    // A client with only read or call permission may hold the write lock for its procedure calls.
+    // A client that has only read or call permission may open a write transaction in order to call
+    // procedures, so check each statement.
     if (READS_ONLY.test(keyword)) this.authorizeRead(statement, database);
     else this.authorizeWrite(statement, database);
   }
@@ -355,8 +369,8 @@ class Client {
   #authorizeCall({ sql }: Pick<Statement, "sql">, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
-    // A malformed CALL never runs. Allow it for clients with call permission, so that they receive the syntax
-    // error.
+    // A malformed CALL never runs, so it is safe to authorize. Clients with call permission then receive the
+    // syntax error.
     if (call === undefined) {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }

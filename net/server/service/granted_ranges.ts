@@ -2,9 +2,9 @@ import type { NameRange } from "../../../core/base/name_range.ts";
 import type { Grant } from "../../common/principal.ts";
 
 /**
- * Returns the name ranges to scan for the granted databases within `range`, so that listing one tenant's
- * databases does not slow down as other tenants are added. The ranges may overlap and may include other
- * databases.
+ * Returns the name ranges to scan in order to find the granted databases within `range`. Scanning only these
+ * ranges keeps a tenant's listing fast as other tenants are added. The ranges may overlap and may include
+ * databases that were not granted.
  */
 export function grantedRanges(grants: readonly Grant[], range: NameRange): NameRange[] {
   const { prefix: asked = "", after, limit = Infinity } = range;
@@ -14,7 +14,7 @@ export function grantedRanges(grants: readonly Grant[], range: NameRange): NameR
     const prefix = beginning.length > asked.length ? beginning : asked;
     if (!prefix.startsWith(beginning) || !prefix.startsWith(asked)) continue;
     // An exact name needs only one row, because it sorts before all longer names that start with it. A prefix
-    // scan needs one extra row in case it includes the settings database, which no grant covers.
+    // scan needs one extra row in case the results include the settings database, which no grant covers.
     const needed = pattern === beginning ? 1 : pattern === `${beginning}*` ? limit + 1 : Infinity;
     limits.set(prefix, Math.max(limits.get(prefix) ?? 0, needed));
   }

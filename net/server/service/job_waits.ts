@@ -5,7 +5,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 
-/** The parts of the node that job waits use. */
+/** The NodeService methods that `JobWaits` uses. */
 export type JobNode = Pick<NodeService, "changeIndex" | "query">;
 
 interface Waiter {
@@ -21,18 +21,18 @@ interface WatchedDatabase {
   readonly waiters: Set<Waiter>;
   /** The database's change index at the last poll. */
   index: LogIndex;
-  /** When the next existing job becomes due. */
+  /** The time at which the earliest scheduled job becomes due. */
   dueMs: Milliseconds;
   /** The earliest time of the next poll. */
   pauseUntilMs: Milliseconds;
   isPolling: boolean;
 }
 
-/** The interval for checking timeouts and change indexes, which is cheap. */
+/** The interval between checks of timeouts and change indexes. These checks are cheap. */
 const TICK_MS = 10;
 /**
- * The pause between polls of one database is this multiple of the last poll's duration, clamped to the two
- * bounds below.
+ * The pause between polls of a database is the duration of the last poll multiplied by this factor, and is
+ * clamped to the two bounds below.
  */
 const POLL_PAUSE_FACTOR = 20;
 const POLL_PAUSE_MS = 20;
@@ -45,8 +45,9 @@ const INPUT_LENGTH_MAX = 10_000;
 const UTF8 = new TextDecoder();
 
 /**
- * Long polls for jobs. A node checks its local copy when the database changes or a job becomes due, and wakes
- * one call per available job. The leader therefore receives only calls that are likely to get a job.
+ * Implements long polling for jobs. When the database changes or a job becomes due, the node checks its local
+ * copy and wakes one waiting call per available job. The leader therefore receives only calls that are likely
+ * to get a job.
  */
 export class JobWaits {
   readonly #clock: Clock;
@@ -174,8 +175,8 @@ async function queryNext(
 }
 
 /**
- * Returns the job names as JSON, or undefined if the input is invalid. In that case, the call itself reports
- * the error.
+ * Returns the job names as JSON, or undefined if the input is invalid. Invalid input is reported later, by
+ * the procedure call itself.
  */
 function namesOf(input: string): string | undefined {
   if (input.length > INPUT_LENGTH_MAX) return undefined;

@@ -8,15 +8,15 @@ const SHORT_RESPONSE_BYTES = 64 * 1024;
 export class PendingResponses {
   bytes = 0;
 
-  /** Returns an error if so much response data is buffered that no further request can be served. */
+  /** Returns an error if too much response data is already buffered to serve another request. */
   refusal(): NodeError | undefined {
     return this.#rejectionOf(0, LIMITS.responsesBytesMax);
   }
 
   /**
-   * Returns an error if a query result must be discarded. The check runs after the query, since many queries
-   * can pass `refusal()` at the same time. Large results may use only half of the budget, so that a slow
-   * client cannot block small queries or writes.
+   * Returns an error if a query result must be discarded. This second check runs after the query, because
+   * many concurrent queries can pass `refusal()` before any of their results are buffered. Large results may
+   * use only half of the budget, so that a slow client cannot block small queries or writes.
    */
   queryRejection(bytes: number): NodeError | undefined {
     return bytes <= SHORT_RESPONSE_BYTES ? undefined : this.#rejectionOf(bytes, LIMITS.responsesBytesMax / 2);

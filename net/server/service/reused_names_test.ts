@@ -72,7 +72,7 @@ Deno.test("a token cannot access a database dropped before its creation, but old
   await reuse();
   const newer = [await issue(), await sign(), await sign(false)];
   await bench.settle();
-  // Wait until the nodes forget the drop, so that only the archive records it.
+  // Wait until the nodes no longer retain a record of the drop, so that only the archive has one.
   await bench.until(() => bench.leader.member.group.options.changed!.drops.size === 0);
   for (const node of [...older, await issue("admin")]) deepStrictEqual(await reached(node), ALL);
   for (const node of newer) {
@@ -82,7 +82,8 @@ Deno.test("a token cannot access a database dropped before its creation, but old
       false,
     );
   }
-  // Without the drop marker, the drop is still inferred from the creation of the next database.
+  // Even without the drop marker, the drop is inferred from the creation of a new database with the same
+  // name.
   await bench.store.remove([...bench.store.objects.keys()].filter((name) => name.includes("/dropped/")));
   deepStrictEqual(await reached(newer[0]!), []);
   await bench.cluster.close();

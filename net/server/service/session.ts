@@ -43,7 +43,7 @@ export interface StatementDescription {
   readonly isExplain: boolean;
   /** The parameter names including their prefix, or null for `?`. */
   readonly parameters: readonly (string | null)[];
-  /** The result columns. `declaredType` is null if a column has none. */
+  /** The result columns. `declaredType` is null if the column has no declared type. */
   readonly columns: readonly { readonly name: string; readonly declaredType: string | null }[];
 }
 
@@ -52,8 +52,8 @@ const SET_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*(?:=|\()\s*[
 const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
 /**
- * Queries that call these functions run on the writer, because only its connection can be given the client's
- * state.
+ * Queries that call these functions run on the writer, because the client's state can be restored only on the
+ * writer's connection.
  */
 const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
 const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\b/i;
@@ -76,8 +76,9 @@ export class Session {
   #client = FRESH;
   #isClosed = false;
   /**
-   * The log index at which the last statement read or wrote. It is 0 if no statement has run or the last one
-   * failed. It is undefined if each statement is a separate request.
+   * The log index at which the previous statement in this request read or wrote. It is 0 if no statement has
+   * run yet or the previous statement failed. It stays undefined until `beginRequest` is called, because each
+   * statement is then a separate request.
    */
   #observedIndex: LogIndex | undefined;
   /** The log index of the last transaction committed with COMMIT. */
@@ -106,19 +107,20 @@ export class Session {
   }
 
   /**
-   * Treats all statements until the next `beginRequest` as one request. Only the request's first query needs
-   * a linearizable read, because later queries need not see what other clients committed after the request
-   * arrived.
+   * Treats all statements until the next `beginRequest` as one request. Only the first query in a request
+   * needs a linearizable read, because a request does not have to see changes that other clients commit after
+   * it arrives.
    */
   beginRequest(): void {
     this.#observedIndex = 0;
   }
 
   /**
-   * Runs a statement. Depending on its kind, it runs in the open transaction, as a query, as a write, or on
-   * the session itself. A query returns synchronously when possible.
-   * @param signal cancels a query or a statement in a transaction, even while it waits for the write lock.
-   * Other writes continue, because the client may merely have disconnected; use `cancelWrite` to stop them.
+   * Runs a statement. Depending on its kind, the statement runs in the open transaction, as a query, as a
+   * write, or on the session itself. A query returns synchronously when possible.
+   * @param signal cancels a query, or a statement in a transaction, even one that is waiting for the write
+   * lock. It does not cancel a write outside a transaction, because the client may merely have disconnected;
+   * use `cancelWrite` for that.
    * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
    */
   run(
@@ -175,8 +177,8 @@ export class Session {
    * @throws NodeError if SQLite rejects the statement
    */
   async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
-    // A PRAGMA can take effect when compiled, so never compile one in the transaction, where it could affect
-    // other clients.
+    // A PRAGMA can take effect as soon as it is compiled, so never compile a PRAGMA inside the transaction,
+    // where it could affect other clients.
     const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";
     const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
@@ -187,8 +189,8 @@ export class Session {
   }
 
   /**
-   * Cancels this session's write on any node, using its `activityId`. Other statements are canceled through
-   * their signal.
+   * Cancels this session's write, which is identified by `activityId` and may be running on any node. Other
+   * statements are canceled through their signal.
    */
   async cancelWrite(): Promise<void> {
     const { activityId } = this.#options;
@@ -270,7 +272,7 @@ export class Session {
     const response = this.#ask(this.#queryOf(sql, parameters, signal));
     if (!(response instanceof Promise)) return response;
     return response.catch((error) => {
-      // The statement turned out to write, as some PRAGMAs do.
+      // Some statements, such as certain PRAGMAs, turn out to be writes only when they run.
       if (error instanceof NodeError && error.code === "read_only") return this.#write(sql, parameters);
       throw error;
     });
@@ -378,7 +380,7 @@ const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as c
 const SQLITE_ERROR = 1;
 const SQLITE_ABORT_ROLLBACK = 516;
 
-/** Wraps a message that imitates SQLite, with the matching result code. */
+/** Builds an error that imitates one from SQLite, including the result code. */
 function rejection(message: string): NodeError {
   return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
 }

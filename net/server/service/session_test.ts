@@ -9,7 +9,10 @@ import { ClientMemory } from "./client_memory.ts";
 import { Session } from "./session.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 
-/** A session on one node. `run` executes every statement in a string and returns the rows of the last one. */
+/**
+ * A session on one node. `run` executes every statement in a string and returns the rows of the last
+ * statement.
+ */
 class Client {
   readonly session: Session;
   readonly #cluster: NodeCluster;

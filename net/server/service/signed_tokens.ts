@@ -8,8 +8,8 @@ import type { Grant, Principal, Right } from "../../common/principal.ts";
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 
 /**
- * The claims that libSQL's server reads: `p`, or `id` and `a` in older tokens. A token with none of them can
- * access all databases.
+ * The claims that libSQL's server reads. Current tokens use `p`, and older tokens use `id` and `a`. A token
+ * with none of these claims can access all databases.
  */
 const Claims = z.object({
   aud: z.union([z.string(), z.array(z.string())]).optional(),
@@ -92,7 +92,7 @@ function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Prin
     ? grantsOf(right, { ns: [id] })
     : [{ database: "*", right } as const];
   const expiresMs = exp === undefined ? undefined : (exp + LEEWAY_S) * 1000;
-  // `iat` is usually rounded down to the second.
+  // `iat` is usually rounded down to a whole second, so use the end of that second as the creation time.
   const createdMs = iat === undefined ? undefined : (Math.floor(iat) + 1) * 1000;
   return { id: undefined, role: "client", grants, expiresMs, createdMs };
 }

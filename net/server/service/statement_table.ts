@@ -6,8 +6,8 @@ import type { Kept } from "./client_memory.ts";
 const STATEMENT_BYTES = 200;
 
 /**
- * One connection's prepared statements. Only the SQL is stored here; the node compiles and caches it where it
- * runs.
+ * One connection's prepared statements. Only the SQL is stored here. Each statement is compiled and cached
+ * wherever the node runs it.
  */
 export class StatementTable<T extends { readonly text: string }> {
   readonly #statements: (T | undefined)[] = [];

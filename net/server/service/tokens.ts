@@ -51,8 +51,8 @@ type Row = readonly [string, string, Role, string, string, number, number | null
 
 const ID = /^[0-9a-f]{12}$/;
 /**
- * Matches `NAME@HOST`, a MySQL account with a password chosen by an admin. It is valid only for the MySQL
- * protocol.
+ * Matches `NAME@HOST`, the ID of a MySQL account whose password was chosen by an admin. Such an account is
+ * valid only for the MySQL protocol.
  */
 const ACCOUNT = /^[^]{1,32}@[^@]{1,255}$/;
 /** Matches a token, which has the form `wr_ID_SECRET`. */
@@ -63,16 +63,19 @@ const SECRET_BYTES = 32;
 const KNOWN_MAX = 10_000;
 
 /**
- * The tokens that the cluster issues. A node caches each on first use, and clears the cache when any token
- * changes.
+ * The tokens that the cluster issues. A node caches each token on first use, and clears the cache when any
+ * token changes.
  */
 export class Tokens {
   readonly #node: Sql & Databases;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** The cached tokens by ID. A value of undefined records that the token does not exist. */
+  /** The cached tokens by ID. An ID that maps to undefined is known not to exist. */
   readonly #known = new Map<string, KeptToken | undefined>();
-  /** The change index of the settings database for which `#known` is valid. */
+  /**
+   * The change index that the settings database had when `#known` was filled. The cache is valid only at that
+   * index.
+   */
   #knownIndex: LogIndex = 0;
 
   constructor(node: Sql & Databases, clock: Clock, random: Random) {
@@ -91,8 +94,8 @@ export class Tokens {
   }
 
   /**
-   * As `create`, but a retry returns the same token. The token is derived from a stored salt and from `secret`.
-   *
+   * Like `create`, but a retry returns the same token. The token is derived from a stored salt and from
+   * `secret`.
    * @param secret parts of the request that the cluster does not store
    */
   async createOnce(
@@ -195,8 +198,8 @@ export class Tokens {
   }
 
   /**
-   * Reads a token locally and falls back to a linearizable read, so that a new token works on every node
-   * immediately.
+   * Reads a token from the local copy. If the token is not found, falls back to a linearizable read, so that
+   * a new token works on every node immediately.
    */
   async #load(id: string, index: LogIndex): Promise<KeptToken | undefined> {
     // Unauthenticated clients can send any string as a user name, so malformed IDs are neither queried nor

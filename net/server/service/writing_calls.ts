@@ -10,9 +10,9 @@ const KNOWN_MAX = 10_000;
 const CALLS_MAX = 1_000;
 
 /**
- * A cache of the procedures that may write. Only the module knows which ones do, so a call is first tried as
- * a query, which any node can serve, and goes to the writer if that fails with `read_only`. The cache lets
- * most calls skip the first attempt.
+ * A cache of the procedures that may write. Only the module knows whether a procedure writes, so each call is
+ * first tried as a query, which any node can serve. If the query fails with `read_only`, the call goes to the
+ * writer. The cache lets most writing calls skip the query.
  */
 export class WritingCalls {
   /** For each procedure, the number of remaining calls that go directly to the writer. */
@@ -33,8 +33,8 @@ export class WritingCalls {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
     const left = this.#known.get(name);
-    // Reset the count before trying the call as a query, so that only one call tries and concurrent calls do
-    // not wait for it.
+    // Reset the count before trying the call as a query, so that concurrent calls keep going directly to the
+    // writer instead of waiting for this attempt.
     if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
     if (left !== undefined && left > 0) return write();
     return this.#try(name, query, write);

@@ -43,7 +43,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
   );
 }
 
-/** MessagePack has its own types for bytes and integers, so it needs no mode. */
+/** `json=plain` applies only to JSON, because MessagePack has native types for bytes and integers. */
 function requireJson({ format, request }: Exchange): void {
   if (format === "json" && !/msgpack/i.test(request.headers.get("content-type") ?? "")) return;
   const message =

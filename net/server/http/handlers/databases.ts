@@ -74,8 +74,8 @@ async function sendBackup(
 }
 
 /**
- * `POST /v1/databases/{database}/backup`. Starts a trial backup first, so that the link does not lead the
- * browser to an error.
+ * `POST /v1/databases/{database}/backup`. Starts a trial backup before creating the link, so that any error
+ * is reported now rather than when the browser follows the link.
  */
 export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
   const { principal, database, request: { query }, deps: { access: { links }, clock } } = exchange;
@@ -102,7 +102,10 @@ export async function openLink(exchange: Exchange): Promise<HttpResponse> {
   return { ...response, headers: [...response.headers, ...own] };
 }
 
-/** `POST /v1/databases/{database}/checkpoint`. It applies to this node's file and is never forwarded. */
+/**
+ * `POST /v1/databases/{database}/checkpoint`. The request applies to this node's database file and is never
+ * forwarded.
+ */
 export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
   const name = exchange.database;
   const { mode, timeout_ms: timeoutMs } = exchange.query(CheckpointQuery);

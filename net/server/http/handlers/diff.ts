@@ -26,7 +26,8 @@ export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
   });
   const { fields, rest } = response;
   const first = [toLine(spliceFields(fields, sidesOf(response)))];
-  // A generator would not work here: if it were closed before its first step, it would not close `rest`.
+  // A generator would not work here. If the consumer closed it before the first `next()`, the generator would
+  // never close `rest`.
   const chunks: AsyncIterator<Uint8Array> = {
     async next() {
       if (first.length > 0) return { value: first.pop()! };

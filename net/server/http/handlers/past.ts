@@ -54,7 +54,10 @@ export function describePointInTime(
   return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
 }
 
-/** The maximum number of names generated for rollbacks of one database within the same second. */
+/**
+ * The maximum number of generated names to try for the kept copy. Names collide when a database is rolled
+ * back more than once in the same second.
+ */
 const SAME_SECOND_MAX = 20;
 
 /** `POST /v1/databases/{database}/rollback` */

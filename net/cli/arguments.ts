@@ -20,7 +20,7 @@ import { messageOf } from "./terminal/describe_error.ts";
 
 export interface ParsedCommand {
   readonly command: Command;
-  /** The result of the command's `read`, to be passed to its `run`. */
+  /** The options that the command's `read` method returned, which are passed to its `run` method. */
   readonly options: unknown;
 }
 
@@ -30,7 +30,10 @@ const BOOLEAN_FLAGS: ReadonlySet<string> = new Set(
     .filter(({ kind }) => kind === "boolean").map(({ name }) => `--${name}`),
 );
 
-/** The optional value of a boolean flag. Command help pages omit it, because the overview explains it. */
+/**
+ * The placeholder for a boolean flag's optional value. It is hidden on each command's help page, because the
+ * top-level help explains it.
+ */
 const SWITCH_VALUE = "[true|false]";
 
 /**
@@ -48,7 +51,8 @@ export function parseCommandLine(
   const printed: string[] = [];
   let found: { command: Command; words: readonly string[]; flags: Record<string, unknown> } | undefined;
   const program = newProgram(version, printed);
-  // Registering every command would dominate the parsing time, so only the named one is registered.
+  // Register only the command that was named, because registering all of them would take most of the parsing
+  // time.
   const isNamed = COMMANDS.some(({ name }) => name === argv[0]);
   for (const [heading, commands] of COMMAND_GROUPS) {
     program.commandsGroup(heading);
@@ -143,14 +147,17 @@ function toCommanderOption(spec: OptionSpec, help: string): Option {
 }
 
 /**
- * Rewrites `--remove` to `--remove=true` unless a boolean follows. Otherwise Commander would consume the next
- * argument as its value.
+ * Rewrites a boolean flag such as `--remove` to `--remove=true`, unless the next argument is a boolean value.
+ * Otherwise Commander would consume the next argument as the flag's value.
  */
 function withValue(word: string, at: number, argv: readonly string[]): string {
   return BOOLEAN_FLAGS.has(word) && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;
 }
 
-/** Reads the config file. Several commands may share one file, so it accepts the keys of every command. */
+/**
+ * Reads the config file. Keys that belong to other commands are accepted, because several commands may share
+ * one file.
+ */
 function readConfigFile(path: string, readFile: (path: string) => string): Record<string, unknown> {
   let config: unknown;
   try {

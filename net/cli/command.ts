@@ -21,7 +21,7 @@ export interface Command<Options = unknown> {
   readonly options: readonly OptionSpec[];
   /** The description that `--help` prints below the options. */
   readonly notes?: string;
-  /** The command lines that `--help` prints last. A test parses each one. */
+  /** The usage examples at the end of the help page. A test checks that each example parses. */
   readonly examples: readonly [string, ...string[]];
   /** Set if the database must be named on the command line, rather than in a variable or the config file. */
   readonly needsNamedDatabase?: true;
@@ -33,15 +33,15 @@ export interface Command<Options = unknown> {
    */
   readonly endsWithReader?: true;
   /**
-   * Set if the command treats a single bare argument as a host rather than a database, as version 0.1 did.
-   * This applies only if no URL is configured.
+   * Set if a single argument without a scheme or port is treated as a host rather than a database name, as in
+   * version 0.1. This applies only if no URL is configured.
    */
   readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;
   /**
-   * Returns the exit code. Import slow modules dynamically in here, because every node loads all command
-   * files at startup.
+   * Runs the command and returns the exit code. Use dynamic imports for modules that are slow to load,
+   * because every node loads all command files at startup.
    */
   run(options: Options, context: CommandContext): Promise<number>;
 }
@@ -55,14 +55,14 @@ export type Given<Args extends Arguments, Specs extends readonly OptionSpec[]> =
   }
   & OptionValues<Specs>;
 
-/** A command whose `read` and `run` are typed from its arguments and options. */
+/** A command definition. The types of `read` and `run` are inferred from its arguments and options. */
 export interface Definition<Args extends Arguments, Specs extends readonly OptionSpec[], Options>
   extends Omit<Command<Options>, "read"> {
   readonly args: Args;
   readonly options: Specs;
   /**
-   * Validates the parsed values and converts them to options. By default they are used unchanged. Throws
-   * UsageError.
+   * Validates the parsed values and converts them to options. Throws UsageError. If this method is omitted,
+   * the values are used unchanged.
    */
   read?(given: Given<Args, Specs>, reader: OptionReader): Options;
 }
@@ -89,7 +89,7 @@ export interface CommandContext {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Reads a small text file. */
   readonly readFile: (path: string) => string;
-  /** Aborted by Ctrl-C, SIGTERM or the launcher's exit. The reason says which. */
+  /** Aborted on Ctrl-C, on SIGTERM, or when the launcher exits. The abort reason identifies the cause. */
   readonly signal: AbortSignal;
   readonly version: string;
   /** The URL of main.ts or of the bundle, from which a node starts its executors. */

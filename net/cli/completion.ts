@@ -48,8 +48,9 @@ function flagsOf({ options }: Command): Flag[] {
 }
 
 /**
- * Returns the code that bash and zsh share. It reads the command (empty while the command itself is being typed), the
- * previous word and the current word, and sets `found` to the candidates. If there are none, the shell completes files.
+ * Returns the shell code that the bash and zsh scripts share. Its inputs are the command name (empty while
+ * the name is still being typed), the previous word and the current word. It stores the candidates in
+ * `found`. If there are none, the shell completes file names.
  */
 function candidates(commands: readonly Command[]): string {
   const names = commands.map(({ name }) => name).join(" ");

@@ -50,7 +50,7 @@ export function usageOf(command: Command): string {
   return ["[options]", ...visibleArguments(command).map(({ name }) => name)].join(" ");
 }
 
-/** Returns an option's help text, followed by its choices, its default and any other name. */
+/** Returns an option's help text, followed by its choices, its default and its alias, if any. */
 export function describeOption(spec: OptionSpec): string {
   const alias = durationAlias(spec);
   const shown = alias ?? spec;

@@ -13,7 +13,7 @@ import { runProgram } from ${JSON.stringify(url("./program.ts"))};
 Deno.exit(await runProgram(import.meta.url));
 `;
 
-/** A process is killed after this long so that it cannot hang a test. */
+/** A child process is killed after this long so that it cannot hang a test. */
 const PROCESS_MS_MAX = 20_000;
 
 async function withProgram(

@@ -1,22 +1,22 @@
 import { fileURLToPath } from "node:url";
 
 /**
- * The program needs to use any file and address that its options name, start copies of itself, and lower the
- * priority of long statements. `--allow-run=deno` is not enough, because under npx `deno` is a link to the
- * real binary. The tasks in `deno.json` use the same permissions.
+ * The program needs permission to access any file or address given in its options, to start copies of itself,
+ * and to lower the priority of long-running statements. `--allow-run=deno` is not enough, because under npx
+ * `deno` is a link to the real binary. The tasks in `deno.json` use the same permissions.
  */
 export const PERMISSIONS = ["-RWNE", "--allow-run", "--allow-sys=setPriority,statfs,networkInterfaces"];
 
 /**
- * Without this flag, each of a node's processes grows its young generation to 32 MiB under load. The tasks in
- * `deno.json` and the executable use the same flag.
+ * Without this flag, V8's young generation grows to 32 MiB in each of a node's processes under load. The
+ * tasks in `deno.json` and the executable use the same flag.
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";
 
 /**
  * Returns the executable and leading arguments that start another copy of this program. The self-extracting
- * executable sets them as a JSON array in `WALRAFT_SELF_COMMAND`. Otherwise they are Deno and the entry
- * module.
+ * executable passes this command as a JSON array in `WALRAFT_SELF_COMMAND`. If that variable is not set, the
+ * command runs the entry module with Deno.
  */
 export function selfCommand(
   environment: Readonly<Record<string, string | undefined>>,

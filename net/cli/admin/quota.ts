@@ -8,7 +8,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { alignTable } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
-/** Means "unlimited", both on the command line and in the listing. */
+/** The word for "unlimited", both on the command line and in the quota listing. */
 const NONE = "none";
 
 export const QUOTA = clientCommand({
@@ -69,7 +69,10 @@ each count as one write.`,
   },
 });
 
-/** The size of the smallest database. A lower limit, such as 5, probably means that the user forgot the unit. */
+/**
+ * The size of the smallest possible database. If a size limit is lower than this, such as 5, the user
+ * probably forgot the unit.
+ */
 const PAGE_BYTES = 4096;
 
 /** The syntax of each limit. `parse` returns undefined or NaN for invalid input. */

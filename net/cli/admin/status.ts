@@ -8,7 +8,7 @@ import { messageOf } from "../terminal/describe_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
-/** Listing more databases would push the member table out of the terminal's scrollback. */
+/** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
 
 export const STATUS = clientCommand({
@@ -128,7 +128,10 @@ export function formatDatabases(
   );
 }
 
-/** Fetches the leader's view if there is a leader, because only the leader knows each member's lag. */
+/**
+ * Fetches the cluster status, from the leader if there is one, because only the leader knows each member's
+ * lag.
+ */
 export async function fetchStatus(
   client: Client,
   signal: AbortSignal,
@@ -176,7 +179,7 @@ export async function runStatus(
   const databases = await listDatabases(client, signal, options.prefix);
   const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
   const hasLeader = cluster.leaderId !== undefined;
-  // Without a leader, the error from listing the databases explains why there is none.
+  // If there is no leader, report the error from listing the databases, because it explains why.
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
   output.stdout(

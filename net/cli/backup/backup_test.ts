@@ -113,7 +113,7 @@ Deno.test("backup follows symlinks, and rejects non-files and paths with a lefto
     assert.equal(valueIn(`${folder}/a.db`), "main");
     assert.ok(Deno.lstatSync(`${folder}/link.db`).isSymlink);
 
-    // SQLite would apply another program's leftover WAL to the new file.
+    // If another program left a WAL at this path, SQLite would apply it to the new backup file.
     const program = new DatabaseSync(`${folder}/b.db`);
     program.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (a); INSERT INTO t VALUES ('old')");
     const rejection = /changes are still in DIR\/b\.db-wal/;
@@ -160,7 +160,7 @@ Deno.test("backup continues after a failure, reports it, and leaves no partial f
     await run("backup URL --all DIR");
     const before = await Deno.readFile(`${folder}/main.db`);
     const whole = node.script;
-    // One response is a page short, as if a proxy had cut it off. The other is not a database.
+    // The first response lacks a page, as if a proxy had truncated it. The second is not a database at all.
     for (const wrong of [before.subarray(0, 4_096), new TextEncoder().encode("<html>".repeat(99))]) {
       node.script = (request, self) =>
         request.path.includes("/main/backup") ? new Response(wrong) : whole(request, self);

@@ -12,7 +12,7 @@ export const replaceOption = (help: string) =>
 /** Selects which state of a database is read. */
 export interface StateOptions {
   readonly level: "linearizable" | "stale";
-  /** Undefined selects the current state. */
+  /** The point in time to read. If undefined, the current state is read. */
   readonly asOf: AsOf | undefined;
 }
 
@@ -50,9 +50,9 @@ export function readState(
 
 /** Selects one database and its file, or all databases and a directory. */
 export interface CopyOptions {
-  /** Undefined selects all databases. */
+  /** If undefined, all databases are copied. */
   readonly database: string | undefined;
-  /** The database's file or, for all databases, the directory of NAME.db files. */
+  /** The database's file. When all databases are copied, this is the directory that holds the NAME.db files. */
   readonly path: string;
   readonly replace: boolean;
 }
@@ -72,7 +72,7 @@ interface GivenCopy {
   readonly replace: boolean;
 }
 
-/** Checks that the arguments name one database and a file, or `--all`. Throws UsageError. */
+/** Checks that the arguments specify either one database and its file, or `--all`. Throws UsageError. */
 export function readCopy({ database, file, all, replace }: GivenCopy): CopyOptions {
   const path = all ?? file;
   if (path === undefined || path === "" || (all !== undefined && database !== undefined)) {

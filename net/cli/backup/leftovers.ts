@@ -7,10 +7,11 @@ import { shellQuote } from "./shell_word.ts";
 const JOURNAL_MAGIC = "d9d505f920a163d7";
 
 /**
- * Throws if the database has changes in a WAL or journal. SQLite puts those files next to a symlink's target;
- * versions before 3.10 put them next to the link.
- *
- * @returns false if the file has hard links, since a WAL or journal could then be in another directory
+ * Throws if the database has changes in a WAL or journal. If the path is a symlink, both locations are
+ * checked: SQLite puts these files next to the link's target, but versions before 3.10 put them next to the
+ * link.
+ * @returns false if the check was inconclusive: the file has hard links, so a WAL or journal could be in
+ * another directory
  */
 export async function checkNoLeftovers(path: string): Promise<boolean> {
   const real = await Deno.realPath(path);
@@ -30,12 +31,15 @@ export async function findLeftover(name: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** Returns advice for a file that is in use. */
+/** Returns advice on how to copy a database file that is in use. */
 function howToCopy(path: string): string {
   return `close the programs that use it, or take a copy: sqlite3 ${shellQuote(path)} ".backup 'copy.db'"`;
 }
 
-/** Returns those hard links to a file that have a journal or a WAL. Only the file's own directory is searched. */
+/**
+ * Finds the hard links to a file and returns the ones that have a journal or WAL next to them. Only the
+ * file's own directory is searched.
+ */
 async function namesWithLeftovers(path: string): Promise<string[]> {
   const { ino, dev } = await Deno.stat(path);
   const directory = path.slice(0, path.lastIndexOf("/") + 1);

@@ -86,7 +86,10 @@ async function loadRows(
   return EXIT.ok;
 }
 
-/** Loads rows into an empty database by way of a local file, like `loadThroughFile`. */
+/**
+ * Loads rows into an empty database by writing them to a local SQLite file and uploading it, as
+ * `loadThroughFile` does for scripts.
+ */
 async function writeRowsThroughFile(
   client: Client,
   options: LoadOptions,

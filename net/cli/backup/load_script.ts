@@ -62,7 +62,7 @@ interface Progress {
   batches: number;
   changes: number;
   index: number;
-  /** The line of the last complete statement. */
+  /** The line number of the last statement that was fully committed. */
   lastLine: number;
   /** Whether part of the next statement has been committed too. */
   hasPart: boolean;

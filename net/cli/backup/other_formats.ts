@@ -14,7 +14,7 @@ const FORMATS: readonly (readonly [start: string, name: string, unpack: string])
   ["5047444d50", "a PostgreSQL archive", "pg_restore -f -"],
 ];
 
-/** Returns advice for a file that starts with these bytes, or undefined if it could be a script. */
+/** Returns advice if the header matches one of these formats. Returns undefined if the file could be a script. */
 export function otherFormat(header: Uint8Array): string | undefined {
   const start = header.toHex();
   const [, name, unpack] = FORMATS.find(([bytes]) => start.startsWith(bytes)) ?? [];

@@ -6,7 +6,7 @@ import { PAST, readPast, restorePast } from "./restore_past.ts";
 
 /** Options for restoring from files or an archive. The fields below apply only to an archive. */
 export interface RestoreCopyOptions extends CopyOptions {
-  /** Undefined selects the latest state. */
+  /** The point in time to restore. If undefined, the latest state is restored. */
   readonly timeMs: number | undefined;
   readonly skip: readonly string[];
   readonly concurrency: number;
@@ -85,9 +85,9 @@ function readTime(text: string | undefined, reader: OptionReader): number | unde
 }
 
 /**
- * Whether the path refers to an archive: either a URL, or a directory with subdirectories and no backup
- * files. Litestream may give a subdirectory a name such as `NAME.db`, so the name alone does not identify a
- * backup.
+ * Whether the path refers to an archive: either a URL, or a directory that has subdirectories but no backup
+ * files. An entry named `NAME.db` is not necessarily a backup file, because Litestream may give a
+ * subdirectory such a name.
  */
 async function isArchive({ database, path }: CopyOptions): Promise<boolean> {
   if (/^[a-z][a-z0-9+.-]+:\/\//i.test(path)) return true;

@@ -6,7 +6,10 @@ import { writeChunks } from "./file_stream.ts";
 import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
-/** The device paths are handled here because Deno needs all permissions to open them. */
+/**
+ * The paths that mean standard output. Device paths are recognized instead of opened, because Deno can open
+ * them only if it has all permissions.
+ */
 const STANDARD_OUTPUT: ReadonlySet<string> = new Set(["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]);
 
 export function isStandardOutput(path: string): boolean {
@@ -23,7 +26,10 @@ export interface SaveOptions extends BackupOptions {
   readonly replace: boolean;
 }
 
-/** Saves a database and returns its size. Throws the cluster's error, or an error that names the destination. */
+/**
+ * Saves a database and returns its size. Errors from the cluster are rethrown unchanged; other errors name
+ * the destination.
+ */
 export async function saveDatabase(
   database: Database,
   path: string,
@@ -78,8 +84,8 @@ async function withTarget(path: string, write: () => Promise<number>): Promise<n
 }
 
 /**
- * Passes the chunks through, then throws unless they form a complete database. The server at the URL may not
- * be a walraft node.
+ * Passes the chunks through, and throws at the end if they did not form a complete database. This can happen
+ * if the server at the URL is not a walraft node.
  */
 async function* checked(
   chunks: AsyncIterable<Uint8Array>,

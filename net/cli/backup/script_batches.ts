@@ -55,8 +55,9 @@ export class ScriptBatches {
   /** Whether the most recently added part is followed by more parts of the same statement. */
   #isDivided = false;
   /**
-   * Whether the most recently added part completes a split statement. If so, the batch ends there, so that a
-   * failure in the next statement cannot roll that part back.
+   * Whether the most recently added part is the last part of a split statement. If so, the batch ends after
+   * that part. Otherwise a failure in the next statement would roll it back and leave the split statement
+   * incomplete.
    */
   #endsDivided = false;
 
@@ -64,7 +65,10 @@ export class ScriptBatches {
     this.#statementsMax = statementsMax;
   }
 
-  /** Adds a part. Returns the previous batch if it is full or has a different foreign key setting. */
+  /**
+   * Adds a part. If the current batch is full or has a different foreign key setting, returns that batch and
+   * starts a new one.
+   */
   add(part: ScriptPart): ScriptBatch | undefined {
     const bytes = requestBytesOf(part.statement);
     const [first] = this.#parts;

@@ -19,10 +19,13 @@ export interface Source {
   checkUnchanged(): Promise<void>;
 }
 
-/** The device paths are handled here because Deno needs all permissions to open them. */
+/**
+ * The paths that mean standard input. Device paths are recognized instead of opened, because Deno can open
+ * them only if it has all permissions.
+ */
 const STANDARD_INPUT: ReadonlySet<string> = new Set(["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"]);
 
-/** Opens a source. Errors include its name. */
+/** Opens a source. Error messages include the source's name. */
 export async function openSource(
   path: string,
   { input, signal }: Pick<CommandContext, "input" | "signal">,

@@ -21,9 +21,9 @@ export async function setUndoneMarker(file: string, isUndone: boolean): Promise<
 }
 
 /**
- * Uploads a database and, if a rollback kept it, marks it as such. Older nodes cannot set the mark, so the
- * database is uploaded to them unmarked and a warning is printed.
- * @param send uploads the database with these additional options; it may be called twice
+ * Uploads a database, preserving its "kept by a rollback" mark if it has one. Older nodes cannot set the
+ * mark, so for those nodes this function uploads the database without it and prints a warning.
+ * @param send uploads the database with the given additional options; it may be called twice
  */
 export async function uploadWithMark<Result>(
   name: string,

@@ -1,4 +1,7 @@
-/** Uploads a SQLite file, after checking that it is complete and what it would replace. */
+/**
+ * Uploads a SQLite file. It first checks that the file is complete and whether the upload would overwrite
+ * existing data.
+ */
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
@@ -93,9 +96,12 @@ function checkHeader({ name, header }: Source, bytes: number): void {
 
 export interface UploadOptions {
   readonly timeoutMs: number;
-  /** The upload fails if the database changed after this index. Undefined replaces it unconditionally. */
+  /**
+   * The upload fails if the database changed after this log index. If undefined, the database is replaced
+   * unconditionally.
+   */
   readonly ifUnchangedSince: number | undefined;
-  /** Marks the database as one that a rollback kept. */
+  /** Sets the database's "kept by a rollback" mark. */
   readonly undone?: true;
 }
 
@@ -117,8 +123,8 @@ export async function upload(
   let sent = 0;
   let problem: unknown;
   /**
-   * Yields the file's chunks. If the database is incomplete, it throws before the stream ends, which aborts
-   * the upload.
+   * Yields the file's chunks. If the file is incomplete, this generator throws before the stream ends, which
+   * aborts the upload.
    */
   async function* chunks() {
     try {
@@ -143,7 +149,7 @@ export async function upload(
   }
 }
 
-/** Nodes older than version 0.2 reject `if_unchanged_since`. */
+/** Explains the error from a node older than version 0.2, which does not support `if_unchanged_since`. */
 function explainOlderNode(error: unknown): unknown {
   const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.if_unchanged_since";
   if (!isOlder) return error;

@@ -1,4 +1,4 @@
-/** Creates X.509 certificates. Only `walraft certs` loads this module and its library. */
+/** Creates X.509 certificates. This module and the X.509 library are loaded only by `walraft certs`. */
 import "reflect-metadata";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
@@ -9,8 +9,8 @@ const CA_VALIDITY_DAYS = 3_650;
 /** Certificates are backdated by this much to allow for clock skew. */
 const CLOCK_SKEW_MS = DAY_MS;
 /**
- * These names come first, even in client certificates, because a go-dqlite client verifies the node's
- * certificate against the first name in its own certificate.
+ * These host names are listed first in every certificate, including client certificates. A go-dqlite client
+ * takes the first name in its own certificate and requires the node's certificate to match that name.
  */
 const OWN_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
@@ -59,8 +59,8 @@ export class CertificateAuthority implements SignedCertificate {
   }
 
   /**
-   * Issues a certificate. With hosts, it is a node certificate, valid for both serving and connecting.
-   * Without hosts, it is a client certificate and cannot be used as a node's.
+   * Issues a certificate. If `hosts` is not empty, the result is a node certificate, valid for both incoming
+   * and outgoing connections. Otherwise it is a client certificate, which a node cannot use.
    */
   async sign(name: string, hosts: readonly string[], days: number): Promise<SignedCertificate> {
     const keys = await newKeys();

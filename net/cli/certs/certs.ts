@@ -33,7 +33,7 @@ export const CERTS = command({
       kind: "integer",
       name: "days",
       value: "COUNT",
-      // Apple platforms reject server certificates that are valid for longer.
+      // Apple platforms reject server certificates that are valid for more than 825 days.
       default: 825,
       min: 1,
       max: 3_650,

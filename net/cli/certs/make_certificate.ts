@@ -15,8 +15,8 @@ export async function runCerts(
   const authority = await openCertificateAuthority(folder, readFile);
   const own = await pathForName(folder, await entriesOf(folder), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
-  // A renewal keeps the earlier hosts. Without them the node would get a client certificate, which other
-  // nodes reject.
+  // If no hosts are given, reuse the previous certificate's hosts. Otherwise renewing a node certificate
+  // would produce a client certificate, which other nodes reject.
   const hosts = named.length > 0 || earlier === undefined ? named : hostsOf(earlier);
   const { certificate, key } = await authority.sign(name, hosts, days);
   await mkdir(own, { recursive: true });

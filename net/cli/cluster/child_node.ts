@@ -5,8 +5,8 @@ import type { PlannedNode } from "./cluster_plan.ts";
 /** Longer lines of a node's output are split at this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
 /**
- * A node logs a renamed event a second time under its former name. This matches that duplicate line, which is
- * hidden on a terminal.
+ * If an event was renamed, a node logs it under both its new and its former name. This pattern matches the
+ * line with the former name, which is hidden on a terminal.
  */
 const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 
@@ -14,8 +14,8 @@ export class ChildNode {
   readonly node: PlannedNode;
   readonly #process: Deno.ChildProcess;
   /**
-   * The node's standard input, which stays open while the node runs. The node detects that this process has
-   * exited when the pipe closes.
+   * The node's standard input, which is kept open while the node runs. If this process exits, the pipe
+   * closes, which is how the node detects the exit.
    */
   readonly #stdin: WritableStream<Uint8Array>;
   readonly #printed: Promise<unknown>;

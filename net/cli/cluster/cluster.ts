@@ -93,7 +93,8 @@ code 0). The nodes also stop if this process dies.`,
       token,
       clusterSecrets,
       flags: tuningFlags(reader),
-      // Warnings about accepted legacy options are left out, because each node logs its own.
+      // Omit the warnings about legacy options that are still accepted, because each node logs these warnings
+      // itself.
       warnings: reader.warnings,
     };
   },

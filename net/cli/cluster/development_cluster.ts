@@ -9,7 +9,7 @@ import { parseHostPort } from "../../common/host_port.ts";
 /** A cluster that takes longer than this to become ready is unlikely to recover. */
 const READY_MS_MAX = 60_000;
 const POLL_MS = 50;
-/** Nodes normally stop within a second. They are killed after this long. */
+/** A node that has not stopped after this long is killed. Nodes normally stop within a second. */
 const STOP_MS_MAX = 10_000;
 /** The delay before `--restart` restarts a node, which prevents a tight crash loop. */
 const RESTART_PAUSE_MS = 1_000;
@@ -201,8 +201,8 @@ export class DevelopmentCluster {
 }
 
 /**
- * Throws if a node's ports are in use. Another cluster on those ports would be mistaken for this one, and the
- * remaining nodes would join it.
+ * Throws if a node's ports are in use. If another cluster were listening on those ports, the remaining nodes
+ * would mistake it for this cluster and join it.
  */
 function checkPortsFree({ httpAddress, raftAddress }: PlannedNode): void {
   for (const [address, flag] of [[httpAddress, "--http-port"], [raftAddress, "--raft-port"]] as const) {

@@ -1,4 +1,7 @@
-/** Support for commands that connect to a cluster. Each takes node URLs and receives a client. */
+/**
+ * Support for commands that connect to a cluster. Each such command accepts node URLs and is given a client
+ * for those nodes.
+ */
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
 import {
   type Arguments,
@@ -91,8 +94,8 @@ export function clientCommand<
 }
 
 /**
- * Returns the `--database` option to add to a command that takes the database as an argument and does not
- * define that option itself.
+ * Returns a `--database` option that is equivalent to the command's database argument. Returns an empty list
+ * if the command has no such argument or already defines the option.
  */
 function databaseOption({ args, options }: Pick<Command, "args" | "options">): OptionSpec[] {
   const argument = databaseArgument(args)?.slice(1, -1);

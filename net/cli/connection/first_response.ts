@@ -1,10 +1,13 @@
-/** Adds CLI-specific behavior to the client until the first node responds. */
+/** Changes the client's behavior while the CLI is still waiting for its first response from any node. */
 import { type ClientOptions, WalraftError } from "../../client/mod.ts";
 import type { Output } from "../terminal/output.ts";
 
 type Fetch = NonNullable<ClientOptions["fetch"]>;
 
-/** Healthy nodes respond in milliseconds. After this long, the user is told what the command is waiting for. */
+/**
+ * If no node has responded after this long, the command prints what it is waiting for. Healthy nodes respond
+ * in milliseconds.
+ */
 const UNRESPONSIVE_MS_MAX = 1_000;
 
 /**

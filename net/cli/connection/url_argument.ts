@@ -1,7 +1,7 @@
 import type { Arguments, Command } from "../command.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
-/** The optional leading argument of every client command. Help omits it in favor of `--url`. */
+/** The optional first argument of every client command. Help pages omit it and show `--url` instead. */
 export const URL_ARGUMENT = { name: "[url]", help: "same as --url" } as const;
 
 export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } as const;
@@ -12,7 +12,7 @@ export const DATABASE_ARGUMENT = { name: "<database>", help: "database name" } a
  */
 const URLS = /^(https?:\/\/[^\s,]+|[^\s,/@]+:\d+\/?)(,|$)/i;
 
-/** Returns the arguments that help and usage errors show. */
+/** Returns the arguments that are shown in help pages and usage errors. */
 export function visibleArguments({ args }: Pick<Command, "args">): Arguments {
   return args.filter(({ name }) => name !== URL_ARGUMENT.name);
 }
@@ -62,9 +62,9 @@ export function nameArguments(
 }
 
 /**
- * Returns the database to use in place of the positional argument. The default database is used only if the
- * argument is required and missing. Omitting an optional argument has its own meaning, such as "all
- * databases".
+ * Returns the database name from the options, to be used in place of the positional argument. The default
+ * database applies only if the argument is required and missing, because omitting an optional argument has
+ * its own meaning, such as "all databases".
  */
 function databaseFromOptions(
   { args, prefersHost, needsNamedDatabase }: Command,
@@ -81,8 +81,9 @@ function databaseFromOptions(
 }
 
 /**
- * @param mayBeHost whether a name without a scheme or port counts as a host; a numeric member ID may precede
- * or follow it
+ * Returns the index of the URL argument, or -1 if there is none.
+ * @param mayBeHost whether a word without a scheme or port can be a host; numeric words are skipped because
+ * they are member IDs
  */
 function findUrl(words: readonly string[], place: number, mayBeHost: boolean): number {
   const at = words.findIndex((word) => URLS.test(word));

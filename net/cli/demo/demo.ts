@@ -4,7 +4,7 @@ import { STORAGE, tuningFlags } from "../node/node_options.ts";
 import { CONFIG } from "../options/shared_options.ts";
 
 export interface DemoOptions {
-  /** Undefined selects a new temporary directory. */
+  /** If undefined, a new temporary directory is used. */
   readonly dataDirectory: string | undefined;
   readonly httpPort: number;
   readonly raftPort: number;

@@ -4,7 +4,7 @@ import { type DevelopmentCluster, sleep } from "../cluster/development_cluster.t
 export interface LeaderLoss {
   readonly name: string;
   readonly nextLeader: string;
-  /** The time from the kill until the next write committed. */
+  /** The time between killing the leader and the commit of the next write. */
   readonly nextWriteMs: number;
 }
 
@@ -20,7 +20,8 @@ export async function killLeader(cluster: DevelopmentCluster, database: string):
   const name = await leaderName();
   const others = cluster.urls.filter((url) => cluster.nameOf(new URL(url).host) !== name);
   const startMs = performance.now();
-  // The signal is sent immediately, so the write does not need to wait for the processes to exit.
+  // `kill` sends the signal synchronously, so the write can start without waiting for the node's processes to
+  // exit.
   const killed = cluster.kill(name);
   await connect(others).database(database).execute("INSERT INTO visit (city) VALUES ('Lisbon')");
   const nextWriteMs = Math.round(performance.now() - startMs);

@@ -10,7 +10,7 @@ import { killLeader, Outage } from "./leader_loss.ts";
 import { runSteadyLoad } from "./steady_load.ts";
 
 const DATABASE = "cities";
-/** Long enough for the web console to show that a node is down. */
+/** How long a killed node stays down. This is long enough for the web console to show the outage. */
 const DOWNTIME_MS = 6_000;
 
 const SEARCH = `

@@ -7,8 +7,8 @@ const PAUSE_MS = 200;
 const VISITS_MAX = 10_000;
 
 /**
- * Repeats one write and one read per node until the signal is aborted. The clients retry requests that a
- * killed node dropped.
+ * Sends one write, and one read per node, in a loop until the signal is aborted. The clients retry any
+ * request that fails because a node was killed.
  */
 export async function runSteadyLoad(
   urls: readonly string[],

@@ -9,13 +9,13 @@ export interface DiffFormat {
   head(diff: Diff, from: string, to: string): string;
   table(table: TableDiff): string;
   row(table: TableDiff, row: RowDiff): string;
-  /** Returns the line that replaces omitted rows. */
+  /** Returns the line that is printed in place of omitted rows. */
   more(count: number): string;
 }
 
 /** The maximum number of characters shown for a string, or of hex digits for a blob. */
 const SHOWN_LENGTH_MAX = 80;
-/** How many characters of two long values are shown before their first difference. */
+/** When two long values differ, this many characters are shown before the first difference. */
 const CONTEXT_LENGTH = 20;
 
 export const AS_TEXT: DiffFormat = {

@@ -31,7 +31,8 @@ interface Alert {
 const RULES: readonly Alert[] = [
   {
     name: "WalraftNoLeader",
-    // Unreachable nodes have no metrics, and an empty sum has no value, so `up` supplies a zero.
+    // If all nodes are unreachable, there are no metrics and the first sum has no value. The `up` term
+    // supplies a zero in that case.
     when: '(sum by (job) (walraft_is_leader) or 0 * sum by (job) (up{job="walraft"})) == 0',
     lasts: "30s",
     severity: "critical",
@@ -65,7 +66,7 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftDataOld",
-    // A value of 1e9 means that the age is unknown, as on a spare.
+    // Exclude 1e9, which a node reports if the age of its data is unknown, as on a spare node.
     when: "walraft_data_age_seconds > 30 < 1e9",
     lasts: "1m",
     severity: "warning",

@@ -10,7 +10,7 @@ import type { SafetyChecks } from "./older_directory.ts";
 
 const MIB = 1024 * 1024;
 
-/** Long enough to resist a brute-force search. */
+/** The minimum length of the cluster secret, chosen to resist a brute-force search. */
 const CLUSTER_SECRET_LENGTH_MIN = 32;
 
 const CLUSTER_SECRET = [
@@ -44,8 +44,8 @@ export const STORAGE = [
     name: "log-bytes",
     value: "SIZE",
     default: "1GiB",
-    // A log segment is one sixteenth of this size. With a lower minimum, segments would be smaller than the 1
-    // MiB preallocation and would be mostly zeros.
+    // Each log segment is one sixteenth of this size, and is preallocated to 1 MiB. Below 16 MiB, segment
+    // files would consist mostly of zero padding.
     min: 16 * MIB,
     max: MIB * MIB,
     help: "maximum size of the Raft log; beyond it, history is dropped and lagging nodes need a snapshot",
@@ -249,8 +249,8 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
 
 /** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */
 export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, checks: SafetyChecks): void {
-  // Only the first secret is checked. The others are being rotated out, and may be short ones from version
-  // 0.1.
+  // Only the first secret is checked. The others are being rotated out and may date from version 0.1, which
+  // allowed short secrets.
   if (first === undefined || first.length >= CLUSTER_SECRET_LENGTH_MIN) return;
   checks.reject(
     `Cannot use a cluster secret of ${first.length} characters: it could be guessed; use at least ` +
@@ -261,8 +261,8 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
 }
 
 /**
- * Returns the explicitly set options as flags for a cluster's nodes. Secrets are excluded, because flags are
- * visible in process lists.
+ * Converts the explicitly set options to flags that can be passed to each node of a cluster. Secrets are
+ * excluded, because flags are visible in process lists.
  */
 export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = TUNING;

@@ -1,7 +1,7 @@
 /**
- * Current versions enforce stricter security options than version 0.1. An upgrade must not stop a cluster, so
- * a data directory created by version 0.1 keeps working with its old options, and the node logs a warning at
- * each start.
+ * Current versions require stricter security options than version 0.1 did. So that an upgrade never stops a
+ * cluster, a node whose data directory was created by version 0.1 still accepts its old options, but logs a
+ * warning at each start.
  */
 import { UsageError } from "../../common/usage_error.ts";
 import { OLDER_DIRECTORY_MARK, type StartWarning } from "../../server/serve_options.ts";
@@ -24,7 +24,7 @@ export function isOlderDirectory(directory: string, readFile: (path: string) => 
   return has(OLDER_DIRECTORY_MARK) || (has("node.json") && !has("executors"));
 }
 
-/** Rejects unsafe options, or only warns about them for a version 0.1 directory. */
+/** Rejects unsafe options. If the data directory was created by version 0.1, it only warns about them. */
 export class SafetyChecks {
   readonly isOlder: boolean;
   readonly warnings: StartWarning[];

@@ -58,8 +58,8 @@ export interface ClientAccess {
   /** Undefined if client connections are unencrypted. */
   readonly tls?: TlsFiles | undefined;
   /**
-   * The protocols that may run without encryption. Those that do not support tokens may also run without
-   * authentication.
+   * The protocols that may run without encryption. A listed protocol that does not support tokens may also
+   * run without authentication.
    */
   readonly insecure: readonly string[];
 }
@@ -67,19 +67,19 @@ export interface ClientAccess {
 export function readServerTls(reader: OptionReader): TlsFiles | undefined {
   const { tlsCert: certificate, tlsKey: key, tlsCa: authority } = reader.valuesOf(SERVER_TLS);
   if (certificate !== undefined && key !== undefined) {
-    // Read the file now so that a failure produces a clear error. The path may come from a WALRAFT_TLS_CA
-    // that was set for client commands run in another directory.
+    // Read the CA file now, so that a bad path produces a clear error. The path may come from WALRAFT_TLS_CA,
+    // which the user may have set for client commands that run in another directory.
     reader.fileText("tls-ca");
     return { certificate, key, authority };
   }
-  // WALRAFT_TLS_CA on its own is meant for client commands, so it is ignored here.
+  // If only WALRAFT_TLS_CA is set, it is meant for client commands, so the node ignores it.
   if (certificate === undefined && key === undefined) return undefined;
   throw new UsageError(
     "TLS requires both --tls-cert and --tls-key; walraft certs can create the files",
   );
 }
 
-/** The protocols whose clients authenticate with a token. The others use client certificates. */
+/** The protocols whose clients authenticate with a token. All other protocols use client certificates. */
 const KNOWS_TOKENS: ReadonlySet<string> = new Set(["http", "line", "mysql", "pages"]);
 
 /**

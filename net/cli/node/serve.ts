@@ -125,7 +125,7 @@ Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
   async run(options, { entry, signal }) {
     const { startNode } = await import("../../server/start_node.ts");
     const ending = endOf(signal, options.exitWithParent);
-    // The race lets a node be stopped while it is still waiting for its cluster.
+    // Race startup against shutdown, so that a node can be stopped while it is still waiting for its cluster.
     const node = await Promise.race([startNode(entry, options), ending.then(() => undefined)]);
     node?.events.event("stopping", { reason: await ending });
     await node?.stop();
@@ -150,8 +150,8 @@ async function readToEnd(): Promise<void> {
 }
 
 /**
- * Parses `serve` options that a program passes by name. Throws UsageError, whose message uses the options'
- * flag names.
+ * Parses `serve` options that a program passes as an object instead of a command line. Throws UsageError,
+ * whose message refers to options by their flag names.
  * @param given must not include `…-file` options, because no files are read
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {

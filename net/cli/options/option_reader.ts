@@ -1,4 +1,4 @@
-/** Gives a command its option values and the source of each. */
+/** Provides a command's option values and records where each value came from. */
 import { messageOf } from "../terminal/describe_error.ts";
 import { isOlderDirectory } from "../node/older_directory.ts";
 import { withPresentNames } from "./old_options.ts";
@@ -95,12 +95,15 @@ export class OptionReader {
     );
   }
 
-  /** Returns a secret from `--NAME` or `--NAME-file`, whichever has the higher-precedence source. */
+  /**
+   * Returns a secret from `--NAME` or `--NAME-file`. If both are set, the one whose source has higher
+   * precedence is used.
+   */
   secret(name: string): string | undefined {
     return this.#secretText(name, /^[\x21-\x7e]+$/);
   }
 
-  /** Like `secret`, but returns several secrets separated by whitespace, such as one per line. */
+  /** Like `secret`, but returns a list of secrets. They are separated by whitespace, typically one per line. */
   secrets(name: string): readonly string[] {
     return this.#secretText(name, /^[\x21-\x7e\s]+$/)?.trim().split(/\s+/) ?? [];
   }
@@ -136,7 +139,7 @@ export class OptionReader {
   #readSecret(file: ResolvedOption, pattern: RegExp): string {
     const path = file.value as string;
     const text = this.#textOf(file).trim();
-    // A secret with characters that an HTTP header or a shell would alter could never match.
+    // Reject characters that an HTTP header or a shell would alter, because such a secret could never match.
     if (text === "" || text.length > SECRET_LENGTH_MAX || !pattern.test(text)) {
       throw new UsageError(
         `Cannot use ${path} for ${file.origin}: it must contain 1 to ${SECRET_LENGTH_MAX} printable ASCII characters without spaces`,

@@ -6,7 +6,7 @@ interface BaseSpec {
   /** The flag without its leading dashes, such as `http-port`. It is also the key in the config file. */
   readonly name: string;
   readonly help: string;
-  /** Describes the default in help if there is no `default` value. */
+  /** The text that help shows as the default if the option has no `default` value. */
   readonly defaultText?: string;
   /** Hides the option from help. See `old_options.ts`. */
   readonly isHidden?: boolean;
@@ -83,7 +83,7 @@ export interface OptionSources {
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** The parsed config file. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** Reads the files that options name. If undefined, such options are rejected. */
+  /** Reads a file named by an option. If undefined, options that name a file to read are rejected. */
   readonly readFile?: (path: string) => string;
 }
 
@@ -206,7 +206,7 @@ export function resolveOptions(
       ...forms.map((form) => [form, "flag", `--${form.name}`, words[form.name] ?? flags[form.name]] as const),
       ...forms.map((form) => {
         const variable = environmentName(form.name);
-        // Shells and container files use an empty variable to mean unset.
+        // An empty variable counts as unset, as is conventional in shells and container files.
         return [form, "environment", variable, environment[variable] || undefined] as const;
       }),
       ...forms.map((form) => [form, "file", `"${form.name}" in the config file`, config[form.name]] as const),
@@ -224,8 +224,8 @@ export function resolveOptions(
 }
 
 /**
- * For an option given in milliseconds, returns its alias that accepts a unit, such as `--timeout 30s` for
- * `--timeout-ms 30000`.
+ * For an option that takes milliseconds, returns the alias that takes a duration with a unit. For example,
+ * `--timeout 30s` is equivalent to `--timeout-ms 30000`.
  */
 export function durationAlias(spec: OptionSpec): OptionSpec | undefined {
   if (spec.kind !== "integer" || !spec.name.endsWith("-ms")) return undefined;

@@ -1,7 +1,7 @@
 import type { PatternReport } from "../../client/mod.ts";
 
 /**
- * Returns lines for standard error that list the databases that `--databases` patterns skipped and the
+ * Returns notes about the `--databases` patterns, for standard error. They list any skipped databases and any
  * patterns that matched nothing.
  */
 export function describePatterns({ undone, unmatched }: PatternReport): string {

@@ -20,7 +20,10 @@ const ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?<offset>[+-]\d\d(?::?\d\d)?)(?: [
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const MONTH = `(?<month>${MONTHS.join("|")})`;
-/** The accepted formats, in order: ISO 8601 and SQL, mail and HTTP headers, `date`, and `git log`. */
+/**
+ * The accepted formats, in order: ISO 8601 and SQL timestamps; email and HTTP header dates; the output of
+ * `date`; and the output of `git log`.
+ */
 const FORMATS: readonly RegExp[] = [
   String.raw`${WEEKDAY}(?:(?<day>\d{4}-\d\d-\d\d|today|yesterday)(?:[T\s]\s*|$))?(?:${CLOCK}\s*${ZONE}?)?`,
   String.raw`${WEEKDAY}(?<date>\d\d?) ${MONTH} (?<year>\d{4}) ${CLOCK}\s*${ZONE}?`,
@@ -42,7 +45,10 @@ export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf 
   return EXACT.test(text) ? text : time.toISOString();
 }
 
-/** The tolerance for future times. It is larger than typical clock skew and smaller than any time zone offset. */
+/**
+ * How far in the future a time may be. This is larger than typical clock skew and smaller than any time zone
+ * offset.
+ */
 const AHEAD_MS_MAX = 5 * 60_000;
 
 /**

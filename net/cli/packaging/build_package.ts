@@ -23,8 +23,8 @@ const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "ne
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
 /**
- * The TypeScript compiler has a separate lock file. It is 30 MB, and every user would download it if it were
- * listed in `deno.json`.
+ * The TypeScript compiler has a separate lock file. The compiler is 30 MB, and every user would download it
+ * if it were listed in `deno.json`.
  */
 export const TSC: readonly string[] = [
   "run",
@@ -64,10 +64,9 @@ export async function buildPackage(outputDirectory: string): Promise<string> {
 }
 
 /**
- * Builds `dist/npm`, for npm's `prepare` script and for the launcher. Concurrent builds take turns, and the directory appears only
- * when it is complete.
- *
- * @param ifMissing keep an existing build, such as the one that a concurrent first run just finished
+ * Builds `dist/npm`, for npm's `prepare` script and for the launcher. Concurrent builds run one at a time,
+ * and the directory appears only when it is complete.
+ * @param ifMissing whether to keep an existing build, which another launcher process may have just finished
  */
 async function buildDirectory(ifMissing: boolean): Promise<string> {
   const path = `${ROOT}${BUILT}`;

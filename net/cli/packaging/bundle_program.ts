@@ -6,10 +6,13 @@ import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { programVersion } from "../../../core/host/program_version.ts";
 import { runDeno } from "./run_deno.ts";
 
-/** Matches the version from `deno.json` in the bundle. */
+/** Matches the version field of `deno.json` where it is inlined in the bundle. */
 const VERSION = /(?<=\bname: "walraft",\s*version: )"[^"]*"/g;
 
-/** Files that the program reads at run time. It first looks for them next to itself, under these names. */
+/**
+ * Files that the program reads at run time. The program first looks for them in its own directory, under
+ * these names.
+ */
 const ASSETS: readonly { readonly name: string; readonly source: string }[] = [
   { name: "wa-sqlite.wasm", source: "wa-sqlite/dist/wa-sqlite.wasm" },
   { name: "sqlite-wasm.wasm", source: "@sqlite.org/sqlite-wasm/sqlite3.wasm" },
@@ -18,7 +21,7 @@ const ASSETS: readonly { readonly name: string; readonly source: string }[] = [
 ];
 
 /**
- * The web console's entry point, and its bundler outputs paired with the names that
+ * The web console's entry point and bundler outputs. Each output is paired with the file name that
  * `net/server/console_files.ts` expects.
  */
 const CONSOLE = {

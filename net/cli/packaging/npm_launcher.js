@@ -12,18 +12,21 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 
 const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../../..");
-/** Present only in a clone. */
+/** The build script exists only in a clone of the repository. */
 const BUILD_SCRIPT = path.join(ROOT, "net/cli/packaging/build_package.ts");
 /** Written by the build script. */
 const PROGRAM = path.join(ROOT, "dist/npm/program");
 const LAUNCH = path.join(PROGRAM, "launch.json");
 /**
- * The signals that terminals, service managers and users send. Any other signal kills this process, which the
- * program detects.
+ * The signals that terminals, service managers and users send. Any other signal kills the launcher, and the
+ * program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
 
-/** Subdirectories of the cache directory: one for Deno, and one for npm if there is no writable home. */
+/**
+ * Subdirectories of the cache directory. The npm subdirectory is used only if there is no writable home
+ * directory.
+ */
 const [DENO_CACHE, NPM_CACHE] = ["deno_dir", "npm"];
 
 /**
@@ -108,8 +111,9 @@ function keepDeno(version, folder) {
     try {
       fs.linkSync(found, kept);
     } catch {
-      // If a concurrent first run created the file, keep it, because running nodes start executors from it.
-      // Otherwise the link failed because this file system has no hard links, so rename instead.
+      // If the link failed because a concurrent run already created the file, keep that file, because running
+      // nodes start executors from it. Otherwise this file system does not support hard links, so rename
+      // instead.
       if (!fs.existsSync(kept)) fs.renameSync(found, kept);
     }
   } catch (error) {

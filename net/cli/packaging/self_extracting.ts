@@ -9,7 +9,7 @@ export interface NamedFile {
 }
 
 export interface ExecutableParts {
-  /** The binary's platform. The stub does not run on any other. */
+  /** The platform that the binary was built for. The stub does not run on any other platform. */
   readonly target: string;
   /** The Deno binary, unchanged. */
   readonly runtime: Uint8Array;

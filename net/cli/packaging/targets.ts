@@ -16,8 +16,8 @@ export function ownTarget(): string {
 }
 
 /**
- * Returns the binary of the current Deno version for a target. The binary always comes from npm, because the
- * running one may be a distribution's build that depends on libraries that other machines lack. Deno's npm
+ * Returns the binary of the current Deno version for a target. It is always downloaded from npm, because the
+ * running binary may come from a Linux distribution and need libraries that other machines lack. Deno's npm
  * client verifies the download against the registry's hash.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {

@@ -34,7 +34,10 @@ export function explainBundling(message: string, joined: string | undefined): st
   ].join("\n  ");
 }
 
-/** Finds the source file of a line. Deno's bundle has a comment with each file's name above its code. */
+/**
+ * Finds the source file that a line of Deno's bundle came from. The bundle precedes each file's code with a
+ * comment that names the file.
+ */
 function sourceAt(joined: string, line: number): string {
   const above = joined.split("\n").slice(0, line).findLast((text) => text.startsWith("// "));
   return above?.slice("// ".length) ?? "the module";

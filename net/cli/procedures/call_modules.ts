@@ -19,8 +19,8 @@ export async function callModules<Result>(
 }
 
 /**
- * Returns a function that deploys a module to one database per call. If the code is large enough to be shared
- * between databases, only the first calls send it.
+ * Returns a function that deploys a module to one database per call. If the code is large enough for the
+ * cluster to share it between databases, later calls do not send it again.
  */
 export function deploying<Result>(
   { code, ...module }: BundledModule & { readonly name: string },

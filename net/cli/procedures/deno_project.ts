@@ -7,8 +7,8 @@ import { denoDirectory, runDeno } from "./own_deno.ts";
 const DENO_IMPORT = /\b(?:from|import)\s*\(?\s*["'](?:npm|jsr|https?):/;
 
 /**
- * Whether Deno must resolve a file's imports, because the nearest project file is Deno's or an import uses a
- * Deno specifier.
+ * Whether Deno is needed to resolve a file's imports. This is the case if the nearest project file is a Deno
+ * config file, or if an import uses a Deno specifier.
  */
 export function needsDeno(file: string): boolean {
   for (let at = file; at !== dirname(at);) {

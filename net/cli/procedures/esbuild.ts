@@ -58,7 +58,7 @@ function placeOwn(denoDir: string): string | undefined {
   return own && place(`${beside}/${own.name}`, denoDir, own.name);
 }
 
-/** Installs the binary atomically, because other processes may be looking for it. */
+/** Installs the binary atomically, so that other processes never find a partially written file. */
 function place(source: string, denoDir: string, version: string): string {
   const path = `${denoDir}/dl/${version}/${binaryName()}`;
   const temporary = `${path}.${crypto.randomUUID()}.tmp`;

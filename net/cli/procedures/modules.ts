@@ -75,8 +75,8 @@ const toRow = ({ name, procedures, length, deployed_ms }: StoredModule): string[
 ];
 
 /**
- * Each module contains the library from the walraft version that bundled it, so some fixes reach a module
- * only when it is redeployed, not when the nodes are upgraded.
+ * Each module embeds the procedure library of the walraft version that bundled it. Some fixes therefore
+ * require redeploying the module; upgrading the nodes is not enough.
  */
 function redeployNotes(database: string, modules: readonly StoredModule[]): string {
   const notes = modules.filter(({ library = 1 }) => library < LIBRARY_VERSION).map(({ name }) =>

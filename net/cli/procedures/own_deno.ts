@@ -8,7 +8,10 @@ export interface DenoResponse {
 
 export interface DenoOptions {
   readonly cwd?: string;
-  /** Deno's cache directory. Defaults to this program's; an empty string selects the user's default. */
+  /**
+   * Deno's cache directory. By default, this program's cache directory is used. An empty string selects the
+   * user's default cache directory.
+   */
   readonly denoDir?: string;
 }
 

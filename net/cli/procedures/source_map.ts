@@ -32,7 +32,10 @@ export function storedMap(text: string, directory: string, file: string): string
   });
 }
 
-/** Returns the outermost ancestor that looks like a project root, or else the file's directory. */
+/**
+ * Returns the outermost ancestor directory that looks like a project root. If there is none, returns the
+ * file's own directory.
+ */
 function projectOf(file: string): string {
   let root = dirname(file);
   for (let at = root; at !== dirname(at); at = dirname(at)) {

@@ -12,7 +12,7 @@ export interface MigrationFile {
 const SQL = /\.sql$/i;
 /** Prisma and Diesel give each migration a directory of its own. */
 const IN_DIRECTORY = [/^migration\.sql$/i, /^up\.sql$/i];
-/** Files that start with a version are probably migrations, even if they are written in another language. */
+/** A file whose name starts with a version number is probably a migration, even if it is not written in SQL. */
 const VERSIONED = /^v?\d.*\.(?!(?:md|txt|json)$)\w+$/i;
 /** Sorts 9 before 10, independently of the machine's locale. */
 const ORDER = new Intl.Collator("en", { numeric: true });
@@ -38,7 +38,7 @@ export async function readMigrationFiles(
 }
 
 async function readScript(path: string): Promise<string> {
-  // Git may check a file out with other line endings, which must not make it a different migration.
+  // Git may change a file's line endings on checkout, and the file must still count as the same migration.
   const text = (await Array.fromAsync(decodeScript(openStream(path)))).join("").replaceAll("\r\n", "\n");
   // SQLite ends a `--` comment only at \n. In a file with \r line endings, it would treat the rest of the
   // file as a comment.

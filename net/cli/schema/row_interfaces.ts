@@ -9,7 +9,7 @@ export interface ColumnInfo {
   /** The declared type, or an empty string if there is none. */
   readonly type: string;
   readonly isNullable: boolean;
-  /** The SQL of its DEFAULT clause. */
+  /** The SQL of the column's DEFAULT clause. */
   readonly defaultSql: string | null;
 }
 
@@ -27,7 +27,7 @@ const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/REAL|FLOA|DOUB/, ["number"]],
   [/DEC|NUM/, ["number", "integer"]],
 ];
-/** Defaults that remain strings in a numeric column, as in `BOOLEAN DEFAULT 'false'`. */
+/** Matches default values that are stored as strings even in a numeric column, as in `BOOLEAN DEFAULT 'false'`. */
 const STRING_DEFAULT = /^(?:'(?![+-]?\d+(?:\.\d*)?')|current_(?:date|time)|(?:date|time|datetime)\s*\()/i;
 /** The type of a column that can hold any value. */
 const ANY = "SqlValue";

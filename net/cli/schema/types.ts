@@ -15,8 +15,8 @@ const RELATIONS = `
   ORDER BY made.rowid`;
 
 /**
- * Lists the columns that `SELECT *` returns. A primary key can be NULL unless it is the rowid. A rowid key is
- * recognized by its lack of an index.
+ * Lists the columns that `SELECT *` returns. A primary key column can be NULL unless it is an alias for the
+ * rowid. The query detects such an alias by checking that the key has no index.
  */
 const COLUMNS = `
   SELECT name, type, dflt_value AS defaultSql,

@@ -99,8 +99,8 @@ interface Parts {
 }
 
 /**
- * Returns undefined if the rows cannot be separated, or if they contain a subquery that could read rows added
- * by an earlier part.
+ * Splits a statement into parts. Returns undefined if its rows cannot be separated, or if they contain a
+ * subquery, which could read rows that an earlier part inserted.
  */
 function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   const builder = new PartBuilder(sql);

@@ -41,7 +41,7 @@ Deno.test("divideStatement() splits an INSERT between rows without changing the 
   const all = () => db.prepare("SELECT quote(a) AS a, quote(b) AS b FROM t ORDER BY rowid").all();
   fc.assert(
     fc.property(script, ({ head, rows, between, tail }) => {
-      // A quoted identifier is not a valid value, so it is replaced.
+      // The quoted identifier "c" is not a valid value, so replace it with a number.
       const sql = (head + rows.join(between) + tail).replaceAll('"c"', "7");
       db.exec("DELETE FROM t");
       run(db, { sql });

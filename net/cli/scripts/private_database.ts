@@ -15,8 +15,8 @@ const GROUPED: ReadonlySet<string> = new Set(["INSERT", "UPDATE", "DELETE", "REP
 export class PrivateDatabase implements Disposable {
   readonly #db: DatabaseSync;
   /**
-   * Whether an implicit transaction is open. Grouping autocommit statements makes a script of inserts four
-   * times faster.
+   * Whether an implicit transaction is open. Grouping autocommit statements into one transaction makes a
+   * script of inserts four times faster.
    */
   #isGrouping = false;
   readonly #pythonDump = new PythonDump();
@@ -46,8 +46,8 @@ export class PrivateDatabase implements Disposable {
   }
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
-    // Skip VACUUM, which would not shrink a new file and needs ATTACH, which Deno forbids. Skip PRAGMA
-    // encoding because nodes accept only UTF-8.
+    // Skip VACUUM, because it would not shrink a new file and because it uses ATTACH, which Deno forbids.
+    // Skip PRAGMA encoding, because nodes accept only UTF-8.
     if (keyword === "VACUUM" || /^PRAGMA\s+(?:main\s*\.\s*)?encoding\b/i.test(sql)) return;
     if (CREATES_STATISTICS.test(sql)) return;
     // sqlite_sequence cannot be created directly, but SQLite creates it for the first AUTOINCREMENT table.

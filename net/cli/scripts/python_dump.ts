@@ -9,23 +9,26 @@ const INSERTS = /^INSERT INTO (?=")/;
 
 interface CreatedTable {
   readonly sql: string;
-  /** The dump's CREATE statements for shadow tables, which exist already. */
+  /**
+   * The dump's CREATE statements for the shadow tables. They are held back because CREATE VIRTUAL TABLE has
+   * already created those tables.
+   */
   readonly shadows: Map<string, string>;
 }
 
 /**
  * Python dumps the rows of a virtual table twice: as inserts into the table, and as the content of its shadow
- * tables. This class keeps the shadow tables, because only they have the rowids. Since 3.11.7, Python writes
- * the table directly into the schema, and this class drops the inserts that follow. Earlier versions use
- * CREATE VIRTUAL TABLE, so this class replaces the table with a schema entry when the first shadow row
- * arrives.
+ * tables. This class keeps the shadow table rows, because only they include the rowids. Python 3.11.7 and
+ * later insert the table's definition directly into the schema table; this class then drops the row inserts
+ * that follow. Earlier versions use CREATE VIRTUAL TABLE; when the first shadow row arrives, this class drops
+ * that table and inserts its definition into the schema table instead.
  */
 export class PythonDump {
-  /** The table that the previous statements wrote into the schema. */
+  /** The virtual table whose definition was just inserted into the schema table. */
   #entered: string | undefined;
   readonly #created = new Map<string, CreatedTable>();
 
-  /** The statements to run instead; undefined if this one runs unchanged. */
+  /** Returns the statements to run in place of `sql`, or undefined if `sql` should run unchanged. */
   rewrite(sql: string): readonly string[] | undefined {
     const isWatching = this.#entered !== undefined || this.#created.size > 0;
     const inserted = isWatching ? nameAt(sql, INSERTS.exec(sql)?.[0].length) : undefined;
@@ -58,8 +61,9 @@ export class PythonDump {
 }
 
 /**
- * The name alone does not identify a shadow table. Next to a full-text table `docs`, `docs_node` is an
- * ordinary table, and so is `docs_content` if `docs` uses external content.
+ * Whether `name` is a shadow table of the virtual table that `create` defines. The name alone is not enough.
+ * For a full-text table `docs`, `docs_node` is an ordinary table, and so is `docs_content` if `docs` uses
+ * external content.
  */
 function isShadowOf(create: string, name: string): boolean {
   if (/\bUSING\s+rtree/i.test(create)) return /_(?:node|parent|rowid)$/.test(name);

@@ -15,7 +15,7 @@ export class ScriptReader {
     this.#bytes = bytes;
   }
 
-  /** Yields the statements that each chunk of input completes. */
+  /** After each chunk of input, yields the statements that are now complete. */
   async *statements(): AsyncGenerator<readonly StatementText[]> {
     const scanner = new StatementScanner();
     for await (const text of this.#texts()) {
@@ -35,7 +35,7 @@ export class ScriptReader {
     }
   }
 
-  /** Rejects dot commands and NUL characters, which SQLite would report unclearly or not at all. */
+  /** Rejects dot commands and NUL characters, for which SQLite would give an unclear error or no error at all. */
   #checked(statements: readonly StatementText[]): readonly StatementText[] {
     for (const statement of statements) {
       const dotLine = dotLineOf(statement.text);

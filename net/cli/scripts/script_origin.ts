@@ -19,7 +19,10 @@ export function adviceFor(beginning: string): string | undefined {
   return undefined;
 }
 
-/** SQLite includes the schema name in the error when a foreign key refers to a table that does not exist yet. */
+/**
+ * Matches the errors caused by a foreign key to a row or table that does not exist yet. In that case, SQLite
+ * prefixes the table name with `main.`.
+ */
 const REFERS_AHEAD = /FOREIGN KEY constraint failed|no such table: main\./;
 
 /** Returns advice for a failed statement, or undefined if the error needs none. */

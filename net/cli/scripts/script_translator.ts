@@ -32,7 +32,10 @@ const PRAGMA = /^PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]*))?/i;
 const COMMENTS = /--[^\n]*|\/\*[^]*?\*\//g;
 
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
-/** `.schema` and `.dump` include this table, although SQLite creates it automatically. */
+/**
+ * Matches the creation of sqlite_sequence, which `.schema` and `.dump` output although SQLite creates the
+ * table automatically.
+ */
 export const CREATES_SEQUENCE = new RegExp(
   String.raw`^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?${SEQUENCE}\s*\(`,
   "i",
@@ -73,12 +76,12 @@ export class ScriptTranslator implements Disposable {
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /**
-   * Whether a `DELETE FROM sqlite_sequence` is being held back. Running it would make other tables reuse IDs,
-   * so it is dropped if inserts into sqlite_sequence follow, as they do in a dump.
+   * Whether a `DELETE FROM sqlite_sequence` has been deferred. Running it would make the database's existing
+   * tables reuse IDs, so it is discarded if it is followed by inserts into sqlite_sequence, as in a dump.
    */
   #emptiesSequence = false;
 
-  /** Yields the statements to send in place of this one. Throws if it cannot be sent. */
+  /** Yields the statements to send in place of `statement`. Throws if the statement cannot be sent. */
   *translate(statement: StatementText): Generator<SqlStatement> {
     const instead = this.#pythonDump.rewrite(statement.text);
     if (instead === undefined) yield* this.#translate(statement.text, statement.keyword);
@@ -120,7 +123,7 @@ export class ScriptTranslator implements Disposable {
     return this.#shadows.has(nameAt(text, CREATES_IF_MISSING.exec(text)?.[0].length) ?? "");
   }
 
-  /** Yields the statements to send after the script's last one. */
+  /** Yields the statements to send after the script has ended. */
   *finish(): Generator<SqlStatement> {
     if (this.#emptiesSequence) yield { sql: "DELETE FROM sqlite_sequence" };
     this.#emptiesSequence = false;
@@ -153,5 +156,5 @@ function settingOf(pragma: string): { setting: string; value: string | undefined
   return { setting: name.toLowerCase(), value };
 }
 
-/** Half the limit, to leave space for the text before and after a part's rows. */
+/** Half the statement size limit, which leaves space for the SQL before and after a part's rows. */
 const PART_BYTES_MAX = LIMITS.statementBytesMax / 2;

@@ -3,7 +3,7 @@ import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 
-/** Matches the schema insert that sqlite3's `.dump` writes instead of CREATE VIRTUAL TABLE. */
+/** Matches the INSERT into the schema table that sqlite3's `.dump` writes instead of CREATE VIRTUAL TABLE. */
 export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
 /** Matches the names of FTS5 and R-Tree shadow tables. */
 export const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
@@ -37,7 +37,7 @@ export class VirtualTables implements Disposable {
   }
 
   /**
-   * Returns the statements to send instead, or undefined if the statement does not involve a virtual table.
+   * Returns the statements to send in place of `sql`, or undefined if `sql` does not involve a virtual table.
    * Throws if the table's rows cannot be read back.
    */
   take(sql: string): readonly SqlStatement[] | undefined {

@@ -53,7 +53,7 @@ export interface ServiceOptions {
   readonly archive: ArchivePlace | undefined;
 }
 
-/** Returns the header comment that describes the file with the bucket's access keys. */
+/** Returns a header comment that explains how to provide the bucket's access keys in `file`. */
 export const archiveKeysNote = (file: string): string =>
   `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
 
@@ -87,7 +87,10 @@ export interface ServiceFlag {
   readonly value: string;
   /** The host file or directory that is mounted at `value` in a container. */
   readonly source?: string;
-  /** Whether this command generated the value, in which case it may refer to Kubernetes variables. */
+  /**
+   * Whether the value was generated rather than supplied by the user. A generated value may refer to
+   * Kubernetes variables.
+   */
   readonly isChosen: boolean;
 }
 
@@ -100,10 +103,16 @@ const NOT_WRITTEN: ReadonlySet<string> = new Set([
   "exit-with-parent",
   ...SERVICE_OPTIONS.map(({ name }) => name),
 ]);
-/** These options are rejected, because units, images and process lists are world-readable. */
+/**
+ * These secret options are rejected, because systemd units, container images and process lists are
+ * world-readable.
+ */
 const SECRETS: ReadonlySet<string> = new Set(["token", "cluster-secret"]);
 
-/** The data directory in a container. It is below the volume's root, which may contain `lost+found`. */
+/**
+ * The data directory in a container. It is a subdirectory of the volume, because the volume's root may
+ * contain `lost+found`.
+ */
 const CONTAINER_DATA = "/data/walraft";
 export const SECRETS_DIRECTORY = "/run/secrets/walraft";
 export const CERTIFICATES_DIRECTORY = "/run/secrets/walraft-members";
@@ -177,8 +186,8 @@ function addressesOfPod(reader: OptionReader): Record<string, OptionValue> {
 }
 
 /**
- * Returns a pod's TLS options. Each pod has its own certificate, which also serves clients unless
- * `--tls-cert` is set.
+ * Returns a pod's TLS options. Each pod has its own certificate, which is also used for client connections
+ * unless `--tls-cert` is set.
  */
 function certificatesOfPod(reader: OptionReader): Record<string, OptionValue> {
   const { raftTls, tlsCert, insecure } = reader.valuesOf(SERVE_OPTIONS);

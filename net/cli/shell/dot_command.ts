@@ -19,7 +19,7 @@ export function required(args: readonly string[], usage: string): string {
   return first;
 }
 
-/** Sets a setting to one of the allowed values, or prints the current value if none is given. */
+/** Changes a setting to one of its allowed values. If no value is given, prints the current value. */
 export function choose<T extends string>(
   session: ShellSession,
   name: string,

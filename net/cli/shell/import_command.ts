@@ -14,8 +14,9 @@ const NOT_TAKEN: Readonly<Record<string, string>> = {
 };
 
 /**
- * Imports a file as sqlite3 does. A missing table is created with column names from the first row. For an
- * existing table, every row is appended by position, unless `--skip 1` skips the first.
+ * Imports a file as sqlite3 does. If the table does not exist, it is created with column names from the first
+ * row. Otherwise all rows are appended, with columns matched by position, and `--skip 1` is needed to skip a
+ * header.
  */
 export async function importFile(
   session: ShellSession,

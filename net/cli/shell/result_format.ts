@@ -35,11 +35,14 @@ export interface ResultStyle {
   readonly headers: boolean;
   /** The terminal width, or undefined if the output goes to a file. */
   readonly columns: number | undefined;
-  /** The separator for `list` and `csv`. Undefined selects the mode's default. */
+  /** The separator for `list` and `csv`. If undefined, the mode's default is used. */
   readonly separator?: string | undefined;
   /** The text for NULL. The default is `NULL` in tables, and empty in `list` and `csv`. */
   readonly nullText?: string | undefined;
-  /** The column widths in tables. Zero fits the content, and a negative width aligns right. */
+  /**
+   * The column widths in tables. A width of zero sizes the column to its content, and a negative width
+   * right-aligns it.
+   */
   readonly widths?: readonly number[];
   /** The table name for `insert` mode. */
   readonly table?: string;

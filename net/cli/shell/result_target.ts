@@ -50,7 +50,7 @@ export class ResultTarget implements Disposable {
     if (this.#isOnce && (isStatement || this.#hasWritten)) this[Symbol.dispose]();
   }
 
-  /** Returns to standard output. */
+  /** Switches the destination back to standard output. */
   [Symbol.dispose](): void {
     this.#file?.close();
     this.#file = undefined;

@@ -9,7 +9,10 @@ import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
 import { StatementRunner } from "./statement_runner.ts";
 
-/** Runs `-c` commands, piped input, or an interactive session if standard input is a terminal. */
+/**
+ * Runs the `-c` commands or the piped input. If there are no commands and standard input is a terminal,
+ * starts an interactive session.
+ */
 export async function runShell(options: ShellOptions, context: ClientContext): Promise<number> {
   const { assumedHost: host, command: commands } = options;
   if (host !== undefined) {

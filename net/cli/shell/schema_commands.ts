@@ -7,7 +7,7 @@ import type { ShellSession } from "./shell_session.ts";
 
 /**
  * Creates a command that lists `column` from `sqlite_schema`, at the session's read level and point in time.
- * The command's argument is a LIKE pattern for the column given by `named`.
+ * The command's argument is a LIKE pattern, which is matched against the `named` column.
  */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>

@@ -13,7 +13,7 @@ export interface ShellOptions {
   readonly level: ShellLevel;
   readonly guard: boolean;
   readonly dryRun: boolean;
-  /** The history file. Undefined selects the default path. */
+  /** The history file. If undefined, the default path is used. */
   readonly history: string | undefined;
   /** Set if the command's only argument was treated as a host, although the user may have meant a database. */
   readonly assumedHost?: string | undefined;

@@ -98,7 +98,7 @@ export class ShellSession implements Disposable {
    */
   async line(line: string, signal: AbortSignal): Promise<void> {
     if (this.#scanner.open === "nothing" && isDotCommand(line)) {
-      // The scanner counts lines for error messages.
+      // Pass the newline to the scanner anyway, because it counts lines for error messages.
       this.#scanner.push("\n");
       if (this.echo) this.results.write(`${line}\n`);
       await this.#guard(undefined, () => runDotCommand(this, line.replace(/\r$/, ""), signal));
@@ -234,7 +234,10 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** Calls `run` and prints any error, with a caret if the statement is known. Returns whether it succeeded. */
+  /**
+   * Calls `run` and returns whether it succeeded. Prints any error, with a caret at the error position if the
+   * statement is known.
+   */
   async #guard(statement: StatementText | undefined, run: () => Promise<void>): Promise<boolean> {
     try {
       await run();

@@ -1,4 +1,4 @@
-/** Runs the shell's statements one at a time, and BEGIN … COMMIT as one batch. */
+/** Runs the shell's statements one at a time, except that a BEGIN … COMMIT block runs as one batch. */
 import { foreignKeysSwitch } from "../../../core/base/foreign_keys_switch.ts";
 import type {
   AsOf,
@@ -30,8 +30,8 @@ export interface StatementOutcome {
 }
 
 /**
- * A transaction is buffered until COMMIT. This limit leaves space for JSON overhead within the 16 MiB request
- * limit.
+ * The maximum size of a transaction, which is buffered until COMMIT. It leaves space for JSON overhead within
+ * the 16 MiB request limit.
  */
 const TRANSACTION_BYTES_MAX = 12 * 1024 * 1024;
 const TRANSACTION_STATEMENTS_MAX = 100_000;
@@ -143,8 +143,9 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
-    // Only a batch can turn foreign keys off. VACUUM still runs alone because it cannot run in a batch, and
-    // so does a query because it cannot violate a foreign key.
+    // Foreign keys can be turned off only for a batch, so a statement is normally sent as a batch while they
+    // are off. The exceptions are VACUUM, which cannot run in a batch, and queries, which cannot violate a
+    // foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
     }
@@ -159,8 +160,8 @@ export class StatementRunner implements Disposable {
       return outcomes;
     }
     this.#checkWritable();
-    // These statements may be one step of a larger change, such as dropping a table to rebuild it, so foreign
-    // keys may be left unchecked.
+    // If foreign keys are off, skip the foreign key check, because these statements may be one step of a
+    // larger change, such as dropping a table to rebuild it.
     return await this.#send(statements, this.#foreignKeys === "on" ? "on" : "unchecked", signal);
   }
 

@@ -93,8 +93,8 @@ function toLiterals(row: SqlRowArray, width: number): string {
 }
 
 /**
- * Returns a name for the rowid if reloading would renumber the rows. Rowids must be preserved because
- * full-text tables refer to them.
+ * Returns a column name that refers to the rowid, if the dump must include rowids. It must include them if
+ * loading the dump would otherwise renumber the rows, because full-text tables refer to rows by rowid.
  */
 function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
   const keys = info.filter(([, , position]) => position !== 0n);
@@ -109,7 +109,7 @@ function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArr
   return isDense ? undefined : rowid;
 }
 
-/** Dumps the AUTOINCREMENT counters, which also cover the IDs of deleted rows. */
+/** Dumps the AUTOINCREMENT counters, which prevent the IDs of deleted rows from being reused. */
 function* dumpSequences(
   db: CopiedDatabase,
   tables: readonly SchemaEntry[],

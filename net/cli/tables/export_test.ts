@@ -14,8 +14,8 @@ Deno.test("export overwrites only regular files, and only with --replace", async
     match((await write("t.csv")).err, /it already exists; use --replace/);
     equal((await write("t.csv", "--replace", "--spreadsheet")).code, 0);
     deepEqual(await Deno.readFile(`${directory}/t.csv`), new TextEncoder().encode("\ufeffa\nä\n"));
-    // The FIFO stands in for a device such as /dev/null. A test that runs as root could overwrite the real
-    // device.
+    // Use a FIFO instead of a device such as /dev/null, because a test that runs as root could overwrite the
+    // real device.
     await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
     match((await write("pipe", "--replace")).err, /it is not a file; use - to write/);
     equal((await Deno.stat(`${directory}/pipe`)).isFifo, true);

@@ -74,7 +74,8 @@ export async function loadTable(
     const isQuiet = isPositional === true && target !== undefined;
     let options: ReadOptions = { ...(isQuiet ? { header: false } : {}), ...read, target };
     let inspection = await inspect(file, options, context);
-    // An answer can raise another question. The loop terminates because each answer sets a different option.
+    // Answering one question can raise another. The loop terminates because each answer sets a different
+    // option.
     while (inspection.questions.length > 0) {
       options = { ...options, ...await askQuestions(inspection.questions, source.name, context) };
       inspection = await inspect(file, options, context);
@@ -116,14 +117,20 @@ async function inspect(
   return await inspectFile(file, read, { signal, onBytes: (bytes) => bar.update(bytes) });
 }
 
-/** Returns advice for correcting a guessed encoding after the rows have been written. */
+/**
+ * Returns advice on what to do if the guessed encoding was wrong. It is shown after the rows have been
+ * written.
+ */
 export function encodingAdvice({ layout }: Pick<Inspection, "layout">, read: ReadOptions): string[] {
   return layout.encoding !== "windows-1252" || read.encoding !== undefined ? [] : [
     "if characters look wrong, load the file again with --replace and its --encoding, such as windows-1250",
   ];
 }
 
-/** In a file with only text, nothing distinguishes a header from data. */
+/**
+ * Warns that the first row was assumed to be a header. If all columns are text, a header cannot be
+ * distinguished from data.
+ */
 export function headerAdvice({ layout, columns, options }: Inspection): string[] {
   const isAssumed = layout.header && options.header === undefined && options.target === undefined &&
     columns.every(({ type }) => type === "text");

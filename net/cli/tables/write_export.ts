@@ -48,8 +48,8 @@ async function readDefinition(
 }
 
 /**
- * A database larger than this is not copied just to export one table. The rows are fetched in pages instead,
- * for up to ten minutes.
+ * To export one table from a database larger than this, the rows are fetched in pages, for up to ten minutes,
+ * instead of copying the whole database.
  */
 const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 

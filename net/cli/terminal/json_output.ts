@@ -8,7 +8,10 @@ export const JSON_OPTION = {
   help: "print the result as JSON",
 } as const satisfies OptionSpec;
 
-/** The fields whose keys come from the user and must not be renamed: a job's data and a module's timers. */
+/**
+ * The fields that contain user-defined keys, which must not be converted to snake_case: a job's data and a
+ * module's timers.
+ */
 const USER_FIELDS: ReadonlySet<string> = new Set(["data", "timers"]);
 
 /**

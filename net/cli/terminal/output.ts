@@ -14,7 +14,7 @@ export interface Output {
   readonly columns: number | undefined;
 }
 
-/** Thrown when the reader has closed standard output, as `head` does. */
+/** Thrown when the program that reads standard output has closed the pipe, as `head` does. */
 export class ReaderGone extends Error {
   constructor() {
     super("Broken pipe: standard output was closed");

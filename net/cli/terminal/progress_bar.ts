@@ -50,7 +50,7 @@ export class ProgressBar implements Disposable {
       }`;
   }
 
-  /** Clears the line so that later output starts on an empty one. */
+  /** Erases the bar so that later output starts on an empty line. */
   end(): void {
     if (this.#lineLength === 0) return;
     this.#output.stderr(`\r${" ".repeat(this.#lineLength)}\r`);

@@ -21,7 +21,10 @@ import type { CommandContext } from "../../command.ts";
 const LITESTREAM_TABLES = ["_litestream_seq", "_litestream_lock"];
 /** Matches the subdirectories of one database: `000N` in S3, and `ltx` on disk. */
 const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
-/** How long unpacking runs before it yields to other transfers and to Ctrl-C. */
+/**
+ * How long unpacking may block the event loop before it yields, so that other transfers and Ctrl-C can be
+ * handled.
+ */
 const TURN_MS = 20;
 
 type Context = Pick<CommandContext, "environment" | "readFile" | "signal">;
@@ -33,7 +36,10 @@ export interface FetchedDatabase extends RestoredDatabase, Disposable {
 
 export class ArchiveSource implements Disposable {
   readonly store: ObjectStore;
-  /** The store's top-level directories. Each is a database unless `explainDirectory` reports otherwise. */
+  /**
+   * The store's top-level directories. Each normally holds a database; `explainDirectory` describes the
+   * exceptions.
+   */
   readonly directories: readonly string[];
   /** Whether the URL names a single database. If so, `store` is the database's parent directory. */
   readonly isSingleDatabase: boolean;
@@ -94,8 +100,8 @@ export class ArchiveSource implements Disposable {
   }
 
   /**
-   * Explains why a directory has no restorable state. Returns undefined if it holds no files and is therefore
-   * not part of the archive.
+   * Explains why no database can be restored from a directory. Returns undefined if the directory holds no
+   * files, in which case it is not part of the archive.
    */
   async explainDirectory(directory: string): Promise<string | undefined> {
     const place = `${this.store.name}/${directory}`;
@@ -134,8 +140,8 @@ function storeAt(url: string, { environment, readFile, signal }: Context): Objec
 }
 
 /**
- * Whether the store holds a single database. Directory names are not enough, because a database may be named
- * `0001`.
+ * Whether the store holds a single database rather than a whole archive. Directory names alone cannot
+ * determine this, because a database named `0001` looks like a level directory.
  */
 async function isOneDatabase(store: ObjectStore, directories: readonly string[]): Promise<boolean> {
   const level = directories.find((name) => LEVEL_DIRECTORY.test(name));

@@ -1,7 +1,7 @@
 /**
- * Copies an archived cluster's settings into a new cluster. They are copied row by row rather than as a file,
- * so that the new cluster keeps its existing rows, including the caller's token. The remaining settings
- * tables refer to the old cluster's log indexes and are not copied.
+ * Copies an archived cluster's settings into a new cluster. The settings are copied row by row rather than as
+ * a file, so that the new cluster keeps its existing rows, including the caller's token. Settings tables that
+ * refer to the old cluster's log indexes are not copied.
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
@@ -54,7 +54,10 @@ export async function copySettings(
   return count;
 }
 
-/** Returns the hashes of the database's modules whose code is stored in the settings database. */
+/**
+ * Returns the hashes of this database's modules, for those modules that store their code in the settings
+ * database.
+ */
 export function sharedCodeOf(path: string): string[] {
   using file = new DatabaseSync(path);
   const modules = file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'").get();

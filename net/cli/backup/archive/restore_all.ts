@@ -25,17 +25,18 @@ export interface RestoreAllOptions extends RestoreOptions {
 }
 
 /**
- * After this many consecutive failures, the remaining databases are skipped, because the store or the cluster
- * probably has a problem.
+ * After this many consecutive failures, the remaining databases are skipped, because the object store or the
+ * cluster probably has a problem.
  */
 const FAILURES_IN_A_ROW_MAX = 20;
 /** The maximum number of database names in one message. */
 const NAMES_MAX = 10;
 
 /**
- * Module code is restored first, because a database may call it as soon as it exists. Tokens come last, so
- * that no application can create an empty database in place of one that is still being restored. Quotas also
- * come last, so that they cannot reject a database that predates them.
+ * Restores module code first, because a database may need that code as soon as the database exists. Restores
+ * tokens last, so that no application can connect and create an empty database in place of one that is still
+ * being restored. Quotas also come last, so that they cannot reject a database that was created before they
+ * were set.
  */
 export async function runRestoreAll(
   source: ArchiveSource,

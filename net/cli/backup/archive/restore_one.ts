@@ -15,7 +15,7 @@ import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
 
 export interface RestoreOptions {
-  /** Undefined selects the latest state. */
+  /** The point in time to restore. If undefined, the latest state is restored. */
   readonly asOf: AsOf | undefined;
   readonly replace: boolean;
   readonly timeoutMs: number;
@@ -27,12 +27,15 @@ export class DatabaseExists extends Error {}
 export interface RestoredState {
   /** A description of the result for the user. */
   readonly summary: string;
-  /** A message for the user if corrupt or missing archive files made the restored state older than requested. */
+  /**
+   * A warning for the user, set if the restored state is older than requested because archive files were
+   * corrupt or missing.
+   */
   readonly loss: string | undefined;
 }
 
 export interface OneDatabase {
-  /** The database's directory in the archive. `name` is its name in the cluster. */
+  /** The database's directory in the archive, which may differ from `name`, its name in the cluster. */
   readonly folder: string;
   readonly name: string;
   /** Receives the size of each chunk that is downloaded or uploaded. */
@@ -67,8 +70,8 @@ export async function restoreOne(
     });
   };
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
-  // A copy restored under another name is an ordinary database, like a branch, so it is not marked as kept by
-  // a rollback.
+  // Preserve the "kept by a rollback" mark only if the name is unchanged. A copy restored under another name
+  // is an ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === folder;
   await uploadWithMark(
     name,
@@ -90,8 +93,8 @@ export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | un
 }
 
 /**
- * Runs the restore of a single database. The cluster never takes over the archive, which may hold other
- * databases.
+ * Restores a single database. The cluster does not take over the archive, because the archive may hold other
+ * databases too.
  */
 export async function runRestoreOne(
   source: ArchiveSource,

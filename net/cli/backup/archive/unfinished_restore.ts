@@ -12,8 +12,8 @@ const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
 const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
 const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
 /**
- * Deletes the record of any restore from another archive or point in time, so that its uploads do not count
- * as restored.
+ * Deletes the records of restores from another archive or point in time, so that the databases they uploaded
+ * do not count as restored.
  */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
 

@@ -12,7 +12,7 @@ export interface ViewProps {
   readonly client: Client;
   /** The selected database, or undefined if there is none. */
   readonly database: string | undefined;
-  /** The time or log index as of which data is shown, or undefined for the present. */
+  /** The point in time being viewed, as a time or a log index. It is undefined when viewing the current state. */
   readonly moment: string | number | undefined;
   /** The token's permissions. Use `hasRight` to decide which actions to offer. */
   readonly me: Me;
@@ -66,7 +66,7 @@ export function watchFor(token: string | undefined): ClusterWatch {
     clients.set(url, client);
     return client.cluster();
   };
-  // Any response proves that the node is alive, so an opaque one is enough.
+  // Any response proves that the node is alive, so an opaque cross-origin response is enough.
   const isAlive = (url: string): Promise<boolean> => {
     const signal = AbortSignal.timeout(ASK_MS_MAX);
     return fetch(`${url}/livez`, { mode: "no-cors", cache: "no-store", signal }).then(() => true);

@@ -9,7 +9,7 @@ import { go } from "../place.ts";
 import { hasRight, type ViewProps } from "../session.ts";
 import { UploadDialog } from "./upload_dialog.tsx";
 
-/** Offers to download, upload or drop a database. */
+/** A panel for downloading, uploading or dropping a database. */
 export function BackupPanel(props: ViewProps) {
   const { client, database, moment, me, onDatabasesChanged } = props;
   const [open, setOpen] = useState<"upload" | "drop">();

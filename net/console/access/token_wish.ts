@@ -1,4 +1,4 @@
-/** Converts the new token form to an API request. */
+/** Converts the form for creating a token to an API request. */
 import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
 
 export interface TokenForm {

@@ -2,7 +2,10 @@ import type { ArchiveInfo } from "../../client/mod.ts";
 import { formatDuration, formatNumberOf, formatTime } from "../parts/format.ts";
 import { useWatched } from "./use_watched.ts";
 
-/** Shows the archive's lag and when it was last verified. The headline explains any failure. */
+/**
+ * Shows the archive's lag and the time of its last verification. Failures are explained by the `Headline`
+ * component.
+ */
 export function ArchiveState() {
   const archive = useWatched((watched) =>
     watched.connection === "lost" ? undefined : watched.picture?.info.archive
@@ -34,7 +37,7 @@ export function ArchiveState() {
   );
 }
 
-/** Rounds the lag up to whole seconds, because it is redrawn several times per second. */
+/** Rounds the lag up to whole seconds, because the display is updated several times per second. */
 function formatArchiveLag({ behindMs, problem }: ArchiveInfo): string {
   const behind = behindMs === 0
     ? "all archived"

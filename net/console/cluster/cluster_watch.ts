@@ -6,7 +6,10 @@ import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "
 import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
 
 const PAUSE_MS = 400;
-/** A node that takes longer than this is considered late. A healthy node responds within milliseconds. */
+/**
+ * A node that takes longer than this to respond is considered late. A healthy node responds within
+ * milliseconds.
+ */
 const LATE_MS = 700;
 /** The time span shown in each node's lane. */
 export const HISTORY_MS = 60_000;
@@ -39,7 +42,7 @@ export interface ClusterWatchOptions {
   readonly origin: string;
   /** Requests one node's status without retrying. Rejects with `WalraftError`. */
   readonly ask: (url: string) => Promise<ClusterInfo>;
-  /** A liveness check, to which a node responds even while it waits for the leader. */
+  /** Checks whether a node is alive. A node responds to this check even while it is waiting for the leader. */
   readonly isAlive: (url: string) => Promise<boolean>;
   /** Returns the wall-clock time. */
   readonly nowMs: () => number;
@@ -79,7 +82,7 @@ export class ClusterWatch {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** If this browser cannot reach the node in `url`, returns the same URL on a reachable node. */
+  /** If this browser cannot reach the node that `url` points to, rewrites the URL to point to a reachable node. */
   detour(url: string): string {
     const { picture, servedBy } = this.#current;
     const { origin, protocol, host } = new URL(url);
@@ -192,8 +195,8 @@ function troubleOf(
   replies: ReadonlyMap<number, Reply>,
   origin: string,
 ): Trouble[] {
-  // Use only actual responses. A node that the other nodes can reach is not a problem, even if this browser
-  // cannot reach it.
+  // Ignore nodes that did not respond to this browser. They are not a problem as long as the other nodes can
+  // reach them.
   const responses = new Map(
     [...replies].filter((entry): entry is [number, ClusterInfo] => typeof entry[1] === "object"),
   );

@@ -8,7 +8,7 @@ const rejected = (code: string) =>
 
 type Nodes = Record<number, ClusterInfo | WalraftError | "frozen" | "waits">;
 
-/** Creates a watch over fake nodes. `nodes` maps each port to its response. */
+/** Creates a `ClusterWatch` that polls fake nodes. `nodes` maps each port to its response. */
 function watchOn(nodes: Nodes) {
   const asked: string[] = [];
   const ask = (url: string): Promise<ClusterInfo> => {

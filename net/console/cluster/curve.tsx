@@ -15,7 +15,10 @@ export interface CurveProps {
   readonly isLogarithmic?: boolean;
   /** Formats the y-axis labels. */
   readonly format: (value: number) => string;
-  /** Receives the index in `times` that the pointer is over in any chart, or undefined when the pointer leaves. */
+  /**
+   * Called with an index into `times` while the pointer is over any of the charts, and with undefined when
+   * the pointer leaves.
+   */
   readonly onPoint: (at: number | undefined) => void;
 }
 

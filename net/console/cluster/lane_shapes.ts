@@ -1,6 +1,6 @@
 /**
- * Computes the shapes in a node's lane. A lane charts the node's state and the log entries that it received
- * over time.
+ * Computes the shapes in a node's lane. A lane is a chart over time of the node's state and the rate at which
+ * it receives log entries.
  */
 import type { Sample } from "./cluster_watch.ts";
 

@@ -40,8 +40,8 @@ export interface ClusterPicture {
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
   /**
-   * The ID of the reported leader, if this page gets no response from that node. The leader may still be
-   * working.
+   * The leader's ID, set only if other nodes report a leader that does not respond to this page. That leader
+   * may still be working.
    */
   readonly unreachableLeaderId: number | undefined;
   readonly members: readonly MemberPicture[];
@@ -89,8 +89,8 @@ export function toPicture(
 }
 
 /**
- * Picks the response with the highest term among those that name a leader. In a tie, the leader's response
- * wins, because only the leader tracks replication progress.
+ * Among the responses that name a leader, picks the one with the highest term. In a tie, the leader's own
+ * response wins, because only the leader tracks replication progress.
  */
 function newestOf(responses: readonly ClusterInfo[]): ClusterInfo | undefined {
   const rank = ({ leaderId, nodeId, term }: ClusterInfo): number =>
@@ -102,7 +102,10 @@ function responsesOf(replies: Replies): ClusterInfo[] {
   return [...replies.values()].filter((reply) => typeof reply !== "string");
 }
 
-/** Ignores an unreachable leader, which followers keep reporting until they notice the missing heartbeats. */
+/**
+ * Returns the leader's ID, or undefined if the leader is unreachable. Followers keep reporting a dead leader
+ * until they detect the missing heartbeats.
+ */
 function leaderOf({ leaderId }: ClusterInfo, replies: Replies): number | undefined {
   const reply = leaderId === undefined ? undefined : replies.get(leaderId);
   return reply === "gone" || reply === "late" ? undefined : leaderId;
@@ -210,7 +213,7 @@ function describeDownNodes(picture: ClusterPicture): string {
   return down.length === 1 ? `node ${down[0]} is` : "the others are";
 }
 
-/** Names the nodes that must return to restore a quorum. */
+/** Lists the nodes that must come back online to restore a quorum. */
 function describeMissingNodes(picture: ClusterPicture): string {
   const missing = picture.majority - picture.votersWorking;
   const down = downIds(picture).join(", ").replace(/, (\d+)$/, " or $1");

@@ -48,7 +48,8 @@ export function extendStory(
   const id = now.leaderId ?? now.unreachableLeaderId;
   const { term } = now.info;
   const leader = id !== undefined && term > (story.leader?.term ?? -1) ? { id, term } : story.leader;
-  // If a new leader is unreachable, do not record it yet, so that it is announced once it responds.
+  // Do not record a new leader while it is unreachable. That way, its election is announced when it first
+  // responds.
   const known = now.leaderId === undefined ? story.leader ?? leader : leader;
   if (before === undefined) return { ...story, leader: known, downSince };
   const lines = [...story.lines];
@@ -98,7 +99,7 @@ function describeMember(
     );
   }
   if (isDown(past) && !isDown(now)) {
-    // A leader has nothing to catch up on.
+    // A leader never needs to catch up.
     if (now.state !== "leads") returned.set(id, atMs);
     const { behind = 0 } = now;
     say(

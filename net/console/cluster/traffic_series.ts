@@ -19,7 +19,7 @@ export type TrafficMemory = ReadonlyMap<number, ReadonlyMap<string, Point>>;
 /** Matches how long nodes keep their traffic history. */
 export const MEMORY_MS = 900_000;
 
-/** Returns `memory` merged with the latest response, without expired steps. */
+/** Merges the latest response into `memory` and removes expired time steps. */
 export function remember(memory: TrafficMemory, { members, stepMs }: Traffic): TrafficMemory {
   const next = new Map([...memory].map(([step, points]) => [step, new Map(points)]));
   const lastOf = ({ until }: MemberTraffic): number => Math.round(until.getTime() / stepMs);

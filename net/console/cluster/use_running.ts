@@ -3,7 +3,7 @@ import type { ActivityEntry, Client } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 
 const PAUSE_MS = 1_000;
-/** Shorter statements are hidden because they would only flicker. */
+/** Statements that have run for less than this long are hidden, because they would only flicker in the list. */
 export const SHOWN_FROM_MS = 200;
 /** Limits the number of databases polled, because each needs its own request. */
 const ASKED_MAX = 30;
@@ -20,7 +20,7 @@ export interface RunningResponse {
   readonly problem: string | undefined;
 }
 
-/** Polls the running and waiting statements of these databases on all nodes, longest first. */
+/** Polls all nodes for the running and waiting statements in these databases. The oldest statements come first. */
 export function useRunning(client: Client, databases: readonly string[]): RunningResponse {
   const [response, setResponse] = useState<RunningResponse>({
     running: undefined,

@@ -4,7 +4,10 @@ import type { ClusterWatch, Watched } from "./cluster_watch.ts";
 
 export const WatchContext = createContext<ClusterWatch | undefined>(undefined);
 
-/** Selects a value from the watch. The component rerenders only when that value changes, not on every poll. */
+/**
+ * Selects a value from the `ClusterWatch` state. The component rerenders only when that value changes, not on
+ * every poll.
+ */
 export function useWatchedBy<T>(watch: ClusterWatch, take: (watched: Watched) => T): T {
   const [value, setValue] = useState(() => take(watch.current));
   useEffect(() => {

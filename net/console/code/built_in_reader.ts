@@ -4,7 +4,7 @@ import { callBuiltIn } from "../../client/jobs/built_in_call.ts";
 /** Calls a built-in procedure that returns a list, such as `jobs.list`. */
 export type ReadList = <Item>(procedure: string, input?: object) => Promise<readonly Item[]>;
 
-/** The returned reader yields an empty list if the database does not exist yet. */
+/** Creates a reader that returns an empty list if the database does not exist yet. */
 export function listReader(database: Database, asOf: AsOf | undefined, signal: AbortSignal): ReadList {
   const options = { signal, ...(asOf === undefined ? {} : { asOf }) };
   return async <Item>(procedure: string, input: object = {}) => {

@@ -21,8 +21,8 @@ export function readInput(text: string): unknown {
 }
 
 /**
- * Parses integers beyond 2^53 as bigint to avoid rounding. Older browsers do not provide the source text and
- * still round them.
+ * Parses integers beyond 2^53 as bigints to avoid rounding. Older browsers still round them, because their
+ * `JSON.parse` does not pass the source text to the reviver.
  */
 function keepInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);

@@ -28,7 +28,7 @@ function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: 
   );
   const isNew = name === undefined && (modules.value?.length ?? 0) > 0;
   useEffect(() => {
-    // `walraft deploy` just created the first database.
+    // Reload the database list, because `walraft deploy` just created the first database.
     if (isNew) onDatabasesChanged();
   }, [isNew]);
   return (

@@ -18,7 +18,7 @@ interface FailedJobsProps {
   readonly onMore: (() => void) | undefined;
 }
 
-/** Lists jobs that have exhausted their attempts. They remain until a user retries or removes them. */
+/** Lists jobs that failed on every allowed attempt. They remain until a user retries or removes them. */
 export function FailedJobs(props: FailedJobsProps) {
   const { database, moment, mayChange, jobs, total, onChanged, onMore } = props;
   const [open, setOpen] = useState<FailedJob | "all">();

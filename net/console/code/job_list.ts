@@ -21,7 +21,7 @@ export interface FailedJob {
 export interface JobsShown {
   readonly counts: readonly JobCount[];
   readonly failedTotal: number;
-  /** The start of the list of failed jobs, up to the requested limit. */
+  /** The first failed jobs, up to the requested limit. */
   readonly failed: readonly FailedJob[];
 }
 

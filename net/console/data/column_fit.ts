@@ -1,4 +1,4 @@
-/** Checks typed text against a column's declared type, which SQLite enforces only in STRICT tables. */
+/** Checks user input against a column's declared type, which SQLite enforces only in STRICT tables. */
 import type { SqlValue } from "../../client/mod.ts";
 import { realText } from "../grid/cell.ts";
 import { parseNumber } from "./row_filter.ts";
@@ -9,11 +9,14 @@ export interface Mismatch {
   readonly expected: string;
   /** How SQLite would store the input, such as `text`. */
   readonly storedAs: string;
-  /** How to write a value that fits. */
+  /** Advice on how to enter a value that fits the column. */
   readonly hint: string;
 }
 
-/** `other` is a type that implies no format, such as UUID, ANY, or no type at all. */
+/**
+ * The kind `other` covers declared types that imply no format, such as UUID and ANY, and columns without a
+ * type.
+ */
 type ColumnKind = "integer" | "number" | "boolean" | "json" | "date" | "time" | "blob" | "other";
 
 /**
@@ -77,7 +80,7 @@ export function findMismatch(
     case "blob":
       return unless(false, "a blob", "Use pairs of hexadecimal digits, as in x'00ff'.");
     default:
-      // SQLite would convert codes such as 007 or 12e4 to numbers.
+      // Warn about codes such as 007 or 12e4, which would change when SQLite converts them to numbers.
       return unless(
         number === undefined || numberText(number) === text.trim(),
         "stored exactly as typed",
@@ -90,7 +93,7 @@ function kindOf(type: string): ColumnKind {
   return KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? "other";
 }
 
-/** The number that SQLite converts the text to; undefined if it remains text. */
+/** Returns the number that SQLite would convert the text to, or undefined if SQLite would store it as text. */
 function storedNumber(text: string): bigint | number | undefined {
   // JavaScript trims no-break spaces, but SQLite does not.
   if (/[^\t-\r -~]/.test(text)) return undefined;
@@ -138,7 +141,7 @@ function isDate(text: string): boolean {
 /** Smaller numbers, such as 2026 or 20260231, are more likely mistyped dates than Unix times. */
 const UNIX_TIME_MIN = 100_000_000;
 
-/** Applications also store Unix times and Julian days in date columns. */
+/** Whether a number is plausible in a date column. Applications may store dates as Unix times or Julian days. */
 function isNumericTime(number: bigint | number, before: SqlValue): boolean {
   return isNumber(before) || (before === null && number >= UNIX_TIME_MIN);
 }

@@ -1,7 +1,7 @@
 /**
  * Truncates long values in SQL, because a page of rows could otherwise hold hundreds of megabytes. A
- * truncated value is returned as a blob that consists of a header and a prefix of the value. Any result blob
- * longer than `WHOLE_BYTES_MAX` has this format.
+ * truncated value is returned as a blob that contains a header followed by the start of the value. In the
+ * query result, every blob longer than `WHOLE_BYTES_MAX` is such a truncated value.
  */
 import { type Cell, CutValue } from "../grid/cell.ts";
 import type { SqlValue } from "../../client/mod.ts";
@@ -36,7 +36,10 @@ export function fromCutColumn(value: SqlValue): Cell {
   return new CutValue(kind, byteCount, kind === "text" ? beginning : fromHex(beginning), value);
 }
 
-/** Detects the database's text encoding, which CAST preserves, from the header's first character. */
+/**
+ * Detects the database's text encoding from the header's first character. This works because casting text to
+ * a blob preserves its encoding.
+ */
 function encodingOf(header: Uint8Array): string {
   if (header[0] === 0) return "utf-16be";
   return header[1] === 0 ? "utf-16le" : "utf-8";

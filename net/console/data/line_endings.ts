@@ -2,7 +2,10 @@
 
 const LINE_ENDING = /\r\n|\r|\n/g;
 
-/** Returns undefined if the original mixes line endings and the edit added, removed or moved lines. */
+/**
+ * Applies the original line endings to the edited text. Returns undefined if that is not possible, because
+ * the original has mixed line endings and the edit added, removed or moved lines.
+ */
 export function restoreLineEndings(edited: string, original: string): string | undefined {
   const endings = original.match(LINE_ENDING) ?? [];
   const lines = edited.split(LINE_ENDING);
@@ -12,6 +15,6 @@ export function restoreLineEndings(edited: string, original: string): string | u
   const hasMoved = lines.some((line, i) => line !== originalLines[i] && known.has(line));
   if (lines.length !== originalLines.length || hasMoved) return undefined;
   const restored = lines.map((line, i) => line + (endings[i] ?? "")).join("");
-  // Emptying the line between a CR and an LF would merge them into one line ending.
+  // If the edit emptied a line between a CR and an LF, the two would merge into a single CRLF line ending.
   return restored.split(LINE_ENDING).length === lines.length ? restored : undefined;
 }

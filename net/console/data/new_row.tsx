@@ -34,11 +34,11 @@ export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
     setWarnings(found);
     const [first] = found.keys();
     if (first === undefined) return add();
-    // In a long form, the warning may be out of view.
+    // Focus the first field that has a warning, because in a long form it may be scrolled out of view.
     const fields = (event.currentTarget as HTMLFormElement).querySelectorAll("textarea");
     fields[columns.findIndex(({ name }) => name === first)]?.focus();
   };
-  // The user can only override warnings that are shown.
+  // The user can override warnings only after they have been displayed.
   const canOverride = found.size > 0 && [...found.keys()].every((name) => warnings.get(name)?.canOverride);
   const wrong = wrongColumns(error);
   return (
@@ -89,7 +89,8 @@ function useFields(table: Table) {
     setWarnings((before) => new Map([...before].filter(([name]) => name !== column.name)));
     setTyped((before) => {
       const next = new Map(before);
-      // A cleared field means NULL. If the column forbids NULL, its default applies again.
+      // A cleared field means NULL. If the column is NOT NULL, treat the field as untouched, so that the
+      // default applies.
       const isForbiddenNull = text === "" && column.isNotNull && !holdsText(column, context);
       if (text === undefined || isForbiddenNull) next.delete(column.name);
       else next.set(column.name, text);

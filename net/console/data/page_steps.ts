@@ -20,7 +20,7 @@ interface PageFacts {
   readonly pageRows: number;
 }
 
-/** A step is undefined if there is no page in that direction. */
+/** Returns the target of each pagination button. A target is undefined if there is no page in that direction. */
 export function pageSteps({ page, position, count, hasKey, pageRows }: PageFacts): PageSteps {
   const { rows, hasMore } = page;
   const { direction, row, offset } = position;

@@ -42,12 +42,15 @@ export function toParameter(cell: Cell): SqlParameter {
 
 export interface CellUpdate {
   readonly column: string;
-  /** The full previous value, if the row holds only a truncated one. */
+  /** The full previous value. It is set only if the row holds a truncated version. */
   readonly before: SqlValue | undefined;
   readonly after: SqlParameter;
 }
 
-/** Builds an UPDATE that returns the new row, or no row if the original was changed or deleted. */
+/**
+ * Builds an UPDATE that returns the updated row. It returns nothing if the row was changed or deleted in the
+ * meantime.
+ */
 export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
   const same = asSeen(table, row);
   const name = quoteName(column);

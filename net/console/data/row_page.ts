@@ -28,17 +28,17 @@ export interface PageRequest {
   readonly conditions: readonly Condition[];
   readonly limit: number;
   /**
-   * `backward` returns the rows before the anchor, nearest first. Without an anchor, it starts from the end
-   * of the table.
+   * `backward` returns the rows before the anchor, nearest first. If there is no anchor, `backward` starts
+   * from the end of the table.
    */
   readonly direction: "forward" | "backward";
   readonly anchor: Anchor | undefined;
 }
 
 /**
- * Returns statements to run in order until they have produced `limit` rows. Separate statements read the rows
- * that tie with the anchor, the rows after it and the rows with a NULL sort value, so that each statement
- * scans a single index range.
+ * Returns statements that the caller runs in order until it has `limit` rows. So that each statement scans a
+ * single index range, there are separate statements for rows with the same sort value as the anchor, rows
+ * with a later sort value, and rows whose sort value is NULL.
  */
 export function pageStatements(request: PageRequest): SqlStatement[] {
   const { order, anchor } = request;

@@ -114,7 +114,7 @@ export interface PagePosition {
   readonly direction: PageRequest["direction"];
   /** The page starts after this row, or ends before it when paging backward. */
   readonly row: Row | undefined;
-  /** The number of rows before the page, if known. Tables without a key use it as the OFFSET. */
+  /** The number of rows before the page, if known. For a table without a key, this is used as the OFFSET. */
   readonly offset: number | undefined;
 }
 
@@ -237,7 +237,7 @@ export function toStatement(table: Table, { sort, filters }: RowChoice): Require
 
 export interface RowCount {
   readonly count: number;
-  /** `least` means that the actual count is higher. */
+  /** `least` means that the count is a lower bound. */
   readonly precision: "exact" | "about" | "least";
 }
 

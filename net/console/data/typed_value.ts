@@ -21,9 +21,9 @@ export function holdsText({ type }: Pick<TableColumn, "type">, { isStrict, befor
 }
 
 /**
- * Converts typed text to the value to store. Most columns receive the text unchanged, because SQLite converts
- * it. SQLite does not convert values in a column without affinity, so this function converts text that looks
- * like a number or a blob, unless the previous value was text.
+ * Converts user input to the value to store. For most columns, the text is passed unchanged and SQLite
+ * converts it. SQLite does no conversion in a column without affinity. For such a column, this function
+ * converts text that looks like a number or a blob, unless the previous value was text.
  */
 export function fromTypedText(
   text: string,
@@ -33,7 +33,7 @@ export function fromTypedText(
   const { isStrict, before } = context;
   if (!holdsText(column, context)) {
     if (text.trim() === "") return null;
-    // This is how the grid shows infinite numbers.
+    // The grid displays infinite numbers as `Infinity`, so accept that spelling.
     if (/^-?Infinity$/.test(text) && typeof before === "number") return { real: Number(text) };
   }
   const affinity = affinityOf(column.type, isStrict);
@@ -44,7 +44,7 @@ export function fromTypedText(
   return affinity === "none" ? parseNumber(text) ?? text : text;
 }
 
-/** Limits how much of the input a warning quotes. */
+/** The maximum length of the input that is quoted in a warning. */
 const QUOTED_MAX = 40;
 
 /**
@@ -66,7 +66,8 @@ export function checkTypedText(
     const quoted = text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text;
     const problem = `“${quoted}” is not ${expected}.`;
     const name = `${column.name}${column.type === "" ? "" : ` (${column.type})`}`;
-    // STRICT tables still round REAL values, and ANY accepts everything.
+    // Even in a STRICT table, a REAL column accepts a number that it must round, and an ANY column accepts
+    // every value.
     const isAccepted = /^any$/i.test(column.type) || (/^real$/i.test(column.type) && storedAs !== "text");
     if (context.isStrict && !isAccepted) {
       return { text: `${problem} A STRICT table cannot store it in ${name}. ${hint}`, canOverride: false };
@@ -76,7 +77,7 @@ export function checkTypedText(
   return warnings.length === 0 ? undefined : { text: warnings.join(" "), canOverride: true };
 }
 
-/** Describes the parts of the old value that cannot survive editing in a text field. */
+/** Describes what would be lost from the old value by editing it in a text field. */
 function lossesOf(text: string, before: SqlValue): string[] {
   if (typeof before !== "string") return [];
   const losses: string[] = [];

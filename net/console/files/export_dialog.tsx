@@ -12,7 +12,7 @@ interface ExportDialogProps {
   readonly asOf: AsOf | undefined;
   /** The file name without its extension. */
   readonly name: string;
-  /** The row sets to choose from. The first is the default. */
+  /** The sets of rows that the user can choose to export. The first is the default. */
   readonly subjects: readonly { readonly label: string; readonly subject: ExportSubject }[];
   readonly onClose: () => void;
 }
@@ -20,7 +20,7 @@ interface ExportDialogProps {
 interface FileKind {
   readonly label: string;
   readonly format: ExportFormat;
-  /** Whether to prefix `'` to text that a spreadsheet would run as a formula. */
+  /** Whether to add a leading `'` to text that a spreadsheet would run as a formula. */
   readonly guardsFormulas?: boolean;
 }
 

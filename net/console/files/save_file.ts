@@ -5,6 +5,6 @@ export function saveFile(name: string, content: Blob): void {
   link.href = url;
   link.download = name;
   link.click();
-  // The download will have started within a minute.
+  // Release the URL after a minute, by which time the download has started.
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }

@@ -1,6 +1,6 @@
 /**
- * The storage key for origins that have already caused a reload. It prevents a reload loop if an origin is
- * never allowed.
+ * The storage key for the list of blocked origins that have already caused a reload. The list prevents a
+ * reload loop if an origin is still blocked after the reload.
  */
 const KEY = "walraft-blocked";
 /**
@@ -10,9 +10,9 @@ const KEY = "walraft-blocked";
 const YOUNG_MS = 60_000;
 
 /**
- * Reloads the page when a new node joins, because the Content Security Policy allows only the nodes that
- * existed at load time. A recently loaded, idle page reloads immediately. Any other page reloads on the next
- * navigation.
+ * Reloads the page when a new node joins, because the Content Security Policy allows connections only to the
+ * nodes that existed when the page was loaded. If the page is idle and was loaded recently, it reloads
+ * immediately. Otherwise it reloads on the next navigation.
  */
 export function followNewMembers(): void {
   let isOutdated = false;

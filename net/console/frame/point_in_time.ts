@@ -7,8 +7,8 @@ export function toLocalInput(time: Date): string {
 }
 
 /**
- * Returns the field's initial value: the time being shown, or else one minute ago, limited to the available
- * history.
+ * Returns the field's initial value: the time currently being viewed or, by default, one minute ago. The
+ * result is clamped to the available history.
  */
 export function proposePointInTime(
   shown: string | number | undefined,
@@ -20,7 +20,7 @@ export function proposePointInTime(
   return toLocalInput(oldest !== undefined && oldest > minuteAgo ? secondAfter(oldest) : minuteAgo);
 }
 
-/** Adds a second so that the time does not move earlier when a field drops its milliseconds. */
+/** Adds one second, so that the result is not earlier than `time` after an input field drops the milliseconds. */
 export function secondAfter(time: Date): Date {
   return new Date(time.getTime() + 1_000);
 }

@@ -20,7 +20,7 @@ export function useDatabases(
   return [databases, reload];
 }
 
-/** Sorts the system database, which holds tokens and quotas, last. */
+/** Returns a sort key that puts the system database last. That database holds tokens and quotas. */
 function rank({ name }: DatabaseInfo): string {
   return name.startsWith("_") ? `~${name}` : name;
 }

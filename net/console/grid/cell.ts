@@ -1,7 +1,7 @@
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
 
-/** A long text or blob value of which only a prefix was fetched. */
+/** A long text or blob value that was truncated when it was fetched. */
 export class CutValue {
   constructor(
     readonly kind: "text" | "blob",
@@ -14,7 +14,7 @@ export class CutValue {
   ) {}
 }
 
-/** INTEGER is a bigint and REAL a number, so that `3` and `3.0` look different. */
+/** INTEGER values are bigints and REAL values are numbers, so that `3` and `3.0` can be displayed differently. */
 export type Cell = SqlValue | CutValue;
 
 export interface CellText {
@@ -22,7 +22,7 @@ export interface CellText {
   readonly kind: "null" | "number" | "text" | "blob";
 }
 
-/** A warning that the user must see before typed text is stored. */
+/** A warning that the user must see before the input is stored. */
 export interface InputWarning {
   readonly text: string;
   /** False if the database would reject the value. */

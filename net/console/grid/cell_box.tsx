@@ -12,8 +12,8 @@ import { imageType } from "./image_type.ts";
 import "./cell_box.css";
 
 /**
- * Either typed text, which is converted according to the column's type, or an exact value from a button or a
- * file.
+ * Either text that the user typed, which is converted according to the column's type, or an exact value from
+ * a button or a file.
  */
 export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
 
@@ -26,7 +26,7 @@ export interface CellBoxProps {
   readonly load: () => Promise<SqlValue>;
   /** Saves the value. The box displays any error. Undefined if the value is read-only. */
   readonly onSave: ((input: CellInput, before: SqlValue) => Promise<void>) | undefined;
-  /** Typed text with a warning is saved only after the user confirms it. */
+  /** Checks the user's input. If it returns a warning, the input is saved only after the user confirms it. */
   readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
   /** Whether clearing the field stores NULL. */
   readonly isEmptyNull?: (before: SqlValue) => boolean;

@@ -3,12 +3,12 @@ import { type Cell, toCellText } from "./cell.ts";
 
 export const ROW_HEIGHT = 29;
 const PADDING = 22;
-/** Width factors for bold column names and the small notes below them. */
+/** Factors that scale the measured text width, for bold column names and for the smaller notes below them. */
 const BOLD = 1.12;
 const SMALL = 0.8;
 /** The width of the sort arrow. */
 const SIGN_WIDTH = 18;
-/** A safety margin, because the longest string is not always the widest. */
+/** A safety margin, because the string with the most characters is not always the widest. */
 const SPARE = 1.06;
 const WIDTH_MIN = 40;
 const WIDTH_MAX = 340;

@@ -2,8 +2,8 @@ import { useState } from "preact/hooks";
 import { showError } from "./messages.ts";
 
 /**
- * @param fieldId the ID of the element that shows the text, which is selected and copied if the Clipboard API
- * is unavailable
+ * @param fieldId the ID of the element that shows the text; if the Clipboard API is unavailable, this
+ * element's content is selected and copied
  */
 export function CopyButton({ text, fieldId }: { readonly text: string; readonly fieldId: string }) {
   const [isCopied, setIsCopied] = useState(false);

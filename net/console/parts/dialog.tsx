@@ -21,8 +21,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
     dialog?.addEventListener("close", close);
     dialog?.showModal();
     return () => {
-      // Remove the listener first. The close event is asynchronous and would close the dialog that replaces
-      // this one.
+      // Remove the listener before closing. The close event is asynchronous, so the listener could otherwise
+      // close the next dialog.
       dialog?.removeEventListener("close", close);
       dialog?.close();
     };

@@ -22,7 +22,7 @@ function set(next: readonly Message[]): void {
   for (const listener of listeners) listener(messages);
 }
 
-/** Appends a message. A repeat of the last message increments its count instead. */
+/** Appends a message. If it is the same as the last message, increments that message's count instead. */
 export function withMessage(
   before: readonly Message[],
   message: Omit<Message, "times">,

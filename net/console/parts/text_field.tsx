@@ -10,7 +10,10 @@ interface TextFieldProps extends
   readonly onChange: (value: string) => void;
 }
 
-/** A labeled text input. Autocomplete is off so that the browser does not suggest personal details for names. */
+/**
+ * A labeled text input. Autocomplete is off so that the browser does not suggest the user's personal details
+ * in fields labeled as names.
+ */
 export function TextField({ label, value, onChange, ...rest }: TextFieldProps) {
   return (
     <label class="field">

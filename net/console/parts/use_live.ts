@@ -2,7 +2,7 @@ import type { Inputs } from "preact/hooks";
 import { useEffect, useRef } from "preact/hooks";
 import { type Loaded, useLoaded } from "./use_loaded.ts";
 
-/** This interval makes changes appear within a second. */
+/** The pause between polls, which is short enough for changes to appear within a second. */
 const PAUSE_MS = 700;
 
 /** Like `useLoaded`, but keeps polling while the page is visible. @param isLive false to load only once */

@@ -1,4 +1,4 @@
-/** Asks for confirmation before statements that destroy data. */
+/** Asks for confirmation before running statements that destroy data. */
 import { isWalraftError, type TableChanges, type WriteOptions } from "../../client/mod.ts";
 import { someToken } from "../../common/sql_text.ts";
 import { formatNumberOf } from "../parts/format.ts";
@@ -47,7 +47,7 @@ export async function sendConfirmed<Result extends DryRunResult>(
     }
   }
   const dryRun = await send({ dryRun: true }).catch((error): DryRunResult => {
-    // A dry run does not create the database, and a missing database has nothing to lose.
+    // A dry run fails if the database does not exist yet. In that case, there is no data to lose.
     if (isWalraftError(error, "database_not_found")) return { wouldChange: [] };
     throw error;
   });
@@ -69,10 +69,13 @@ const VERBS = [["removed", "removes", "from"], ["changed", "changes", "in"], [
   "adds",
   "to",
 ]] as const;
-/** Keeps the dialog readable when foreign keys or triggers reach many tables. */
+/**
+ * The maximum number of effects listed. This keeps the dialog readable when foreign keys or triggers affect
+ * many tables.
+ */
 const EFFECTS_MAX = 10;
 
-/** Returns no sentences if nothing would change. */
+/** Describes each effect in a sentence. Returns an empty list if nothing would change. */
 export function describeEffects(
   { wouldChange, changes = 0, results = [] }: DryRunResult,
   destructive: readonly ScriptStatement[],

@@ -76,7 +76,10 @@ export function completeNames(view: EditorView, names: SqlNames): void {
   view.dispatch({ effects: language.reconfigure(languageFor(names)) });
 }
 
-/** Longer scripts are not highlighted, because splitting them on every keystroke would cause lag. */
+/**
+ * In scripts longer than this, the current statement is not highlighted, because splitting the script on
+ * every keystroke would cause lag.
+ */
 const MARKED_MAX = 100_000;
 const mark = Decoration.line({ class: "cm-at-cursor" });
 

@@ -108,8 +108,8 @@ async function runAlone(
       const result = await database.query(capped, [], options);
       return toOutcome(statement, { ...result, changes: 0 }, result.timeMs);
     } catch (error) {
-      // After a SQL error, rerun the statement without the row limit wrapper, so that the error offset
-      // matches the user's text.
+      // After a SQL error, rerun the statement without the wrapper query that limits its rows, so that the
+      // error offset matches the user's text.
       if (!isWalraftError(error, "sql_error")) throw toScriptError(error, statement);
     }
   }

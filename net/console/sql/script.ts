@@ -14,7 +14,10 @@ export function statementsIn(text: string): ScriptStatement[] {
   });
 }
 
-/** Stops at the second statement, because the script may be long and this runs on every keystroke. */
+/**
+ * Whether the script has more than one statement. The scan stops at the second, because the script may be
+ * long and this function runs on every keystroke.
+ */
 export function hasSeveral(text: string): boolean {
   const statements = statementsOf(text);
   statements.next();

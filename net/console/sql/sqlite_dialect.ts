@@ -1,8 +1,8 @@
 import { SQLDialect } from "@codemirror/lang-sql";
 
 /**
- * The keywords from https://www.sqlite.org/lang_keywords.html, except those of statements that walraft
- * rejects.
+ * The keywords from https://www.sqlite.org/lang_keywords.html, except for keywords that belong to statements
+ * that walraft rejects.
  */
 const KEYWORDS =
   `abort action add after all alter always analyze and as asc autoincrement before begin between by
@@ -23,7 +23,7 @@ last_insert_rowid last_value lead length ln log lower ltrim max min mod nth_valu
 percent_rank pow printf quote random randomblob rank replace round row_number rtrim sign sqrt strftime string_agg
 substr sum time timediff total trim typeof unhex unicode unixepoch upper zeroblob`;
 
-/** Completion quotes identifiers with standard double quotes. */
+/** Autocompletion encloses identifiers in standard double quotes. */
 export const SQLITE_DIALECT: SQLDialect = SQLDialect.define({
   keywords: KEYWORDS.replace(/\n/g, " "),
   builtin: FUNCTIONS.replace(/\n/g, " "),

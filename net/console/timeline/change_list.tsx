@@ -19,7 +19,7 @@ interface ChangeListProps {
   readonly onNewest: (() => void) | undefined;
 }
 
-/** Lists changes with the newest first, and hides those that changed no rows. */
+/** Lists changes, newest first. Entries that did not modify any rows are hidden. */
 export function ChangeList(
   { entries, progress, moment, isSearching, exists, onChoose, onNewest }: ChangeListProps,
 ) {
@@ -46,7 +46,7 @@ export function ChangeList(
             Now
           </button>
         )}
-        {/* This button always takes up space, so that a new write does not shift the list under the pointer. */}
+        {/* This button takes up space even while it is hidden, so that a new write does not shift the list under the pointer. */}
         <button type="button" class="link newest" disabled={onNewest === undefined} onClick={onNewest}>
           Show the newest changes
         </button>
@@ -90,7 +90,7 @@ interface EntryLabelProps {
   readonly bytesMax: number;
 }
 
-/** Shows the changed rows, or the amount written if the entry has no summary. */
+/** Shows a summary of the changed rows, or the amount of data written if the entry has no summary. */
 function EntryLabel({ entry: { change, before }, summary, bytesMax }: EntryLabelProps) {
   if (before === undefined) return <span class="summary quiet">oldest known state</span>;
   if (summary?.length === 0) return <span class="summary quiet">no row changes</span>;

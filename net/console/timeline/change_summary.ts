@@ -14,11 +14,11 @@ export type Summary = readonly string[] | null;
 
 export interface TimelineEntry {
   readonly change: PastChange;
-  /** Undefined for the oldest entry, which cannot be compared. */
+  /** The preceding change. It is undefined for the oldest entry, which has nothing to be compared with. */
   readonly before: PastChange | undefined;
   /**
-   * A key that covers the states both before and after the change, because the history merges entries as they
-   * age.
+   * A key that identifies both the state before and the state after the change. Both are needed because the
+   * history merges entries as they age.
    */
   readonly key: string;
 }
@@ -37,7 +37,7 @@ const SIGNS = [["added", "+"], ["removed", "−"]] as const;
 
 /** Lists schema changes first, then the tables that lost the most rows. */
 export function summarize({ from, to, schema, tables }: Diff): Summary {
-  // A corrupt archive can make different states look equal.
+  // Return no summary if archive files were corrupt, because different states could then look equal.
   if (from.damagedFiles.length + to.damagedFiles.length > 0) return null;
   const objects = schema.map(({ type, name, before, after }) =>
     `${before === null ? "created" : after === null ? "dropped" : "altered"} ${
@@ -54,7 +54,7 @@ export function summarize({ from, to, schema, tables }: Diff): Summary {
   return [...objects, ...rows];
 }
 
-/** More parts than this do not fit in a tooltip or a sentence. */
+/** The maximum number of parts of a summary to show. More would not fit in a tooltip or a sentence. */
 const PARTS_MAX = 8;
 
 export function formatSummary(parts: readonly string[]): string {
@@ -71,8 +71,8 @@ export function isPending({ key, before }: TimelineEntry, summaries: Summaries):
 }
 
 /**
- * Returns the newest change worth showing. Returns undefined if there is none, in which case the view opens
- * on the present.
+ * Returns the change to select when the view opens, which is the newest change worth showing. Returns
+ * undefined if there is none, in which case the view shows the current state.
  */
 export function openingChange(
   entries: readonly TimelineEntry[],
@@ -86,11 +86,11 @@ export function openingChange(
 
 /** The request limit for one pass. A day of constant writes produces about 100 history entries. */
 const REQUESTS_MAX = 100;
-/** Bounds how much the node reads, and how much it downloads from the archive. */
+/** The maximum number of bytes that the node reads or downloads from the archive for one pass. */
 const READ_BYTES_MAX = 512 * 1024 * 1024;
 /** This many entries fill the screen. */
 const FOUND_MAX = 20;
-/** Repeated failures mean that the node or the archive is in trouble. */
+/** A pass stops after this many failures, because the node or the archive probably has a problem. */
 const FAILURES_MAX = 3;
 
 export interface SummaryPass {

@@ -26,8 +26,8 @@ interface PointInTimePanelProps
 }
 
 /**
- * The open dialog. `before` and `after` return to the state before or after the selected change. `kept`
- * undoes the last rollback.
+ * The dialog that is open. The `before` and `after` dialogs return the database to its state before or after
+ * the selected change. The `kept` dialog undoes the last rollback.
  */
 type Open = "branch" | "before" | "after" | "kept";
 
@@ -99,7 +99,10 @@ interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "in
   readonly moment: PointInTime;
   /** The state to return to: `moment` itself, or the state before it. */
   readonly target: PointInTime;
-  /** Undefined if the current state cannot be kept. In that case, a restore is needed instead of a rollback. */
+  /**
+   * The database name under which a rollback keeps the current state. It is undefined if that state cannot be
+   * kept, in which case a restore is needed instead of a rollback.
+   */
   readonly keepAs: string | undefined;
   readonly onRolledBack: (keptAs: string) => void;
   readonly onClose: () => void;

@@ -12,7 +12,10 @@ interface RollbackEffectsProps {
   readonly isUndo: boolean;
 }
 
-/** Shows the later changes that a rollback undoes. It compares with the present, because the list may be out of date. */
+/**
+ * Shows the later changes that a rollback would undo. They are found by comparing with the current state,
+ * because the timeline's list of changes may be out of date.
+ */
 export function RollbackEffects({ database, info, moment, isUndo }: RollbackEffectsProps) {
   const { value: later, error, isLoading } = useLoaded(
     async (signal) =>

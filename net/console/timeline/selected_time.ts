@@ -1,6 +1,6 @@
 /**
- * A point on the timeline. The URL holds both its time and its index, because the list merges changes as they
- * age.
+ * A point on the timeline. The URL holds both the time and the log index, because the timeline merges changes
+ * as they age.
  */
 import type { AsOf, PastChange } from "../../client/mod.ts";
 
@@ -15,7 +15,10 @@ export function isSamePointInTime(a: PointInTime | undefined, b: PointInTime | u
   return a?.index === b?.index && (a?.index !== undefined || a?.time.getTime() === b?.time.getTime());
 }
 
-/** Encodes a point in time as URL segments. Undefined stands for the present. */
+/**
+ * Encodes a point in time as URL segments. If `pointInTime` is undefined, the segments refer to the current
+ * state.
+ */
 export function toRest(pointInTime: PointInTime | undefined): string[] {
   if (pointInTime === undefined) return ["now"];
   return [

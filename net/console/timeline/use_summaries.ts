@@ -17,8 +17,8 @@ export interface SummaryProgress {
 }
 
 /**
- * Runs one pass for each new list of entries, and another on request.
- *
+ * Computes summaries for the entries. One pass runs whenever the list changes, and further passes run on
+ * request.
  * @param databaseBytes undefined if the size is unknown, as for a dropped database
  */
 export function useSummaries(
@@ -26,7 +26,7 @@ export function useSummaries(
   entries: readonly TimelineEntry[],
   databaseBytes: number = Infinity,
 ): SummaryProgress {
-  // States never change, so summaries remain valid when the list is reloaded.
+  // Past states never change, so summaries remain valid when the list is reloaded.
   const summaries = useMemo(() => new Map<string, Summary>(), [database]);
   const [, setCount] = useState(0);
   const [requested, setRequested] = useState<readonly TimelineEntry[]>();

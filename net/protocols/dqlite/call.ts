@@ -38,8 +38,8 @@ export const CallLevel = {
 export type CallLevel = keyof typeof CallLevel;
 
 /**
- * Parameters are positional unless `names` is set, in which case `names[i]` names parameter `i`. The encoding
- * omits SQL text that is identical to the previous statement's.
+ * Parameters are positional unless `names` is set, in which case `names[i]` is the name of parameter `i`. If
+ * a statement has the same SQL as the previous statement, the SQL is not encoded again.
  */
 export interface CallStatement {
   readonly sql: string;
@@ -53,7 +53,7 @@ export interface ReadRequest {
   readonly database: string;
   readonly level: CallLevel;
   readonly at: number;
-  /** Covers both queueing and execution. */
+  /** The timeout, which includes both queueing time and execution time. */
   readonly timeoutMs: number;
   readonly statement: CallStatement;
 }
@@ -94,11 +94,14 @@ export interface HeadResponse {
 export interface Outcome {
   readonly changes: number | bigint;
   readonly lastInsertRowid: number | bigint;
-  /** Declared type of each column; "" where there is none. */
+  /** The declared type of each column, or "" for a column that has no declared type. */
   readonly types: readonly string[];
 }
 
-/** The outcomes of one or more statements. Only the last may have columns; if it does, `rows` messages follow. */
+/**
+ * The outcomes of one or more statements. Only the last outcome may have columns. If it does, `rows` messages
+ * follow this message.
+ */
 export interface OutcomeResponse {
   readonly kind: "outcome";
   readonly outcomes: readonly Outcome[];

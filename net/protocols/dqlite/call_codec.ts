@@ -89,7 +89,8 @@ export function readWrite(reader: TupleReader): WriteRequest {
   const idempotencyKey = reader.text("the idempotency key");
   const statements: CallStatement[] = [];
   const count = reader.count(STATEMENT_BYTES_MIN, "the number of statements");
-  // Omitted SQL also counts toward the limit, because a follower forwards the full text of every statement.
+  // SQL that was omitted as a duplicate still counts toward the limit, because a follower forwards the full
+  // text of every statement.
   let bytes = reader.remaining;
   for (let index = 0; index < count; index++) {
     const previousSql = statements.at(-1)?.sql;
@@ -121,7 +122,8 @@ function readStatement(reader: TupleReader, previousSql?: string): CallStatement
   if (flags > (NAMED | SAME_SQL)) malformed(reader, "the flags of a statement", `${flags} has no meaning`);
   const sql = (flags & SAME_SQL) === 0 ? reader.text("the text of a statement") : previousSql;
   if (sql === undefined) malformed(reader, "the text of a statement", "there is none before it");
-  // Each parameter takes at least one word. This check stops a false count from causing a large allocation.
+  // Each parameter takes at least one word. Check the count against the remaining bytes, so that an inflated
+  // count cannot cause a large allocation.
   if (count * 8 > reader.remaining) malformed(reader, "parameters", `${count} are more than the bytes left`);
   const names = (flags & NAMED) !== 0
     ? Array.from({ length: count }, () => reader.text("the name of a parameter"))
@@ -180,7 +182,8 @@ export function readOutcome(reader: TupleReader): OutcomeResponse {
     const count = reader.count(8, "the number of columns");
     const types = count === 0 ? [] : Array.from({ length: count }, () => reader.text("the type of a column"));
     outcomes.push({ changes, lastInsertRowid, types });
-    // An outcome with columns must end the message, because its rows precede the next outcome.
+    // An outcome with columns must be the last in its message, because its rows are sent before the next
+    // outcome.
     if (count > 0) requireEnd(reader);
   } while (reader.remaining > 0);
   return { kind: "outcome", outcomes };
@@ -191,7 +194,8 @@ export function writeError(writer: TupleWriter, { error, retry, mayHaveCommitted
   writer.u32(mayHaveCommitted ? 1 : 0);
   writer.text(error.code);
   writer.text(error.message.replaceAll("\0", "\ufffd"));
-  // Unlike the message, the details cannot contain a NUL character, because JSON escapes it.
+  // The details never contain a NUL character, because JSON escapes it. Only the error message needs to be
+  // sanitized.
   writer.text(JSON.stringify(error.details));
 }
 
@@ -213,7 +217,7 @@ function readDetails(reader: TupleReader): ErrorDetails {
     const details: unknown = JSON.parse(text);
     if (typeof details === "object" && details !== null && !Array.isArray(details)) return details;
   } catch {
-    // Reported as malformed below.
+    // The code below reports the message as malformed.
   }
   malformed(reader, "the details", "not a JSON object");
 }

@@ -37,7 +37,10 @@ export class CallRequests {
     this.#memory = memory;
   }
 
-  /** Negotiates the version. An unsupported version gets dqlite's failure for an unknown request type. */
+  /**
+   * Negotiates the version. If the client's version is unsupported, responds with dqlite's failure for an
+   * unknown request type.
+   */
   hello({ version }: HelloRequest): Result {
     if (version < 1) throw new FailureError(FAILURE.requestTypeUnknown);
     this.#isGreeted = true;

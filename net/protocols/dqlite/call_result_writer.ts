@@ -13,7 +13,10 @@ import { TupleWriter } from "./tuple/tuple_writer.ts";
 export class CallResultWriter implements ResultWriter {
   readonly #writer = new TupleWriter();
   readonly #rows = new DqliteResultWriter();
-  /** Caches the columns without their declared types, so that values are always encoded by storage class. */
+  /**
+   * Cached copies of the columns with their declared types removed, so that values are always encoded by
+   * storage class.
+   */
   readonly #plainColumns = new WeakMap<readonly ResultColumn[], readonly ResultColumn[]>();
   /** The columns of the current statement. Queries do not call `outcome()`, so `take()` writes their outcome. */
   #columns: readonly ResultColumn[] | undefined;

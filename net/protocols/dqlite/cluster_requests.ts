@@ -19,7 +19,10 @@ import {
   type WeightRequest,
 } from "./request.ts";
 
-/** The key under which nodes advertise their dqlite address. Version 0.1 depends on this name. */
+/**
+ * The key under which nodes advertise their dqlite address. Do not rename it, because walraft 0.1 uses this
+ * name.
+ */
 export const ADDRESS_NAME = "wireAddress";
 
 const TIMEOUT_MS = LIMITS.requestMsDefault;
@@ -30,7 +33,10 @@ const WANTED_ROLES: Readonly<Record<Role, WantedRole>> = {
   [Role.spare]: "spare",
 };
 
-/** Handles cluster management requests. They need no open database, and any node can serve the read-only ones. */
+/**
+ * Handles cluster management requests, which do not need an open database. Any node can serve the read-only
+ * requests.
+ */
 export class ClusterRequests {
   readonly #node: Cluster & Databases;
 
@@ -65,8 +71,8 @@ export class ClusterRequests {
     const { members } = await this.#requireLeader();
     const member = members.find((each) => each[ADDRESS_NAME] === address);
     if (member !== undefined && (nodeId === member.id || nodeId === 0)) return EMPTY;
-    // Reject a mismatched ID. The client would use it in later requests, where it would refer to no node or
-    // to the wrong one.
+    // Reject an ID that differs from the member's actual ID. The client would use the incorrect ID in later
+    // requests, which would then refer to the wrong node or to no node.
     if (member !== undefined) {
       throw rejection(
         `server address already in use: ${address} is member ${member.id} (walraft assigns member IDs)`,

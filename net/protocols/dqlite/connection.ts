@@ -111,7 +111,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
       for await (const chunk of chunks) await this.stream.write(chunk);
     } catch (error) {
       this.report(error);
-      // The header already announced the full length, so the connection cannot be reused.
+      // The header already announced the full length, so the connection is unusable after a partial response.
       throw new SendError("Cannot send the rest of the response", { cause: error });
     }
     return true;

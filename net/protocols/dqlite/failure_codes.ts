@@ -39,7 +39,7 @@ export const FailureCode = {
   commitUnknown: 10 + (200 << 8),
 } as const;
 
-/** The codes on which go-dqlite discards the connection and the statement is silently retried. */
+/** The codes that make go-dqlite discard its connection, after which the statement is silently retried. */
 const RETRIED_CODES: ReadonlySet<number> = new Set([
   0,
   FailureCode.notFound,
@@ -51,7 +51,10 @@ const RETRIED_CODES: ReadonlySet<number> = new Set([
   10 + (33 << 8),
 ]);
 
-/** Protocol-level failures. The messages match dqlite's wherever it has one, because applications compare them. */
+/**
+ * Protocol-level failures. Where dqlite has an equivalent failure, the message is identical, because
+ * applications compare messages.
+ */
 export const FAILURE = {
   requestTypeUnknown: { code: FailureCode.malformed, message: "unrecognized request type" },
   schemaUnknown: { code: FailureCode.error, message: "unrecognized schema version" },
@@ -119,7 +122,8 @@ const CODES: Record<ErrorCode, number> = {
   wrong_cluster: FailureCode.error,
   not_leader: FailureCode.notLeader,
   no_leader: FailureCode.notLeader,
-  // This node still reports itself as leader, so an immediate retry would come back to it.
+  // Use `busy` rather than `notLeader`. This node still reports itself as leader, so the client would
+  // immediately retry on the same node.
   no_quorum: FailureCode.busy,
   commit_unknown: FailureCode.commitUnknown,
   timeout: FailureCode.busy,
@@ -165,8 +169,8 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
 }
 
 /**
- * Returns SQLite's code, unless that code would make go-dqlite retry. In that case, returns the primary
- * result code or `fallback`.
+ * Returns SQLite's code, unless it would make go-dqlite retry. In that case, returns the primary result code,
+ * or `fallback` if the primary code would also cause a retry.
  */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;

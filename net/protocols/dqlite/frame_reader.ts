@@ -3,7 +3,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { MessageReader } from "../../common/tcp/message_stream.ts";
 import { type Frame, FRAME_HEAD_BYTES, FrameError } from "./frame.ts";
 
-/** Maximum allocation for a body whose bytes have not arrived yet, regardless of its announced length. */
+/** The maximum memory to allocate for a body before its bytes arrive, regardless of the length in the header. */
 const UNSENT_BYTES_MAX = 64 * 1024;
 
 /** Up to this size, a byte loop is faster than creating a view and copying it. */
@@ -18,11 +18,10 @@ interface Head {
 }
 
 /**
- * Splits a byte stream into frames. After each `push()`, the caller calls `takeWord()` or `next()` until it
- * returns undefined, and must not modify the chunk until then.
- *
- * Memory use is at most 64 KiB or twice the received part of the current frame. The reader cannot be used
- * after a FrameError, because the next frame boundary is unknown.
+ * Splits a byte stream into frames. After each `push()`, the caller must call `takeWord()` or `next()` until
+ * the result is undefined, and must not modify the chunk before then. The reader uses at most 64 KiB of
+ * memory or twice the bytes received for the current frame, whichever is larger. It cannot be used after a
+ * FrameError, because the next frame boundary is unknown.
  */
 export class FrameReader implements MessageReader<Frame> {
   readonly #bodyBytesMax: number;

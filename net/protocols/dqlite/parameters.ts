@@ -1,8 +1,8 @@
 import { type Tuple, ValueType, type WireValue } from "./tuple/tuple.ts";
 
 /**
- * A parameter in walraft's representation (`SqlParameter` in `core/sql/values.ts`). A safe integer other than
- * -0 is bound as INTEGER and any other number as REAL. `{ real }` forces REAL.
+ * A parameter in walraft's representation (`SqlParameter` in `core/sql/values.ts`). Safe integers are bound
+ * as INTEGER. All other numbers, including -0, are bound as REAL. `{ real }` forces REAL.
  */
 export type Parameter = WireValue | { readonly real: number };
 

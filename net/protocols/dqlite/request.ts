@@ -30,7 +30,7 @@ export const RequestType = {
   transfer: 17,
   describe: 18,
   weight: 19,
-  // walraft extensions, numbered high to avoid future dqlite types.
+  // walraft extensions. They have high numbers to avoid conflicts with future dqlite types.
   hello: 240,
   read: 241,
   write: 242,
@@ -80,7 +80,10 @@ export interface OpenRequest {
   readonly flags: Unsigned;
   readonly vfs: string;
 }
-/** Schema 1 allows more text after the first statement, and the response gives its offset. */
+/**
+ * In schema 1, more SQL may follow the first statement, and the response gives the offset of that remaining
+ * SQL.
+ */
 export interface PrepareRequest {
   readonly kind: "prepare";
   readonly schema: 0 | 1;

@@ -197,7 +197,7 @@ function decodeNode(reader: TupleReader): { nodeId: Unsigned; address: string } 
   return { nodeId: decodeNodeId(reader), address: reader.text("the address of the node") };
 }
 
-/** Early clients send no role, which means voter. */
+/** Old clients do not send a role, so it defaults to voter. */
 function decodeRole(reader: TupleReader): Role {
   if (reader.remaining === 0) return Role.voter;
   const role = reader.u64("the role");

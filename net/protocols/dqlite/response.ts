@@ -56,7 +56,7 @@ export interface NodeDescription {
 /** The response to `cluster`. */
 export interface NodesResponse {
   readonly kind: "nodes";
-  /** The requested format. Decoding format 0 reports every node as a voter. */
+  /** The requested format. Format 0 does not include roles, so every node is decoded as a voter. */
   readonly format: 0 | 1;
   readonly nodes: readonly NodeDescription[];
 }

@@ -15,7 +15,10 @@ import {
 } from "./tuple/tuple_declared_type.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
-/** Clients accept parts of any size, so this is larger than dqlite's 4 KiB to reduce the number of messages. */
+/**
+ * The target size of one part of a result. Clients accept parts of any size, so it is larger than dqlite's 4
+ * KiB to reduce the number of messages.
+ */
 export const ROWS_PART_BYTES = 64 * 1024;
 
 const UTF8 = new TextDecoder();
@@ -26,7 +29,7 @@ const UTF8 = new TextDecoder();
  */
 export const UNNAMED_COLUMN: readonly ResultColumn[] = [{ name: "", declaredType: undefined }];
 
-/** The data shared by all result parts of a statement, cached for the statement's lifetime. */
+/** The data that is the same in every part of a statement's result. It is cached for the statement's lifetime. */
 interface Opening {
   /** The frame header and column names that start every part. */
   readonly bytes: Uint8Array;

@@ -52,7 +52,8 @@ export class SqlRequests {
   async open({ name }: OpenRequest): Promise<Result> {
     this.#requireLeader();
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
-    // Opening an existing database must not require permission to create one.
+    // Create the database only if it is missing, so that a client without permission to create databases can
+    // still open an existing one.
     const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
@@ -165,8 +166,8 @@ export class SqlRequests {
   }
 
   /**
-   * Returns the session after checking that this node is the leader, which dqlite also checks first. The
-   * check is skipped inside a transaction, because the transaction itself detects a loss of leadership.
+   * Returns the session after checking that this node is the leader. dqlite also performs this check first.
+   * The check is skipped inside a transaction, because the transaction itself detects a loss of leadership.
    */
   #sessionOf(databaseId: Unsigned): Session {
     if (this.#session?.isAutocommit !== false) this.#requireLeader();
@@ -191,7 +192,7 @@ function rowsOf(fields: EncodedFields | undefined): Result {
 }
 
 /**
- * Replaces an error code that clients would retry with one that they do not. Retrying the whole SQL text
+ * Replaces a retryable error code with a non-retryable code. A client would retry the whole SQL text, which
  * would rerun statements that already committed.
  */
 function notRetryable(error: unknown): unknown {

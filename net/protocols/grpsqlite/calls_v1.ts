@@ -13,8 +13,8 @@ import { checkRange, HEADER_BYTES } from "./open_views.ts";
 import type { Calls } from "./service.ts";
 
 /**
- * The page size of new databases. Clients receive it before they name a database, and use it as the size of
- * page 1.
+ * The page size of new databases. Clients receive this value before they specify a database, and assume that
+ * it is the size of page 1.
  */
 const SECTOR_BYTES = 4_096;
 const DATABASES_MAX = 8;
@@ -32,15 +32,18 @@ interface PointInTime {
  */
 class Process extends Client {
   /**
-   * The log index of the last read from each database. Size requests use it because they carry no index of
-   * their own. A database has no entry between being opened and its first read.
+   * The log index of the last read from each database. File size requests use this index because they do not
+   * specify their own. After a database is opened, it has no entry until its first read.
    */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
-  /** The index used for a size request that preceded any read, as happens in the first transaction after open. */
+  /**
+   * Set when the client requests the file size before any read, as it does in the first transaction after
+   * opening a database. The next read then uses the same log index.
+   */
   sized: PointInTime | undefined;
-  /** The version of page 1 that the process has cached. The cache outlives a lease. */
+  /** The version of page 1 that the process has cached. The process keeps this page even after its lease ends. */
   firstPage: PointInTime | undefined;
-  /** The client does not name temporary files, so they all share this one. */
+  /** The client does not give names to temporary files, so they are all stored in this single file. */
   temporary: TemporaryFile | undefined;
 
   closeTemporary(): void {
@@ -121,8 +124,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     const begun = sized?.database === database ? sized.index : undefined;
     const view = await process.view(database, leaseId, timeMillis || begun);
     const data = await view.read(offset, length);
-    // SQLite reads the header when it opens a file. Do not pin later reads to this version, because the first
-    // transaction starts later and must see current data.
+    // SQLite reads the header when it opens a file. Do not pin later reads to the log index of this read,
+    // because the first transaction starts later and must see current data.
     if (offset === 0 && length === HEADER_BYTES) {
       process.lastRead.delete(database);
       return { data };
@@ -173,7 +176,10 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     );
   }
 
-  /** A database's size is determined by page 1, so truncating it is allowed only as a no-op. */
+  /**
+   * Page 1 determines a database's size, so a request to truncate a database is accepted only if it leaves
+   * the size unchanged.
+   */
   async Truncate({ size, ...file }: RequestV1<"Truncate">, caller: Caller) {
     const kind = kindOf(file);
     if (kind === "temporary") (await this.clients.find(file.context, caller)).temporary?.truncate(size);

@@ -68,8 +68,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     checkRange(offset, length, READ_AHEAD_BYTES_MAX);
     const client = await this.clients.find(file.session, caller);
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
-    // SQLite reads the header when it opens a file. Do not pin later reads to this version, because the first
-    // transaction starts later and must see current data.
+    // SQLite reads the header when it opens a file. Do not pin later reads to the log index of this read,
+    // because the first transaction starts later and must see current data.
     const isOpening = offset === 0 && length === HEADER_BYTES;
     const response = { version: isOpening ? version : versionOf(index) };
     return await isChecksumOf(checksum, data)
@@ -94,9 +94,9 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   /**
-   * Checks that the writes change nothing, as when SQLite restores pages during a rollback. Writes that do
-   * change something are based on stale data, because the client timed out on an earlier commit that later
-   * succeeded.
+   * Checks that the writes leave the data unchanged, as they do when SQLite restores pages during a rollback.
+   * Any other writes are rejected because they are based on stale data. This happens when the client timed
+   * out on an earlier commit that later succeeded.
    */
   async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {

@@ -1,12 +1,12 @@
 /**
  * Offset of the change counter on page 1 (https://sqlite.org/fileformat2.html#file_change_counter). Every
- * write transaction increments the value that it read, so the new value shows whether the transaction started
+ * write transaction reads the counter and increments it, so the value that it writes shows whether it started
  * from the latest state.
  */
 const COUNTER_OFFSET = 24;
 /**
- * Offset of the "version-valid-for" number. SQLite trusts the header's page count only if it equals the
- * change counter.
+ * Offset of the "version-valid-for" number. SQLite trusts the header's page count only if this number equals
+ * the change counter.
  */
 const COPY_OFFSET = 92;
 

@@ -54,8 +54,8 @@ export class Client {
   }
 
   /**
-   * Opens a read view. A lease holder sees its own last commit. Other clients see index `at`, or the latest
-   * state by default.
+   * Opens a read view. A client that holds a lease reads the state after its own last commit. Other clients
+   * read at log index `at`, or read the latest state if `at` is undefined.
    */
   async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtPointInTime> {
     const index = lease === "" ? at : await this.requireMount(lease).settledIndex();

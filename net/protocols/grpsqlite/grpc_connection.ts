@@ -35,7 +35,7 @@ export type CallHandler = (path: string, message: Uint8Array, caller: Caller) =>
 
 /** A response that is being sent, subject to HTTP/2 flow control. */
 interface Response {
-  /** The frames that precede the data. Empty once they have been sent. */
+  /** The frames to send before the data. This is empty once they have been sent. */
   head: Uint8Array;
   readonly data: Uint8Array;
   sent: number;
@@ -61,8 +61,8 @@ const HEAD = encodeHeaderBlock(HEADERS);
 const END = encodeHeaderBlock([["grpc-status", String(GrpcStatus.ok)]]);
 
 /**
- * The initial settings and window update. The windows fit a whole message; the server's memory budget limits
- * the total across clients.
+ * The initial SETTINGS and WINDOW_UPDATE frames. The flow-control windows are large enough for a whole
+ * message. The server's memory budget limits the total for all clients.
  */
 const OPENING = Buffer.concat([
   encodeSettings([[Setting.streamsMax, CALLS_MAX], [Setting.windowBytes, LIMITS.requestBodyBytesMax * 2]]),
@@ -79,8 +79,8 @@ export class GrpcConnection implements ServedConnection {
   /** IDs of the streams that are awaiting a response. */
   readonly #calls = new Set<number>();
   /**
-   * Number of calls in progress, including calls that the client has reset or whose response it is not
-   * reading.
+   * Number of calls in progress. A call still counts if the client has reset it or is not reading its
+   * response.
    */
   #servedCount = 0;
   /** Total request size of the calls in progress. */
@@ -160,8 +160,8 @@ export class GrpcConnection implements ServedConnection {
       case "call": {
         if (event.streamId > this.#lastStreamId) return;
         const served = this.#serve(event);
-        // Above the call limit, wait until each rejection is sent, so that rejections cannot accumulate if
-        // the client is not reading.
+        // Calls that exceed the concurrency limit are rejected. Wait until each rejection is sent, so that
+        // rejections cannot accumulate if the client is not reading.
         return this.#servedCount > CALLS_MAX ? await served : undefined;
       }
       case "ping":
@@ -194,7 +194,7 @@ export class GrpcConnection implements ServedConnection {
     this.#streamWindows.delete(streamId);
   }
 
-  /** Never rejects. */
+  /** The returned promise never rejects. */
   async #serve({ streamId, path, body }: Http2Event & { readonly kind: "call" }): Promise<void> {
     const isTooMany = this.#servedCount >= CALLS_MAX;
     const bytes = body?.length ?? 0;

@@ -35,8 +35,8 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 };
 
 /**
- * Converts any error to a gRPC status. Clients take `failedPrecondition` to mean that another client holds
- * the database.
+ * Converts any error to a gRPC status. Clients interpret `failedPrecondition` as meaning that another client
+ * has mounted the database.
  */
 export function toGrpcError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error;

@@ -19,8 +19,9 @@ const STATIC: readonly Header[] = (
 });
 
 /**
- * The Huffman code length of each symbol (RFC 7541, appendix B), stored as a character offset from "0". The
- * codes are canonical: they are assigned consecutively, ordered by length and then by symbol.
+ * The Huffman code length of each symbol (RFC 7541, appendix B). Each length is stored as one character,
+ * whose distance from "0" is the length. The codes are canonical: they are assigned consecutively, ordered by
+ * length and then by symbol.
  */
 const CODE_LENGTHS = Array.from(
   "=GLLLLLLLHNLLNLLLLLLLLNLLLLLLLLL6::<=68;::8;8666555666666678?6<:=6777777777777777777777787" +

@@ -58,8 +58,8 @@ function encodeUint32s(...values: number[]): Uint8Array {
 }
 
 /**
- * A dynamic table size update to 0. A client that has reduced the table size requires an update (RFC 7541,
- * 4.2).
+ * An HPACK instruction that sets the dynamic table size to 0. A client that has reduced the table size
+ * requires such an update (RFC 7541, 4.2).
  */
 const EMPTY_TABLE = 0x20;
 

@@ -1,4 +1,7 @@
-/** Messages of gRPSQLite protocol version 1. A checksum of zero means none; responses never include one. */
+/**
+ * Messages of gRPSQLite protocol version 1. A checksum field is zero if there is no checksum, which is always
+ * the case in responses.
+ */
 import type { MessageOf } from "./protobuf.ts";
 
 export const SERVICE_V1 = "/grpc_vfs.Grpsqlite/";

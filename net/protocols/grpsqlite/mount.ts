@@ -6,8 +6,8 @@ import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse } from "./page_writers.ts";
 
 /**
- * Maximum attempts to commit one batch. Each retry follows a leader change, so more would indicate an
- * unstable cluster.
+ * Maximum attempts to commit one batch. A commit is retried only after a leader change, so needing more
+ * attempts would indicate an unstable cluster.
  */
 const COMMITS_MAX = 3;
 
@@ -64,8 +64,8 @@ export class Mount {
   }
 
   /**
-   * Returns the index after any pending commit finishes. A client that timed out on that commit must see its
-   * outcome.
+   * Waits for any pending commit and then returns the log index. A client that timed out on that commit must
+   * still see its outcome.
    */
   async settledIndex(): Promise<LogIndex> {
     await this.#committing;
@@ -119,7 +119,7 @@ export class Mount {
     }
   }
 
-  /** Extends the mount by `pagesHoldMs`. Once it expires, other clients can write. */
+  /** Extends the mount by `pagesHoldMs`. Once the mount expires, other clients can write. */
   renew(): Promise<void> {
     return this.#inTurn(async () => {
       this.mustBeKept();
@@ -197,8 +197,8 @@ export function leaseLost(): GrpcError {
 }
 
 /**
- * Whether the writer is still open but rejected the request, so that retrying with a new writer would not
- * help.
+ * Whether the writer rejected the request but is still open. In that case, retrying with a new writer would
+ * not help.
  */
 function isRejected(error: unknown): boolean {
   return error instanceof NodeError && error.code !== "not_found" &&

@@ -69,7 +69,10 @@ export class FileAtPointInTime {
     this.#closeView();
   }
 
-  /** Closes the view only if no read is in progress, because a closed view could return newer pages. */
+  /**
+   * Closes the view only if no read is in progress, because such a read could return newer pages once the
+   * view is closed.
+   */
   #closeView(): void {
     if (this.#readingCount === 0) this.#view.close();
   }

@@ -12,7 +12,10 @@ const PAGES = "pages";
 const REQUEST = {
   kind: [1, "string"],
   database: [2, "string"],
-  /** Describes the mounting client in the errors that other clients receive. */
+  /**
+   * A description of the client that mounted the database. It appears in the errors that other clients
+   * receive.
+   */
   holder: [3, "string"],
   /** The principal as JSON. */
   principal: [4, "string"],
@@ -32,7 +35,10 @@ const RESPONSE = {
 const EMPTY = decodeMessage(REQUEST, new Uint8Array(0));
 const NOTHING = decodeMessage(RESPONSE, new Uint8Array(0));
 
-/** `commit` returns once the leader has logged the pages. `settle` returns once a majority has them. */
+/**
+ * `commit` returns once the leader has appended the pages to its Raft log. `settle` returns once a majority
+ * of nodes has stored them.
+ */
 export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
 export type WriterRequest = MessageOf<typeof REQUEST>;
 /** One or more whole pages to write to the database file. */
@@ -103,10 +109,11 @@ export class PageWriters {
   async #open(request: WriterRequest, timeoutMs: Milliseconds): Promise<WriterResponse> {
     const { database, holder, principal, id } = request;
     this.#writers.get(id)?.writer.close();
-    // Keep closed writers until the table is full, so that their clients can find out why they were closed.
+    // Keep closed writers until the table is full, so that a client can find out why its writer was closed.
     if (this.#writers.size >= LIMITS.pagesClientsMax) this.#forgetEnded();
     const node = this.#access.nodeFor(JSON.parse(principal) as Principal);
-    // Mounting creates a missing database, but recovering a mount must not recreate one that was dropped.
+    // Opening a writer creates the database if it is missing. When recovering a mount, first check that the
+    // database exists, so that a dropped database is not recreated.
     if (id !== "") (await node.openPages(database, undefined, timeoutMs)).close();
     const writer = await node.openPageWriter(database, { holder, holdMs: LIMITS.pagesHoldMs, timeoutMs });
     const newId = crypto.randomUUID();

@@ -12,8 +12,8 @@ interface Scalars {
 }
 
 /**
- * Maps field names to their number and type. A nested table is a message, and a table in an array is a
- * repeated message.
+ * Maps each field name to its number and type. If the type is another table, the field is a nested message.
+ * If it is an array that contains a table, the field is a repeated message.
  */
 export interface Fields {
   readonly [name: string]: readonly [number, keyof Scalars | Fields | readonly [Fields]];
@@ -37,8 +37,8 @@ export class ProtobufError extends Error {
 }
 
 /**
- * A request can hold 32,768 minimum-size pages with four fields each. The limit stops unauthenticated clients
- * from blocking the event loop.
+ * The maximum number of fields to decode, which stops unauthenticated clients from blocking the event loop. A
+ * valid request holds at most 32,768 pages of the minimum size, with four fields each.
  */
 const FIELDS_MAX = 150_000;
 

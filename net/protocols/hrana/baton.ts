@@ -63,8 +63,8 @@ export function readBaton(text: string): Baton | undefined {
 const RESPONSE_HEAD_BYTES = 200;
 
 /**
- * Extracts the baton from the start of a response without parsing the rest. Returns undefined if there is
- * none, as for a closed stream.
+ * Extracts the baton from the start of a response without parsing the rest. Returns undefined if the response
+ * has no baton, for example because the stream is closed.
  */
 export function batonOf(response: Uint8Array): string | undefined {
   const head = new TextDecoder().decode(response.subarray(0, RESPONSE_HEAD_BYTES));

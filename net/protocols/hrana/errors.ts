@@ -2,8 +2,8 @@ import { type ErrorRecord, fromErrorRecord, toErrorRecord } from "../../../core/
 import { type ErrorBody, toErrorBody } from "../../common/error_body.ts";
 
 /**
- * An error in libSQL's format, where applications compare `code`. The extra `error` field holds the HTTP API
- * error for walraft's client.
+ * An error in libSQL's format. Applications identify the error by its `code`. The extra `error` field holds
+ * the HTTP API error for walraft's client.
  */
 export interface HranaError extends ErrorBody {
   readonly message: string;

@@ -30,14 +30,14 @@ import { ReceivedMessages } from "./received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";
 
 /**
- * Clients append these endpoints to their base URL, which is either a database URL or the root (the `main`
- * database).
+ * Clients append these endpoints to their base URL, which is either a database URL or the root URL. The root
+ * URL refers to the `main` database.
  */
 const PATH =
   /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
 /**
- * Matches the paths that a client requests when its database URL lacks the trailing slash. These paths do not
- * collide with the API routes of a database named `v2`.
+ * Matches the incorrect paths that a client requests when its database URL lacks the trailing slash. These
+ * paths do not collide with any API route, even if a database is named `v2`.
  */
 const PATH_WITHOUT_SLASH = /^\/v1\/databases\/(?:v[23]|v3-protobuf)\/(?:pipeline|cursor)$/;
 /** The base URL, which accepts WebSocket upgrades and `POST` requests with statements in plain JSON. */
@@ -182,8 +182,8 @@ function toMessage(endpoint: string, body: unknown): Request {
 }
 
 /**
- * Builds an error response. Clients expect `message` and `code` at the top level, and treat the stream as
- * lost.
+ * Builds an error response. Clients expect `message` and `code` at the top level. After such a response, they
+ * treat the stream as lost.
  */
 function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
   const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;

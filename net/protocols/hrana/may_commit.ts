@@ -12,8 +12,9 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
     for (const { sql, sql_id: id } of textsOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
-      // Unknown SQL was stored earlier on the node that holds the stream. Assume that it writes. That can
-      // commit only outside a transaction, because the stored SQL cannot end the open one.
+      // If the text is unknown, it was stored earlier on the node that holds the stream, so assume that it is
+      // a write. Such a write can commit only outside a transaction, because `isInTransaction` guarantees
+      // that no stored SQL ends the transaction.
       if (text === undefined && !isInside) return true;
       for (const { kind, keyword } of statementsOf(text ?? "")) {
         if (kind === "commit") return true;

@@ -13,8 +13,9 @@ const optional = <T extends z.ZodType>(schema: T) =>
   schema.nullish().transform((value) => value ?? undefined);
 
 /**
- * Normalizes a float. The body parser returns `3.0` as a RealLiteral and large integers as bigints, and
- * JavaScript serializes 1e20 as an integer.
+ * Converts a parsed float to a plain number. The body parser returns `3.0` as a RealLiteral and large
+ * integers as bigints. A float can arrive as a large integer, because JavaScript serializes 1e20 without an
+ * exponent.
  */
 const toNumber = (value: unknown): unknown => {
   if (value instanceof RealLiteral) return value.value;

@@ -7,7 +7,7 @@ import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { NodeError } from "../../../core/base/errors.ts";
 import { checkDepth, ValueBudget } from "../../server/api/json_body.ts";
 
-/** The input being decoded, with its remaining value budget and current nesting depth. */
+/** The input being decoded, the number of values that it may still contain, and the current nesting depth. */
 interface Source {
   readonly bytes: BinaryReader;
   readonly budget: ValueBudget;
@@ -67,7 +67,7 @@ function typed(type: string, read: Read): Read {
   return (source) => ({ type, ...read(source) as Json });
 }
 
-/** Wraps a single value in an object under its JSON name. */
+/** Reads a single value and wraps it in an object, with its JSON field name as the key. */
 function named(name: string, read: Read): Read {
   return (source) => ({ [name]: read(source) });
 }

@@ -253,8 +253,8 @@ class ResultWriter {
 }
 
 /**
- * The amount of JSON to parse before yielding. It takes a few milliseconds, so Raft heartbeats on this thread
- * are not delayed.
+ * The amount of JSON to parse before yielding to the event loop. Parsing this much takes only a few
+ * milliseconds, so it does not delay Raft heartbeats on this thread.
  */
 const TURN_LENGTH = 64 * 1024;
 // These markers cannot occur inside a value, because quotes in JSON strings are escaped.

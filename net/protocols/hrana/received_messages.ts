@@ -13,7 +13,10 @@ const NO_SPACE: CloseReason = [
   "Too many large requests are in progress; try again later",
 ];
 
-/** Accounts for the memory used by one WebSocket's messages, from their first byte until the response is sent. */
+/**
+ * Tracks the memory used by one WebSocket's messages. A message counts from the arrival of its first byte
+ * until its response is sent.
+ */
 export class ReceivedMessages {
   readonly #memory: ClientMemory;
   #budget: ClientMemory["requests"];
@@ -30,7 +33,7 @@ export class ReceivedMessages {
   /** Charges received bytes to the budget. Returns a reason to close the connection if they do not fit. */
   arrive(bytes: number): CloseReason | undefined {
     this.#hold(this.#heldBytes + bytes);
-    // An unauthenticated client may send only enough data for hello.
+    // An unauthenticated client may send only as much data as a hello message needs.
     const isUnauthenticated = this.#budget === this.#memory.unauthenticated;
     if (isUnauthenticated && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
     const hasSpace = this.#heldBytes <= LIMITS.connectionBufferBytes ||

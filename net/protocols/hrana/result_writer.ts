@@ -10,7 +10,7 @@ const FLOAT = UTF8.encode('{"type":"float","value":');
 const TEXT = UTF8.encode('{"type":"text","value":');
 const BLOB = UTF8.encode('{"type":"blob","base64":');
 const END = UTF8.encode("}");
-/** JSON has no literal for infinity, but these values parse as one. */
+/** JSON has no literal for infinity, but these numbers overflow to infinity when parsed. */
 const INFINITE = { positive: UTF8.encode("1e999"), negative: UTF8.encode("-1e999") };
 
 const ROW_LINE = UTF8.encode('{"type":"row","row":');

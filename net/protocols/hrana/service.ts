@@ -33,7 +33,7 @@ export type HranaMessage =
     | { readonly kind: "statements"; readonly request: { readonly statements: readonly Stmt[] } }
   );
 
-/** The name of both the forwarding protocol and the result format. */
+/** The name under which Hrana is registered, both as a forwarding protocol and as a result format. */
 export const HRANA = "hrana";
 /** A WebSocket's stream, which runs either locally or on the leader. */
 export type SocketStream = Stream | ForwardedStream;
@@ -120,8 +120,8 @@ export class HranaService {
   }
 
   /**
-   * Whether to run the message in a new stream on the leader. An existing local stream is replaced only if it
-   * has no state, in which case it is closed.
+   * Whether to run the message in a new stream on the leader. If the client already has a stream on this
+   * node, returns true only if that stream has no state, and closes it.
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     return this.#needsLeader(requestsOf(message)) &&
@@ -237,7 +237,10 @@ export class HranaService {
   }
 }
 
-/** Returns the key that identifies a stream's owner. It includes the grants because signed tokens have no ID. */
+/**
+ * Returns the key that identifies a stream's owner. The key includes the grants, because signed tokens have
+ * no ID to distinguish them.
+ */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);
 }

@@ -32,7 +32,7 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   await ask(execute("CREATE TABLE t (a)"), { type: "close" });
   for (let i = 0; i < LIMITS.hranaStreamsMax / 2; i++) await ask({ type: "get_autocommit" });
   await rejects(ask(execute("INSERT INTO t VALUES (1)")), { code: "queue_full" });
-  // A stream that closes within its request does not need a slot.
+  // A stream that is opened and closed in a single request does not need a slot in the stream table.
   const counted = await ask(execute("SELECT count(*) FROM t"), { type: "close" });
   match(counted, /"type":"integer","value":"0"/);
   // Other clients can still open streams.

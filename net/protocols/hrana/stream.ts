@@ -44,7 +44,7 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  /** Whether a transaction is open and no stored SQL could end it. */
+  /** Whether a transaction is open and none of the stored SQL strings could end it. */
   get isInTransaction(): boolean {
     return !this.#session.isAutocommit && this.#endings.size === 0;
   }
@@ -54,7 +54,10 @@ export class Stream {
     return this.#session.isUnused && this.#texts.isEmpty;
   }
 
-  /** Never rejects. A failed request produces an error result, and the next request still runs. */
+  /**
+   * The returned promise never rejects. A failed request produces an error result, and the next request still
+   * runs.
+   */
   async answer(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const before = this.responseBytes;
     const reply = await this.respond(request, signal).then(
@@ -185,7 +188,8 @@ export class Stream {
     const statement = onlyStatement(this.#textOf(stmt));
     const fields = await this.#session.run(statement, parametersOf(stmt), signal) ?? NOTHING;
     const bytes = this.responseBytes + fields.bytes.length;
-    // Reject only reads. A write has already taken effect, so its result must be returned.
+    // Only the result of a read can be rejected. A write has already taken effect, so its result must be
+    // returned.
     const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
     if (rejection !== undefined) throw rejection;
     this.responseBytes = bytes;

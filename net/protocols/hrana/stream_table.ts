@@ -38,7 +38,7 @@ export class StreamTable {
 
   /**
    * Must be called before a new stream runs anything. A client must leave at least as many slots free as it
-   * holds, so one client gets at most half of the slots and cannot lock out other clients.
+   * occupies. It can therefore occupy at most half of the slots and cannot lock out other clients.
    * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {
@@ -55,7 +55,8 @@ export class StreamTable {
   }
 
   /**
-   * Registers a WebSocket's stream. It never expires, because the socket detects a disconnect.
+   * Registers a WebSocket's stream. The stream needs no expiration time, because the WebSocket detects when
+   * the client disconnects.
    * @throws NodeError if too many streams are open
    */
   attach(stream: Stream, owner: string): void {
@@ -66,8 +67,8 @@ export class StreamTable {
   }
 
   /**
-   * Stores a stream until its next request and returns its baton. Never fails, because the stream may already
-   * have committed writes.
+   * Stores a stream until its next request and returns its baton. This method must not fail, because the
+   * stream may already have committed writes.
    */
   keep(stream: Stream, sequence: number, owner: string): string {
     const id = ++this.#lastId;

@@ -37,7 +37,7 @@ class SocketStream extends Duplex {
     }, (error) => this.destroy(error));
   }
 
-  /** Stops reading, because the rest of the rejected message would be parsed as a new one. */
+  /** Rejects a message and stops reading, because the rest of that message would be parsed as a new message. */
   #reject(reason: CloseReason): void {
     this.#isRejected = true;
     this.onRejected(reason);
@@ -106,7 +106,7 @@ function keepAlive(socket: WebSocket): () => void {
   let isAlive = true;
   socket.on("pong", () => (isAlive = true));
   const timer = setInterval(() => {
-    // Skip the check while the socket is paused, because it could not read the pong.
+    // Skip the liveness check while the socket is paused, because a paused socket cannot receive the pong.
     if (socket.isPaused) return;
     if (!isAlive) return socket.terminate();
     isAlive = false;

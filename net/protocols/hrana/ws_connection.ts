@@ -18,7 +18,10 @@ import { PROTOBUF_PROTOCOL, type WebSocket } from "./websocket.ts";
 const id = z.int32();
 const onStream = { stream_id: id };
 
-/** Requests over a WebSocket name their stream; stored SQL belongs to the connection. */
+/**
+ * Over a WebSocket, each request specifies its stream. Stored SQL belongs to the connection rather than to a
+ * stream.
+ */
 const Request = z.discriminatedUnion("type", [
   z.object({ type: z.literal("open_stream"), ...onStream }),
   z.object({ type: z.literal("close_stream"), ...onStream }),
@@ -51,7 +54,7 @@ const ENTRIES_FETCHED_MAX = 10_000;
 
 /** A stream that the client opened with `open_stream`. */
 class OpenStream {
-  /** Undefined before its first request. */
+  /** Undefined until the stream receives its first request. */
   stream: SocketStream | undefined;
   /** The most recent request. Requests on a stream run sequentially. */
   last: Promise<unknown> = Promise.resolve();
@@ -75,7 +78,7 @@ export class HranaConnection {
   readonly #service: HranaService;
   readonly #database: string;
   readonly #admit: AdmitClient;
-  /** Set when hello arrives. Rejects if the token is missing or invalid. */
+  /** Set when the hello message arrives. The promise rejects if the token is missing or invalid. */
   #client: Promise<Principal> | undefined;
   readonly #streams = new Map<number, OpenStream>();
   readonly #texts: StoredSql;
@@ -160,7 +163,8 @@ export class HranaConnection {
 
   async #respond(request: Request): Promise<Json> {
     await this.#client;
-    // After a disconnect, cleanup has already run, so anything that this request opened would leak.
+    // If the client has disconnected, cleanup has already run. Reject the request, because anything that it
+    // opened would never be closed.
     if (this.#gone.signal.aborted) {
       throw new NodeError("cancelled", "Cannot run the request: the client disconnected");
     }

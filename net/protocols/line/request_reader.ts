@@ -25,7 +25,7 @@ export class RequestRejected extends MessageError {
 const LF = 0x0a;
 const CR = 0x0d;
 const NOTHING = new Uint8Array(0);
-/** Maximum size of a buffer that is reused for the next request. */
+/** The largest buffer that is kept for reuse by the next request. */
 const KEPT_BYTES_MAX = 64 * 1024;
 /** Every request starts with one of these words. Other input is rejected at the first mismatching byte. */
 const WORDS = ["query", "call"];
@@ -59,8 +59,8 @@ export class RequestReader implements MessageReader<RequestText> {
   }
 
   /**
-   * Rejects an unterminated request at end of input. It could be a DELETE that was cut off before its WHERE
-   * clause.
+   * Rejects a request that is still incomplete when the input ends. Such a request could be a DELETE that was
+   * cut off before its WHERE clause.
    */
   end(): void {
     if (!this.isMidMessage) return;
@@ -186,8 +186,8 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
 }
 
 /**
- * A web page can send HTTP to any port. The connection must be closed, or the HTTP body would be run as a
- * request.
+ * Returns the error for a client that uses another protocol. The connection must be closed, because a web
+ * page can send HTTP to any port, and the HTTP body would otherwise run as a request.
  */
 function wrongProtocol(): RequestRejected {
   return new RequestRejected(

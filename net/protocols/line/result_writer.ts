@@ -8,9 +8,9 @@ const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
- * Formats results as a human-readable table: column names, then one line per row, with `|` between values. A
- * statement without rows gets one row that reports its changes. A blank line separates the results of
- * different statements.
+ * Formats results as a human-readable table: column names, then one line per row, with `|` between values.
+ * For a statement that returns no rows, the table has a single row that reports the changes. A blank line
+ * separates the results of different statements.
  */
 export class TableWriter implements ResultWriter {
   readonly #out = new OutputBuffer();

@@ -211,7 +211,8 @@ export async function accountOf(
   nonce: Uint8Array,
   address: string,
 ): Promise<Principal | undefined> {
-  // This node may not have the latest password yet, so retry with a linearizable read.
+  // If the first attempt fails, retry with a linearizable read, because this node may not have the latest
+  // password yet.
   for (const level of ["stale", "linearizable"] as const) {
     const accounts = await access.tokens.accountsOf(user, level);
     const found = accounts.find(({ id, digest }) =>
@@ -279,7 +280,7 @@ function idOf({ user, host }: AccountName): string {
   return `${user}@${host.toLowerCase()}`;
 }
 
-/** Splits at the last `@`, because a user name may contain one but a host cannot. */
+/** Splits the id at the last `@`, because a user name may contain `@` but a host cannot. */
 function splitId(id: string): [user: string, host: string] {
   const at = id.lastIndexOf("@");
   return [id.slice(0, at), id.slice(at + 1)];

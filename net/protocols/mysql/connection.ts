@@ -35,7 +35,7 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
   /** Random bytes that the client hashes together with its password. */
   readonly nonce: Uint8Array;
   readonly connections: ConnectionTable;
-  /** Whether the connection limit was reached. If so, the client only receives an error. */
+  /** Whether the connection limit was reached. If so, the server sends an error instead of serving the client. */
   readonly isRejected: boolean;
   readonly memory: ClientMemory;
   readonly locks: NamedLocks;
@@ -60,7 +60,10 @@ export class MysqlConnection extends ServedMessages<Packet> {
   readonly #deps: MysqlConnectionDeps;
   #commands: Commands | undefined;
   #principal: Principal | undefined;
-  /** The reply to the current command. An error that occurs mid-response must continue its sequence numbers. */
+  /**
+   * The reply to the current command. If an error occurs partway through, the error packet must continue this
+   * reply's sequence numbers.
+   */
   #reply: Reply | undefined;
 
   /** @param packets the packet reader that `stream` uses */
@@ -126,8 +129,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
   }
 
   /**
-   * Upgrades to TLS if requested and returns the login packet. Returns undefined if the handshake fails or
-   * required TLS is not used.
+   * Upgrades to TLS if the client requests it, and returns the login packet. Returns undefined if the TLS
+   * handshake fails, or if the server requires TLS and the client does not use it.
    */
   async #secured(first: Packet | undefined): Promise<Packet | undefined> {
     const { tls } = this.#deps;

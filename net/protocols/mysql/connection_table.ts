@@ -56,8 +56,8 @@ export class ConnectionTable {
   }
 
   /**
-   * Interrupts the statement that a connection is running on any node. Clients send KILL over a second
-   * connection, which a load balancer may route to a different node.
+   * Interrupts the statement that a connection is running, even if the connection is on another node. Clients
+   * send KILL over a second connection, which a load balancer may route to a different node.
    * @param principal the requester, which must be an admin or the owner of the connection
    * @returns false if the connection does not exist or the requester may not kill it
    */

@@ -19,7 +19,10 @@ export function unsupported(what: string): MysqlFailure {
   return new MysqlFailure(1235, "42000", `${what} is not supported: this server runs SQL on SQLite`);
 }
 
-/** Statement length is limited because parsing runs on the thread that sends heartbeats. */
+/**
+ * Returns the error for a statement that is too long. The length is limited because parsing runs on the
+ * thread that sends heartbeats.
+ */
 export function tooLong(): MysqlFailure {
   return new MysqlFailure(
     1153,

@@ -81,7 +81,7 @@ export function writeRow(writer: TupleWriter, { types, values }: Tuple): void {
   }
 }
 
-/** Whether `readRow` read a row or one of the two end markers. */
+/** The kind of item that `readRow` read: a row or one of the two end markers. */
 export type ReadRow = "row" | "done" | "more";
 
 /**
@@ -149,8 +149,8 @@ export function readParameters(reader: TupleReader, form: ParameterForm): Tuple 
   if (reader.remaining === 0) return NO_PARAMETERS;
   const start = reader.offset;
   const count = form === 0 ? reader.u8("the number of parameters") : reader.u32("the number of parameters");
-  // Each parameter takes a type code and at least one word. This check stops a false count from causing a
-  // large allocation.
+  // Each parameter takes a type code and at least one word. Check the count against the remaining bytes, so
+  // that an inflated count cannot cause a large allocation.
   if (count > reader.remaining / 9) {
     const text = `Cannot read ${count} parameters at offset ${start}: ${reader.remaining} bytes are left`;
     throw new TupleError(text, start);

@@ -112,7 +112,7 @@ export class TupleReader {
     return this.#bytes.subarray(offset, offset + length);
   }
 
-  /** If the next 8 bytes are identical, returns that byte without consuming them. */
+  /** If the next 8 bytes all have the same value, returns that value. Does not consume any input. */
   peekUniformWord(): number | undefined {
     if (this.remaining < 8) return undefined;
     const low = this.#view.getUint32(this.#offset, true);

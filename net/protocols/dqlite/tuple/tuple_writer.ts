@@ -5,7 +5,7 @@ const UTF8 = new TextEncoder();
 const CAPACITY_BYTES_MIN = 256;
 /** Up to this length, a character loop is faster than calling TextEncoder. */
 const SHORT_TEXT_LENGTH_MAX = 48;
-/** Up to this length, reserving worst-case space is cheaper than a second encoder call. */
+/** Up to this length, it is cheaper to reserve space for the worst case than to risk calling the encoder twice. */
 const MEDIUM_TEXT_LENGTH_MAX = 1_024;
 const NOTHING = new Uint8Array(0);
 const NOTHING_VIEW = new DataView(NOTHING.buffer);
@@ -73,7 +73,8 @@ export class TupleWriter {
       return;
     }
     if (!Number.isSafeInteger(value)) this.#reject(`${value} as a 64-bit integer`, offset);
-    // Both calls reduce modulo 2^32, which for negative numbers gives the two's complement.
+    // Both calls truncate their argument modulo 2^32, which produces the two's complement of a negative
+    // number.
     this.#view.setUint32(offset, value, true);
     this.#view.setInt32(offset + 4, Math.floor(value / TWO_POW_32), true);
   }

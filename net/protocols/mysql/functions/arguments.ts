@@ -73,7 +73,10 @@ export function bitsOf(value: Given): bigint {
   return BigInt.asUintN(UNSIGNED_BITS, BigInt(/^\s*[+-]?\d+/.exec(textOf(value))?.[0]?.trim() ?? 0));
 }
 
-/** SQLite integers are signed 64-bit values, so larger values become doubles and lose precision. */
+/**
+ * Converts an unsigned 64-bit integer to a SQLite value. SQLite integers are signed, so values of 2^63 and
+ * above become doubles and lose precision.
+ */
 export function unsigned(bits: bigint): number | bigint {
   return bits < 2n ** 63n ? bits : Number(bits);
 }

@@ -126,7 +126,7 @@ function named(write: (dateTime: DateTime) => string): Functions[string] {
   });
 }
 
-/** Returns microseconds since 1970 for a datetime, or the duration in microseconds for a time. */
+/** Converts a datetime to microseconds since 1970, or a time to its duration in microseconds. */
 function instantOf(value: SqlValue | undefined): number | undefined {
   const dateTime = /^\d+-\d+-\d/.test(textOf(value)) ? realDateTime(value) : undefined;
   return dateTime === undefined ? timeOf(value) : secondsOf(dateTime) * MICROS + dateTime.micros;
@@ -215,8 +215,8 @@ function periodAt(months: number): number {
 }
 
 /**
- * Implements EXTRACT. A compound unit such as `DAY_MINUTE` concatenates the digits of all parts from day to
- * minute.
+ * Implements EXTRACT. For a compound unit such as `DAY_MINUTE`, the result is the concatenated digits of
+ * every part from the day to the minute.
  */
 function extracted(unit: string, value: SqlValue): number | null {
   const dateTime = /^\s*-?\d+:/.test(textOf(value)) ? undefined : dateTimeOf(value);

@@ -149,8 +149,8 @@ export function weekdayOf(dateTime: DateTime): number {
  */
 export function weekOf(dateTime: DateTime, mode: number): { readonly week: number; readonly year: number } {
   const [isMonday, hasYear] = [(mode & 1) !== 0, (mode & 2) !== 0];
-  // Depending on the mode, week 1 is the first week that starts in this year, or the first with at least four
-  // days in it.
+  // Depending on the mode, week 1 is either the first week that starts in this year, or the first week with
+  // at least four days in this year.
   const isFirstDay = ((mode & 4) !== 0) === isMonday;
   const startOf = (year: number): number => {
     const first = dayNumber({ year, month: 1, day: 1 });

@@ -9,7 +9,7 @@ export type Test = (codePoint: number) => boolean;
 
 export type Step =
   | { readonly kind: "test"; readonly test: Test }
-  /** Continues at both targets, preferring a match through the first. */
+  /** Continues matching at both targets. A match found through `first` takes priority. */
   | { readonly kind: "split"; first: number; second: number }
   | { readonly kind: "jump"; to: number }
   /** Records the start or end position of a capture group. */
@@ -234,7 +234,10 @@ class Compiler {
     return this.#test((c) => c === own);
   }
 
-  /** For case-insensitive matching, the input is lowercased, so pattern characters must be too. */
+  /**
+   * For case-insensitive matching, the input is lowercased, so the pattern's characters must be lowercased as
+   * well.
+   */
   #folded(codePoint: number): number {
     return this.#ignoresCase ? String.fromCodePoint(codePoint).toLowerCase().codePointAt(0)! : codePoint;
   }

@@ -19,7 +19,7 @@ interface Threads {
   readonly notes: (readonly number[])[];
 }
 
-/** The number of steps between cancellation checks, which amounts to a few milliseconds. */
+/** The number of steps between cancellation checks. This many steps take a few milliseconds. */
 const STEPS_BETWEEN_CHECKS = 100_000;
 
 /**

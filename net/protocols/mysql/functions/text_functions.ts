@@ -172,7 +172,8 @@ function soundex(text: string): string {
   let last = SOUNDS[result];
   for (const letter of letters.slice(1)) {
     const code = SOUNDS[letter];
-    // In Soundex, equal codes separated only by H or W are merged. MySQL also merges them across vowels.
+    // Standard Soundex merges equal codes that are separated only by H or W. MySQL also merges codes that are
+    // separated by vowels.
     if (code === undefined) continue;
     if (code !== last) result += code;
     last = code;

@@ -6,7 +6,7 @@ import { BINARY_CHARSET, ColumnFlag, ColumnType, TEXT_CHARSET } from "./protocol
 
 /** Bit flags for the kinds of values seen in a column so far. */
 export const Seen = {
-  /** Integers that need 1, 2, 3, 4 and 8 bytes. */
+  /** The next five flags mark integers that need 1, 2, 3, 4 and 8 bytes, respectively. */
   integer8: 1,
   integer16: 2,
   integer24: 4,
@@ -49,7 +49,7 @@ const DATE_TIME_FORM = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.(\d{1,6}))?$/;
 const TIME_FORM = /^-?\d{2,3}:[0-5]\d:[0-5]\d(?:\.\d{1,6})?$/;
 const TIME_BYTES_MAX = 26;
 const FRACTION_DIGITS = 6;
-/** The protocol value for a variable number of decimal places. */
+/** The value that the protocol uses to indicate a variable number of decimal places. */
 const ANY_DECIMALS = 31;
 const INTEGERS = Seen.integer8 | Seen.integer16 | Seen.integer24 | Seen.integer32 | Seen.integer64;
 
@@ -77,7 +77,7 @@ function numeric(type: number, bytesMax: number, decimals: number): TypeOfColumn
   return { type, charset: BINARY_CHARSET, bytesMax, flags: ColumnFlag.binary, decimals };
 }
 
-/** The integer types by name. `fits` is the mask of `Seen` flags up to the type's width. */
+/** The integer types by name. `fits` combines the `Seen` flags of all integer sizes that the type can hold. */
 const INTEGER_TYPES: Readonly<Record<string, readonly [type: number, digits: number, fits: number]>> = {
   tinyint: [ColumnType.tiny, 4, 1],
   smallint: [ColumnType.short, 6, 3],
@@ -168,7 +168,10 @@ export function seenText(utf8: Uint8Array, { holds, type }: Declared): number {
 
 const UTF8 = new TextDecoder();
 
-/** Clients parse JSON columns eagerly, so one invalid value would fail the entire result. */
+/**
+ * Clients parse JSON columns as soon as they receive them, so one invalid value would make the entire result
+ * fail.
+ */
 function isJson(utf8: Uint8Array): boolean {
   try {
     JSON.parse(UTF8.decode(utf8));

@@ -63,7 +63,7 @@ export function readLogin(payload: Uint8Array): Login {
   if ((capabilities & Capability.protocol41) === 0) {
     throw new MysqlFailure(1043, "08S01", "The client is too old: it must support the MySQL 4.1 protocol");
   }
-  // Skip the maximum packet size before the character set and the zero padding after it.
+  // Read the character set, skipping the maximum packet size before it and the zero padding after it.
   reader.bytes(4);
   requireSafeCharset(reader.u8());
   reader.bytes(23);
@@ -71,8 +71,9 @@ export function readLogin(payload: Uint8Array): Login {
 }
 
 /**
- * Parses COM_CHANGE_USER, which has the login fields in a different order but no capability flags. Only one
- * flag matters here, and clients can set it again.
+ * Parses COM_CHANGE_USER, which has the same fields as a login in a different order, but no capability flags.
+ * The server's defaults are used instead. Only one capability flag matters here, and clients can set it
+ * again.
  */
 export function readChangeUser(payload: Uint8Array): Login {
   const reader = new PayloadReader(payload.subarray(1));

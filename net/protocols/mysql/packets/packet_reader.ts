@@ -2,7 +2,7 @@ import { MessageError, type MessageReader } from "../../../common/tcp/message_st
 import { HEAD_BYTES, PACKET_BYTES_MAX } from "./packet_writer.ts";
 
 export interface Packet {
-  /** The sequence number. The response continues numbering from it. */
+  /** The packet's sequence number. The response starts with the next number. */
   readonly number: number;
   readonly payload: Uint8Array;
 }

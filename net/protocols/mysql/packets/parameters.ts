@@ -108,7 +108,7 @@ function readTime(reader: PayloadReader): string {
 
 /**
  * Formats fractional seconds the way clients write them in literals, so that a parameter equals the
- * corresponding literal. Whole milliseconds get three digits.
+ * corresponding literal. A whole number of milliseconds is written with three digits.
  */
 function fraction(microseconds: number): string {
   return microseconds === 0 ? "" : `.${String(microseconds).padStart(6, "0").replace(/000$/, "")}`;

@@ -25,7 +25,7 @@ export interface Rows {
   readonly isOfCall?: boolean;
 }
 
-/** Up to this size, copying the rows is cheaper than a second send. */
+/** Up to this size, it is cheaper to copy the rows than to send them in a separate write. */
 const COPIED_BYTES_MAX = 64 * 1024;
 const MESSAGE_LENGTH_MAX = 512;
 const STATUS_FROM_END = 2;
@@ -99,7 +99,7 @@ function renumber(bytes: Uint8Array, first: number, status: number): number {
     const payload = at + HEAD_BYTES;
     at = payload + (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16));
     if (packet === 0) columnCount = new PayloadReader(bytes.subarray(payload, at)).count();
-    // Set the status in the EOF packets after the columns and after the rows.
+    // Set the status in both EOF packets: one follows the columns and the other follows the rows.
     else if (packet === columnCount + 1 || at === bytes.length) bytes[at - STATUS_FROM_END] = status;
   }
   return first + packet;

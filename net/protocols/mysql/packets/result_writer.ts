@@ -39,8 +39,8 @@ function declaredTypes(columns: readonly ResultColumn[]): readonly (Declared | u
 
 /**
  * Encodes a result as packets: columns, EOF, rows, EOF. Column types depend on the values, so the columns are
- * written once all rows are known. The sequence numbers and status assume a single statement outside a
- * transaction. In other cases, the connection patches them.
+ * written once all rows are known. The sequence numbers and status flags are written as if this were a single
+ * statement outside a transaction. If it is not, the connection corrects them before sending the result.
  */
 export class MysqlResultWriter implements ResultWriter {
   readonly #isPrepared: boolean;
@@ -130,7 +130,7 @@ export class MysqlResultWriter implements ResultWriter {
       const text = value.toFixed(scale);
       if (Number(text) === value) return this.#digits(text, Seen.decimal);
     }
-    // Report infinity as text, because a client would parse "Infinity" as an incorrect number.
+    // Mark an infinite value as text, because a client would misread "Infinity" in a numeric column.
     this.#digits(String(value), Number.isFinite(value) ? Seen.real : Seen.text);
   }
 
@@ -172,8 +172,8 @@ export class MysqlResultWriter implements ResultWriter {
 }
 
 /**
- * Whether to report a column's source table. SQLite's internal tables, on which `information_schema` is
- * built, are hidden.
+ * Whether to report a column's source table. SQLite's internal tables, which underlie `information_schema`,
+ * are not reported.
  */
 function isShown(origin: ColumnOrigin | undefined): boolean {
   return origin !== undefined && !/^(?:pragma|sqlite)_/.test(origin.table);

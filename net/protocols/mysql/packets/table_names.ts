@@ -5,7 +5,7 @@ import { ColumnFlag } from "./protocol.ts";
 import type { QueryTables, TableAlias } from "../sql/query_tables.ts";
 
 const HEAD_BYTES = 4;
-/** The offset of the flags from the end of the names in a column definition. */
+/** In a column definition, the flags start this many bytes after the last name. */
 const FLAGS_AT = 8;
 const UTF8 = new TextEncoder();
 const TEXT = new TextDecoder();
@@ -96,7 +96,10 @@ function named(bytes: Uint8Array, database: string, query: QueryTables): Uint8Ar
   return writer.take();
 }
 
-/** Determines the table alias of each result column in order, even if a table appears twice in the FROM clause. */
+/**
+ * Determines which table alias each result column belongs to, even if a table appears twice in the FROM
+ * clause. Columns must be processed in order.
+ */
 class Aliases {
   readonly #query: QueryTables;
   /** The columns already assigned to each alias. */
@@ -114,8 +117,8 @@ class Aliases {
     const same = aliases.length === 1
       ? aliases
       : aliases.filter((each) => each.table === table.toLowerCase());
-    // A `*` lists each column of a table once, so a column that appears again belongs to the table's next
-    // alias.
+    // A `*` lists each column of a table once, so a repeated column belongs to the next alias of the same
+    // table.
     const found = same.find((each) => this.#seen.get(each)?.has(own) !== true) ?? same[0];
     if (found === undefined) return table;
     this.#seen.set(found, (this.#seen.get(found) ?? new Set()).add(own));

@@ -204,8 +204,8 @@ export class ClientSession implements ServerFacts {
       case "SAVEPOINT":
         if (this.transactions.commitsEachStatement) return DONE;
         break;
-      // These are no-ops. One client's table locks would block all other clients, and transactions do not
-      // need them.
+      // These statements are ignored. One client's table locks would block all other clients, and
+      // transactions work without table locks.
       case "LOCK":
       case "UNLOCK":
       case "FLUSH":
@@ -236,7 +236,10 @@ export class ClientSession implements ServerFacts {
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
-  /** Enforces the client's `--safe-updates` option. Any LIMIT has already been translated to a WHERE clause. */
+  /**
+   * Enforces the client's `--safe-updates` option. Only WHERE is checked, because any LIMIT has already been
+   * translated to a WHERE clause.
+   */
   #checkSafeUpdates(text: string): void {
     if (this.transactions.variables.get("sql_safe_updates") !== 1 || !meansEveryRow(text)) return;
     throw new MysqlFailure(
@@ -373,7 +376,7 @@ export class ClientSession implements ServerFacts {
     return result;
   }
 
-  /** Returns the additional SQLite statements to run after the first. */
+  /** Returns the remaining SQLite statements if the client's statement translates to more than one. */
   async #following(statement: ClientStatement): Promise<readonly SqliteStatement[]> {
     const { command, more, database = this.database } = statement;
     return command !== "TRUNCATE" || await hasCounters(this.#deps.node, database) ? more : [];
@@ -417,8 +420,8 @@ export class ClientSession implements ServerFacts {
   }
 
   /**
-   * Runs a statement in the database that it names. If that is not the current database, the statement runs
-   * outside the client's transaction.
+   * Runs a statement in the database that the statement specifies. If that database is not the current one,
+   * the statement runs outside the client's transaction.
    */
   async #runIn(
     statement: ClientStatement,
@@ -484,7 +487,8 @@ export class ClientSession implements ServerFacts {
 
   #found(fields: EncodedFields | undefined): Uint8Array | Done {
     this.#own.foundRows = fields?.outcome?.rowCount ?? 0;
-    // A SAVEPOINT produces no bytes, whereas a query always produces at least its columns.
+    // An empty result comes from a statement such as SAVEPOINT, because a query's result always contains at
+    // least the column definitions.
     return fields === undefined || fields.bytes.length === 0 ? DONE : fields.bytes;
   }
 
@@ -500,7 +504,7 @@ export class ClientSession implements ServerFacts {
     return result;
   }
 
-  /** Cancels an autocommit write. Such writes do not respond to the cancel signal. */
+  /** Cancels an autocommit write. This needs a separate method because such writes ignore the cancel signal. */
   async cancelWrite(): Promise<void> {
     await this.#writing?.cancelWrite();
   }

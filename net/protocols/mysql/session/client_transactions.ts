@@ -28,8 +28,8 @@ const DATABASE_DEFAULT = "main";
 const READ_ONLY = /\bREAD\s+ONLY\b/i;
 
 /**
- * Tracks a client's current database and its transaction, which begins and ends according to the session
- * variables.
+ * Tracks a client's current database and transaction. The session variables determine when a transaction
+ * begins and ends.
  */
 export class ClientTransactions {
   readonly variables = new Variables();
@@ -75,7 +75,10 @@ export class ClientTransactions {
     return !this.#isAutocommit && !this.#session.hasTransaction;
   }
 
-  /** Returns a session for `database`. A session for another database is outside the client's transaction. */
+  /**
+   * Returns a session for `database`. If it is not the current database, the session does not take part in
+   * the client's transaction.
+   */
   sessionFor(database: string | undefined): Session {
     return database === undefined || database === this.#database ? this.#session : this.#open(database);
   }
@@ -91,8 +94,8 @@ export class ClientTransactions {
   }
 
   /**
-   * Switches databases. An open transaction that has not written restarts in the new database. If the
-   * transaction has written, the switch is rejected, because its writes would be lost.
+   * Switches databases. If the open transaction has not written anything, it restarts in the new database. If
+   * it has, the switch is rejected, because the writes would be lost.
    */
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
@@ -117,8 +120,8 @@ export class ClientTransactions {
 
   /** Begins a transaction. As in MySQL, any open transaction is committed first. */
   async begin(isReadOnly = false): Promise<void> {
-    // A transaction that the server rolled back cannot be committed. The client has already received that
-    // error.
+    // If the server already rolled back the previous transaction, end it with ROLLBACK, because COMMIT would
+    // fail. The client has already received an error for that transaction.
     await this.end(this.#session.isAutocommit ? ROLLBACK : COMMIT);
     isReadOnly ||= this.#isReadOnly || this.#isNextReadOnly;
     this.#isNextReadOnly = false;
@@ -138,7 +141,7 @@ export class ClientTransactions {
     }
   }
 
-  /** Records that the current transaction has written, so that USE cannot abandon it. */
+  /** Records that the current transaction contains a write, so that a later USE cannot discard the transaction. */
   noteWrite(): void {
     this.#hasWritten = true;
   }

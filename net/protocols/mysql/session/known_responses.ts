@@ -12,8 +12,8 @@ interface Known {
 
 const NAMES_SCHEMA = /\binformation_schema\b/i;
 /**
- * Entries expire because other clients may alter a table. A stale entry is tolerable because each result also
- * includes its columns.
+ * Cache entries expire because other clients may alter a table. A briefly stale entry is acceptable, because
+ * every result includes its own column definitions.
  */
 const KNOWN_MS = 1_000;
 const KNOWN_MAX = 200;

@@ -5,7 +5,7 @@ interface Lock {
   owner: number;
   /** Locks are reentrant. The owner must release a lock as many times as it acquired it. */
   count: number;
-  /** Callbacks that make the waiters retry when the lock is released. */
+  /** Callbacks that are called when the lock is released, so that waiting connections try again to acquire it. */
   readonly waiting: Set<() => void>;
 }
 
@@ -15,7 +15,8 @@ const FOREVER_MS = 2 ** 31 - 1;
 
 /**
  * Implements GET_LOCK and related functions, which applications use to coordinate work such as migrations. A
- * lock is released when its connection closes. Locks apply only among the clients of one node.
+ * lock is released when its connection closes. Locks are local to one node, so they do not exclude clients of
+ * other nodes.
  */
 export class NamedLocks {
   readonly #clock: Clock;

@@ -15,7 +15,10 @@ const VARIABLE_BYTES = 100;
 export class OwnVariables {
   readonly #values = new Map<string, SqlParameter>();
   readonly #kept: Kept;
-  /** The row count of the last query. With SQL_CALC_FOUND_ROWS, it ignores the LIMIT. */
+  /**
+   * The row count of the last query. If the query used SQL_CALC_FOUND_ROWS, this is the count without its
+   * LIMIT.
+   */
   foundRows: number | bigint = 0;
 
   constructor(memory: ClientMemory) {

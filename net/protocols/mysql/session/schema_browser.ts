@@ -115,7 +115,7 @@ export class SchemaBrowser {
     return rows;
   }
 
-  /** Collects only the server facts that the query uses, because some require requests to other nodes. */
+  /** Collects only the server facts that the query uses, because some facts must be requested from other nodes. */
   async #facts(
     text: string,
     client: string,
@@ -132,7 +132,7 @@ export class SchemaBrowser {
     return facts;
   }
 
-  /** Lists this connection and the activity on all nodes, for clients of every protocol. */
+  /** Lists this connection, plus the activity of all clients on all nodes, regardless of their protocol. */
   async #activities(database: string): Promise<readonly unknown[]> {
     const { accounts, connectionId, node } = this.#options;
     const [user, host] = accounts.place;

@@ -8,8 +8,8 @@ import type { LockCall, ParameterSource } from "../sql/parameter_sources.ts";
 const NAME_LENGTH_MAX = 64;
 
 /**
- * Handles the named locks of one connection. Lock functions are evaluated before the statement that contains
- * them runs.
+ * Handles the named locks of one connection. A statement's lock functions are evaluated before the statement
+ * runs.
  */
 export class SessionLocks {
   readonly #locks: NamedLocks;

@@ -15,17 +15,17 @@ export interface WriterWait {
 }
 
 /**
- * The interval for polling whether a statement is waiting. Polling starts only after the statement has run
- * for the full timeout.
+ * The interval between checks of whether a statement is waiting for the write lock. The first check happens
+ * only after the full timeout has elapsed.
  */
 const POLL_MS = 1_000;
-/** A wait within this margin of the timeout counts as expired, which saves another poll. */
+/** If less than this much of the timeout remains, the wait counts as timed out, which avoids another check. */
 const SLACK_MS = 100;
 
 /**
- * Runs a statement and cancels it if it waits too long for the database's write lock. Otherwise an
+ * Runs a statement, canceling it if it waits too long for the database's write lock. Without this timeout, an
  * application that alternates writes between two connections would deadlock. The waiting connection gets an
- * error and the lock holder continues. Execution time does not count toward the timeout.
+ * error, and the lock holder continues. Execution time does not count toward the timeout.
  */
 export async function withinWait<Response>(
   run: () => Promise<Response>,
@@ -56,8 +56,8 @@ export async function withinWait<Response>(
 async function endWait({ node, database, activityId, timeMs }: WriterWait): Promise<Milliseconds> {
   try {
     const { activities } = await node.activity(database);
-    // A write may run preliminary queries before it waits. They do not match here, because they have a
-    // different id or none.
+    // A write may run preliminary queries before it waits for the lock. This search skips those queries,
+    // because their activity id is different or missing.
     const waiting = activities.find(({ id, state }) => id === activityId && state === "waits_for_writer");
     if (waiting === undefined) return POLL_MS;
     if (waiting.stateMs + SLACK_MS < timeMs) return timeMs - waiting.stateMs;

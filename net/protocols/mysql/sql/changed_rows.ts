@@ -24,7 +24,8 @@ export function changesOnly(update: Update): Update {
   const rest = text.slice(start);
   const end = positionOfAny(AFTER_SET, rest) ?? rest.length;
   const where = rest.slice(end + "WHERE".length);
-  // Skip the rewrite if the columns could belong to several tables or a subquery would run twice.
+  // Skip the rewrite if the columns could belong to several tables, or if the rewrite would make a subquery
+  // run twice.
   const isPlain = /^(?:WHERE|$)/i.test(rest.slice(end, end + "WHERE".length)) &&
     positionOf("RETURNING", where) < 0 && !/\bSELECT\b/i.test(rest.slice(0, end));
   if (!isPlain) return update;

@@ -2,7 +2,10 @@
 import { statementsOf, type StatementText } from "../../../common/sql_text.ts";
 import type { Translated } from "./translate.ts";
 
-/** A SQLite statement with its parameter sources, and its database if that differs from the client's. */
+/**
+ * A SQLite statement with the sources of its parameters. It also specifies a database if it does not run in
+ * the client's current database.
+ */
 export type ClientStatement = StatementText & Omit<Translated, "text">;
 
 export const BEGIN = only("BEGIN");
@@ -17,7 +20,7 @@ const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: ""
 export const FOREIGN_KEYS = only("PRAGMA foreign_keys = 1");
 export const NO_FOREIGN_KEYS = only("PRAGMA foreign_keys = 0");
 
-/** Embeds the result expression types in a SQL comment, from which the result writer gets them. */
+/** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
 export function withTypes({ text, tables: { types } }: ClientStatement): string {
   return types === "" || !/^select\b/i.test(text)
     ? text

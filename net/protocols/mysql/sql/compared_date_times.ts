@@ -102,7 +102,7 @@ export class ComparedDateTimes {
     const qualifier = before?.word === "." ? nameOf(tokens[end - 2]!) : undefined;
     const named = this.#tables.filter(([name]) => name === qualifier);
     const column = nameOf(last);
-    // A subquery exposes the columns of its tables, so search all tables if the qualifier matches none.
+    // If the qualifier matches no table, it may be the alias of a subquery, so search all tables.
     for (const [, table] of named.length > 0 ? named : this.#tables) {
       const kind = this.#columnsOf(table).get(column);
       if (kind !== undefined) return kind;
@@ -115,7 +115,7 @@ function skipType(tokens: Tokens, at: number): number {
   return BEFORE_TEXTS.has(tokens[at]?.word ?? "") && tokens[at + 1]?.kind === "string" ? at + 1 : at;
 }
 
-/** Whether the token is a datetime literal or a parameter that is not part of a larger expression. */
+/** Whether the token is a standalone datetime literal or parameter, rather than part of a larger expression. */
 function isValue(tokens: Tokens, at: number): boolean {
   const token = tokens[at];
   const isOne = token?.kind === "parameter" || (token?.kind === "string" && mayBeDateTime(token.text));

@@ -91,7 +91,7 @@ export function fitterOf(column: FittingColumn, allowsZeroDates: boolean): Fitte
   }
   switch (word) {
     case "bigint":
-      // Values that SQLite would round are rejected by a separate check.
+      // No upper bound is needed, because a separate check rejects values that SQLite would round.
       return { column, fit: whole(isUnsigned ? 0 : -Infinity, Infinity), isText: false };
     case "bool":
     case "boolean":
@@ -232,7 +232,10 @@ export class ValueFitting {
   readonly warnings: Warning[] = [];
   readonly #isStrict: boolean;
   readonly #given: readonly SqlParameter[];
-  /** A copy of the parameters, made once on the first change because the list can be long. */
+  /**
+   * A copy of the parameters. The list can be long, so it is copied only once, when the first parameter
+   * changes.
+   */
   #changed: SqlParameter[] | undefined;
   row = 1;
 

@@ -8,8 +8,9 @@ import { unsupported } from "../failure.ts";
 import { asOperand } from "./top_level.ts";
 
 /**
- * Translates a call's arguments to a SQLite expression. The call must have as many arguments as this function
- * declares parameters. If it declares none, any number is allowed.
+ * Builds a SQLite expression from the arguments of a SQL call. The number of SQL arguments must equal the
+ * number of parameters that the JavaScript function declares. If the function declares no parameters, any
+ * number is allowed.
  */
 export type Rewrite = (...values: readonly string[]) => string;
 
@@ -46,7 +47,7 @@ function hex(value: string): string {
   return `CASE WHEN typeof(${value}) IN ('integer', 'real') THEN ${digits} WHEN (${value}) NOT NULL THEN hex(${value}) END`;
 }
 
-/** MySQL returns an empty string if the start position is 0 or before the start of the string. */
+/** MySQL returns an empty string if the start position is 0 or points before the beginning of the string. */
 function substring(...[text = "", start = "", ...length]: readonly string[]): string {
   const call = `substr(${[text, start, ...length].join()})`;
   if (/^\s*[1-9]\d*\s*$/.test(start)) return call;
@@ -127,7 +128,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   WEEKOFYEAR: (dateTime) => `CAST(strftime('%V', ${dateTime}) AS INTEGER)`,
 };
 
-/** Internal helpers, whose arguments differ from those of any MySQL function with the same name. */
+/** Internal helper functions. Some share a name with a MySQL function but take different arguments. */
 const INNER = /^(?:group_\w+|char|insert|trim|extract|rand|round)$/;
 const OWN = [...MYSQL_FUNCTIONS.keys()].filter((key) => key.startsWith(PREFIX)).map((key) =>
   key.slice(PREFIX.length)

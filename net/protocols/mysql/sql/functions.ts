@@ -77,8 +77,8 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
 ]);
 
 /**
- * The maximum argument count in any SQLite build. The limit also prevents a stack overflow, which would occur
- * at several times this count.
+ * No SQLite build accepts more arguments than this. The limit also prevents a stack overflow, which would
+ * occur with several times as many arguments.
  */
 const ARGUMENTS_MAX = 32_767;
 
@@ -97,7 +97,10 @@ function concatenated(values: readonly string[]): string {
 /** Matches a type and its size, ignoring trailing options such as CHARSET. */
 const TYPE = /^\s*(\w+)\s*(?:\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/;
 
-/** Casts as MySQL does. SQLite treats unknown types as numeric, which would reduce a datetime to its year. */
+/**
+ * Translates a CAST with MySQL's semantics. SQLite's own CAST treats unknown types as numeric, so it would
+ * reduce a datetime to its year.
+ */
 function cast(value: string, type: string): string {
   const [, word = "", length, decimals = "0"] = TYPE.exec(type) ?? [];
   switch (word.toUpperCase()) {
@@ -129,8 +132,8 @@ function convert(...[value = "", binary]: readonly string[]): string {
 }
 
 /**
- * MySQL's FORMAT adds thousands separators to a number, whereas SQLite's FORMAT is `printf`. A call whose
- * first argument is a string is treated as SQLite's.
+ * MySQL's FORMAT adds thousands separators to a number, whereas SQLite's FORMAT is `printf`. If the first
+ * argument is a string, the call is assumed to use SQLite's function.
  */
 function format(...values: readonly string[]): string {
   if (values[0]?.trim().startsWith("'")) return `format(${values.join()})`;
@@ -172,8 +175,8 @@ function inDays(interval: string): string {
 }
 
 /**
- * Adds or subtracts an interval. A date shifted by whole days stays a date, because a date string does not
- * equal the datetime string for midnight on that day.
+ * Adds or subtracts an interval. Adding whole days to a date yields a date rather than a datetime. This
+ * matters because SQLite compares them as strings, so a date does not equal midnight on the same day.
  */
 function moved(dateTime: string, interval: string, direction: 1 | -1): string {
   const start = positionOf("INTERVAL", interval);
@@ -207,7 +210,10 @@ function strToDate(text: string, format: string): string {
   return `${time === undefined ? "date" : "datetime"}(${text})`;
 }
 
-/** SQLite takes the separator as an argument before ORDER BY, and does not allow one with DISTINCT. */
+/**
+ * SQLite expects the separator as an argument before ORDER BY, and does not allow a separator together with
+ * DISTINCT.
+ */
 function groupConcat(texts: string, order: string, separator: string): string {
   const [, distinct = "", all = ""] = /^(\s*DISTINCT\b)?(.*)$/is.exec(texts)!;
   const parts = splitList(all);

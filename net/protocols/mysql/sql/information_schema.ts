@@ -1,7 +1,7 @@
 /**
- * Implements MySQL's `information_schema` as common table expressions over SQLite's schema. They are
- * prepended to any statement that names one of its tables, so they read the same state as the rest of the
- * statement.
+ * Implements MySQL's `information_schema` as common table expressions over SQLite's schema. These expressions
+ * are prepended to any statement that references an `information_schema` table, so they read the same
+ * database state as the rest of the statement.
  */
 import { MysqlFailure } from "../failure.ts";
 import { quoted } from "./literals.ts";
@@ -110,7 +110,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     TABLE_NAME: "of_table",
     COLUMN_NAME: "name",
     ORDINAL_POSITION: "position",
-    // SQLite reports a default as SQL text. If the default is a constant, MySQL reports its value instead.
+    // SQLite reports a default as SQL text, whereas MySQL reports a constant default as its value.
     COLUMN_DEFAULT:
       `CASE WHEN upper(default_text) = 'NULL' THEN NULL WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size WHEN default_text LIKE '''%''' AND NOT is_computed THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''') ELSE default_text END`,
     IS_NULLABLE: "iif(is_filled OR is_rowid, 'NO', 'YES')",
@@ -256,8 +256,8 @@ const ALL_TABLES: Readonly<Record<string, readonly [columns: Columns, from?: str
 const NO_COUNTERS = "SELECT NULL AS name, NULL AS seq WHERE 0";
 
 /**
- * Matches `information_schema` tables, which `translate` leaves unquoted. It also matches strings and quoted
- * names so that their contents are skipped.
+ * Matches references to `information_schema` tables, which `translate` leaves unquoted. The pattern also
+ * matches strings and quoted names, so that text inside them is not mistaken for a table reference.
  */
 const QUOTED_OR_TABLE = /'[^']*'|"[^"]*"|`[^`]*`|\binformation_schema\.(\w+)/gi;
 
@@ -278,7 +278,7 @@ export function databaseTablesIn(text: string): readonly string[] {
   return [...tablesIn(text)].filter((name) => Object.hasOwn(TABLES, name));
 }
 
-/** The inputs to the tables, in addition to SQLite's schema. */
+/** The data, other than SQLite's schema, from which the tables are built. */
 export interface SchemaFacts {
   /** The database name to report. */
   readonly database: string;
@@ -286,7 +286,10 @@ export interface SchemaFacts {
   readonly hasCounters: boolean;
   /** The values of the placeholders in `server_tables.ts`, which are inserted as JSON. */
   readonly server: ReadonlyMap<string, unknown>;
-  /** Maps a table name to the SQLite parameter that holds its rows from all databases as JSON. */
+  /**
+   * Maps each table name to a SQLite parameter. The parameter holds that table's rows from all databases, as
+   * JSON.
+   */
   readonly gathered: ReadonlyMap<string, string> | undefined;
 }
 

@@ -5,7 +5,10 @@ import { type InsertHead, mapRows, rowsOf } from "./stored_values.ts";
 type Integer = number | bigint;
 
 export interface InsertedIds {
-  /** The first generated id, or else the id of the last row, or 0 if unknown. */
+  /**
+   * The first generated id. If no id was generated, this is the id of the last row, or 0 if that id is
+   * unknown.
+   */
   readonly insertId: Integer;
   /** The first id that the statement generated, if any. */
   readonly generated: Integer | undefined;
@@ -26,8 +29,8 @@ const TEXT_LENGTH_MAX = 10_000;
 const IS_GENERATED = /^(?:|NULL|DEFAULT|nullif\(0, 0 \* \?\d+\))$/i;
 
 /**
- * Returns, for each row, whether the server generates its id. A result with a single element applies to all
- * rows.
+ * Returns one flag per row that indicates whether the server generates the row's id. If the result has a
+ * single flag, it applies to all rows.
  */
 export function leavesId(
   text: string,
@@ -53,8 +56,9 @@ export function leavesId(
 const ZERO = /^'?0'?$/;
 
 /**
- * Rewrites ids of 0 so that the server generates them, as MySQL does unless NO_AUTO_VALUE_ON_ZERO is set.
- * @returns undefined unless the first row has an id of 0
+ * Rewrites the statement so that the server generates an id for each row whose id is 0, as MySQL does unless
+ * NO_AUTO_VALUE_ON_ZERO is set.
+ * @returns undefined if the first row's id is not 0
  */
 export function withoutZeroIds(
   text: string,
@@ -67,7 +71,8 @@ export function withoutZeroIds(
   const isZero = (value: string): boolean =>
     ZERO.test(value.startsWith("?") ? String(parameters[Number(value.slice(1)) - 1]) : value);
   if (!isZero(rowsOf(rest).next().value?.[place] ?? "")) return undefined;
-  // The parameter must remain in the statement, or the other parameters would be misnumbered.
+  // If the id is a parameter, keep it in an expression that evaluates to NULL. Removing it would misnumber
+  // the other parameters.
   const left = mapRows(rest, (column, value) => {
     if (column !== place || !isZero(value)) return undefined;
     return value.startsWith("?") ? `nullif(0, 0 * ${value})` : "NULL";

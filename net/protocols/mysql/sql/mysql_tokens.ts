@@ -85,14 +85,14 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Longer whitespace is truncated, because regular expressions that match whitespace would rescan it from
- * every position.
+ * Longer runs of whitespace are truncated, because regular expressions would rescan a run from every
+ * position, which takes quadratic time.
  */
 const GAP_LENGTH_MAX = 100;
 
 /**
- * The maximum length of a word, name or number. Regular expressions would rescan a longer one from every
- * position. MySQL limits names to 64 characters.
+ * The maximum length of a word, name or number. Regular expressions may rescan a token from every position,
+ * which is slow for a long token. MySQL limits names to 64 characters.
  */
 const NAME_LENGTH_MAX = 256;
 
@@ -103,8 +103,8 @@ export class MysqlTokens {
   #isAhead = false;
   #position = 0;
   /**
-   * Whether the position is inside a version comment such as `/*!50100`. MySQL executes its contents if the
-   * server is at least that version.
+   * Whether the position is inside a version comment such as `/*!50100`. MySQL executes the comment's
+   * contents if the server version is at least the given number.
    */
   #isInVersionComment = false;
 

@@ -3,9 +3,10 @@ import type { ServerFacts } from "./sql_writer.ts";
 import { comparedDateTime, type DateTimeKind } from "./stored_date_times.ts";
 
 /**
- * The source of a SQLite parameter's value. A string or blob is a literal that is too long to inline. `value`
- * is the zero-based index of a client parameter, optionally converted to a date column's format. `variable`,
- * `fact`, `own` and `lock` are read from the connection on each run (see `ServerFacts`).
+ * The source of a SQLite parameter's value. A plain string or byte array holds a literal that is too long to
+ * inline. `value` is the zero-based index of a client parameter, whose value may be converted to a date
+ * column's format. `variable`, `fact`, `own` and `lock` are read from the connection each time the statement
+ * runs (see `ServerFacts`).
  */
 export type ParameterSource =
   | string
@@ -26,14 +27,14 @@ export interface LockCall {
 export type KnownKind = "variable" | "fact" | "own";
 
 /**
- * Collects the parameters of one statement. They are numbered because translated functions may repeat or
- * reorder their arguments.
+ * Collects the parameters of one statement. Placeholders are numbered, because translated functions may
+ * repeat or reorder their arguments.
  */
 export class ParameterSources {
   readonly all: ParameterSource[] = [];
   /**
-   * The parameter numbers of connection values by name, so that a value used in every row needs only one
-   * parameter.
+   * Maps the name of each connection value to its parameter number, so that a value that appears in every row
+   * needs only one parameter.
    */
   readonly #known = new Map<string, number>();
   /** @returns the SQLite placeholder, such as `?1` */

@@ -7,7 +7,8 @@ const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
 
 /**
- * Returns the databases that an `information_schema` query selects by comparing a schema column with a value.
+ * Returns the databases to which an `information_schema` query is restricted by a comparison between a schema
+ * column and a value.
  * @param text the output of `translate`
  * @param parameters the statement's parameters in order
  * @returns a subset of `databases`, or undefined if the query may match any database

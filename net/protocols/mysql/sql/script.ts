@@ -54,7 +54,7 @@ export class Script {
     return translated;
   }
 
-  /** Translates the last statement again, using the table definitions loaded since. */
+  /** Translates the last statement again, using any table definitions that were loaded after the first attempt. */
   again(): Translated {
     return translate(this.#last!, this.#facts);
   }

@@ -188,7 +188,10 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
 
 const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(["INFORMATION_SCHEMA", "MYSQL", "PERFORMANCE_SCHEMA"]);
 
-/** Whether the name is a MySQL system schema. Tools may select one even though no database file exists for it. */
+/**
+ * Whether the name is a MySQL system schema. Client tools may select a system schema even though it has no
+ * database file.
+ */
 export function isSystemSchema(database: string): boolean {
   return SYSTEM_SCHEMAS.has(database.toUpperCase());
 }

@@ -49,7 +49,8 @@ export class Variables {
    * @throws MysqlFailure for an unknown variable
    */
   set(name: string, value: string): void {
-    // Allow DEFAULT for any name, because scripts restore variables that they could not read earlier.
+    // Accept DEFAULT even for an unknown variable, because scripts try to restore variables whose values they
+    // could not read earlier.
     if (!isKnown(name) && value.toUpperCase() !== "DEFAULT") {
       throw new MysqlFailure(1193, "HY000", `Unknown system variable '${name}'`);
     }

@@ -98,8 +98,8 @@ const BEFORE_STRINGS = /^(?:N|DATE|TIME|TIMESTAMP)$/;
 const CHARACTER_SET = /^_(?:binary|utf8|utf8mb3|utf8mb4|latin1|ascii)$/i;
 const COLLATION = /^(?:utf8|utf8mb3|utf8mb4|latin1|ascii)_\w+$/i;
 /**
- * Matches the internal calls that stand for `->>`. Schema definitions use the operator, because clients see
- * their text.
+ * Matches the internal function calls that replace `->>`. Schema definitions keep the operator, because
+ * clients can read those definitions.
  */
 const UNQUOTED = /^JSON_(?:TEXT|VALUE)_AT$/;
 const LOCKS: ReadonlySet<string> = new Set(
@@ -176,7 +176,7 @@ export class SqlWriter {
     );
   }
 
-  /** Adds a SQLite statement to the translation. It takes the parameters written since the previous one. */
+  /** Adds a SQLite statement, with the parameters that were written since the previous statement. */
   add(text: string): void {
     // Check the length first, so that V8 never has to flatten an oversized concatenated string.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
@@ -187,7 +187,7 @@ export class SqlWriter {
     this.into = undefined;
   }
 
-  /** Removes the statements that `write` adds and returns them as one string, for a trigger body. */
+  /** Calls `write` and returns its statements as one string for a trigger body, instead of adding them. */
   within(write: () => void): string {
     const before = this.#written.length;
     write();
@@ -333,7 +333,7 @@ export class SqlWriter {
     else literal(cursor, gap, blob(bytes));
   }
 
-  /** Prepared statements keep long literals inline, because their memory use is measured by their text. */
+  /** Prepared statements keep long literals inline, because only their text counts toward the memory limit. */
   get #isPrepared(): boolean {
     return this.statement.isPrepared;
   }
@@ -387,8 +387,8 @@ export class SqlWriter {
   }
 
   /**
-   * MySQL evaluates `name < 10` numerically. SQLite converts a text column to numbers only if the other
-   * operand has numeric affinity.
+   * Casts the number in a comparison such as `name < 10`, which MySQL evaluates numerically. SQLite converts
+   * a text column to numbers only if the other operand has numeric affinity.
    */
   #comparedNumber(cursor: Cursor): void {
     const { tokens, at } = cursor;
@@ -481,7 +481,7 @@ export class SqlWriter {
     if (!isPlain && tokens[end]?.word !== "ESCAPE") emit(cursor, " ", "ESCAPE '\\'");
   }
 
-  /** Translates a function call. Returns false if the word is a SQLite function or not a function. */
+  /** Translates a function call. Returns false if the word names a SQLite function or is not a function name. */
   #call(cursor: Cursor, { gap, word }: Token, { inner }: Token): boolean {
     if (this.isUpsert && word === "VALUES") {
       if (inner.length !== 1) throw syntaxFailure("VALUES() takes a column name");
@@ -546,8 +546,8 @@ export class SqlWriter {
     const call = CALLS.get(word);
     if (!isKnown && call === undefined) return false;
     cursor.at += 1;
-    // The name can be a literal because a prepared statement stays bound to the database in which it was
-    // prepared.
+    // The database name can be written as a literal, because a prepared statement stays bound to the database
+    // in which it was prepared.
     if (isDatabase) literal(cursor, gap, quoted(toBinary(this.facts.database)));
     else if (isKnown) this.#known(cursor, gap, "fact", word);
     else literal(cursor, gap, call!);
@@ -556,8 +556,8 @@ export class SqlWriter {
 }
 
 /**
- * Returns the error for using a walraft-only function in a schema. Other clients and programs must be able to
- * evaluate the schema.
+ * Returns the error for using a walraft-only function in a schema. Such functions are not allowed there,
+ * because other clients and programs must be able to evaluate the schema.
  */
 function notInSchema(name: string): MysqlFailure {
   return unsupported(
@@ -575,8 +575,8 @@ function emit(cursor: Cursor, gap: string, text: string): void {
 }
 
 /**
- * Writes a literal with a space before it if needed. Otherwise `x` and a string would form a blob, and two
- * operators could start a comment.
+ * Writes a literal, preceded by a space if needed. Without the space, `x` followed by a string would form a
+ * blob literal, and two operators could start a comment.
  */
 function literal(cursor: Cursor, gap: string, text: string): void {
   const isApart = gap !== "" || cursor.last === "" || cursor.last === ",";

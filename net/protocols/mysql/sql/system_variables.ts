@@ -1,6 +1,6 @@
 /**
  * The system variables that drivers and applications read when they connect. The values describe this server,
- * even where MySQL's differ. Most values that a client sets are stored but have no effect.
+ * even where they differ from MySQL's values. Most values that a client sets are stored but have no effect.
  */
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { VERSION } from "../packets/protocol.ts";

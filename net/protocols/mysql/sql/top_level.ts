@@ -46,7 +46,10 @@ export function positionOfAny(words: ReadonlySet<string>, text: string): number 
   return undefined;
 }
 
-/** Longer expressions are parenthesized without being examined, because each enclosing call would scan them again. */
+/**
+ * Longer expressions are always parenthesized, because examining them again in each enclosing call would be
+ * slow.
+ */
 const EXAMINED_LENGTH_MAX = 1_000;
 
 /**

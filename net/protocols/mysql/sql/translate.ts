@@ -141,7 +141,7 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
   };
 }
 
-/** Unsupported statements, with the description and advice for each error. */
+/** Unsupported statements, each with the description and advice for its error message. */
 const MISSING: ReadonlyMap<string, string> = new Map([
   ["XA", "XA (distributed transactions)"],
   ["HANDLER", "HANDLER (use SELECT)"],

@@ -63,7 +63,7 @@ Deno.test("any string survives every escaping style and statement rewrite", () =
       [...text].map((letter) => special[letter] ?? (`'"\\`.includes(letter) ? `\\${letter}` : letter)).join(
         "",
       ),
-    // This is how Connector/J escapes.
+    // Escapes a string the way Connector/J does.
     (text: string) => text.replaceAll("\\", "\\\\").replaceAll("'", "''"),
   ];
   const statements = [

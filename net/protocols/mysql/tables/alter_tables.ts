@@ -30,7 +30,8 @@ const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
 /**
  * Applies all alterations in one transaction.
  * @param session must not have an open transaction
- * @param needsTables whether the target of a new foreign key must exist; a dump may create it later
+ * @param needsTables whether a table referenced by a new foreign key must already exist; a dump may create
+ * that table later
  * @throws NodeError, MysqlFailure
  */
 export async function alterTables(
@@ -128,8 +129,8 @@ async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table
 }
 
 /**
- * Adds advice to the error for a table that is too large to copy in one transaction. Pages count toward the
- * limit when they are written, which may be as late as the commit.
+ * Adds advice to the error for a table that is too large to copy in one transaction. The error may not occur
+ * until the commit, because pages count toward the limit only when they are written.
  */
 function withCopyAdvice(error: unknown, table: string): unknown {
   const code = error instanceof NodeError ? error.code : undefined;

@@ -26,8 +26,8 @@ export async function brokenReference(
   );
   if (keyword === "DELETE" || (keyword === "UPDATE" && own.length === 0)) {
     const others = references.filter(({ parent }) => isSame(parent));
-    // If several foreign keys could have failed, the actual one depends on the rows. Omit the name rather
-    // than report a wrong one.
+    // If there are several candidate foreign keys, the schema alone does not show which one failed. Omit the
+    // name rather than risk reporting the wrong key.
     const [only] = others.length === 1 ? others : [];
     return new MysqlFailure(1451, "23000", `Cannot delete or update a parent row: ${failed(database, only)}`);
   }

@@ -6,8 +6,8 @@ import { dateTimesOf, factsOf } from "./table_columns.ts";
 
 const TOO_MANY_VALUES = /table (.+) has (\d+) columns but (\d+) values were supplied/;
 /**
- * Date columns are cached across connections, because date comparisons are frequent and each new connection
- * would repeat the lookup.
+ * How long date columns are cached. Connections share the cache, because date comparisons are frequent and
+ * each new connection would otherwise repeat the lookup.
  */
 const DATE_TIMES_KNOWN_MS = 1_000;
 const TABLES_KNOWN_MAX = 1_000;
@@ -52,8 +52,8 @@ export class KnownTables {
   }
 
   /**
-   * Translates an INSERT again, with its table's definition, after it failed with too many values. Returns
-   * undefined for any other error.
+   * Translates an INSERT again, using its table's definition, after the INSERT failed because it had too many
+   * values. Returns undefined for any other error.
    * @param database the database in which the statement ran
    */
   async again(script: Script, database: string, error: unknown): Promise<Translated | undefined> {

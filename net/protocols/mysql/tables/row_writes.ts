@@ -31,7 +31,7 @@ export interface Written {
 export interface WritePlace {
   readonly session: Session;
   readonly database: string;
-  /** Whether an id of 0 is stored as is instead of being generated. */
+  /** Whether an id of 0 is stored unchanged instead of being replaced with a generated id. */
   readonly keepsZeroIds: boolean;
   /** Whether an UPDATE also counts rows that already have the new values. */
   readonly countsFound: boolean;
@@ -245,7 +245,8 @@ export class RowWrites {
     let previous: Integer = before?.rowid ?? 0;
     const rows = toRows<ReturnedRow>(fields!.bytes).map((row, at) => {
       const [id, last] = [integerOf(row[0]), integerOf(row[1])];
-      // An unchanged last insert rowid indicates an update, unless that rowid came from another table.
+      // If the last insert rowid did not change, the row was updated. The exception is a new row that happens
+      // to get the same rowid as the previous insert into another table.
       const isSame = last === previous && !(at === 0 && last === id && before?.table !== table);
       previous = last;
       return { id, isUpdated: isSame, kept: row[2] === undefined ? undefined : integerOf(row[2]) };

@@ -89,7 +89,7 @@ export async function hasCounters(node: Sql, database: string): Promise<boolean>
   return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;
 }
 
-/** Key names match those in `information_schema`. */
+/** This query returns the same key names as `information_schema`. */
 const KEY = `SELECT replace(iif(instr(i.name, ?1 || '.') = 1, substr(i.name, length(?1) + 2), i.name),
     'sqlite_autoindex_', 'unique_')
   FROM pragma_index_list(?1) i WHERE i."unique" = 1
@@ -123,7 +123,7 @@ const REFERENCES =
     AND (s.name = ?1 COLLATE NOCASE OR (f."table" = ?1 COLLATE NOCASE AND f.on_delete IN ('NO ACTION', 'RESTRICT')))
   GROUP BY s.name, f.id ORDER BY s.rowid, f.id DESC`;
 
-/** @returns the table's own foreign keys, and those that prevent its rows from being deleted */
+/** @returns the table's own foreign keys, and the foreign keys that prevent its rows from being deleted */
 export async function referencesOf(
   node: Sql,
   database: string,
@@ -164,8 +164,8 @@ const REFERRING = `SELECT f."table", s.name FROM sqlite_schema s JOIN pragma_for
   LIMIT 1`;
 
 /**
- * Rejects dropping or truncating a referenced table. SQLite would first delete the table's rows, and ON
- * DELETE CASCADE would then delete the referencing rows too.
+ * Rejects an attempt to drop or truncate a table that another table references. SQLite would first delete the
+ * table's rows, and ON DELETE CASCADE would then delete the referencing rows too.
  * @throws MysqlFailure if another table references one of `tables`
  */
 export async function requireUnreferenced(

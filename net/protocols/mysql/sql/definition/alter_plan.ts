@@ -293,7 +293,8 @@ class Plan {
 
   /**
    * Sets the next AUTO_INCREMENT value, if the table has an AUTO_INCREMENT column. SQLite stores the last
-   * assigned value instead of the next, and never reuses an existing id.
+   * assigned value, so this writes `next - 1`. A value that is too low is harmless, because SQLite never
+   * reuses an existing id.
    */
   #countFrom(next: bigint): void {
     const { name } = this.#state;

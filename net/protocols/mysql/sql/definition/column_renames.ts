@@ -15,7 +15,10 @@ interface Renamed {
   readonly changes: readonly TableChange[];
 }
 
-/** Handles two columns that swap names, and a column that takes the name of a dropped column. */
+/**
+ * Plans the renames, including the cases where two columns swap names or a column takes the name of a dropped
+ * column.
+ */
 export function withColumnNames(state: TableState, changes: readonly TableChange[]): Renamed {
   const columns = tableText(state.sql).columns.map(({ name }) => name);
   /** The current name of each column, keyed by its original name. */

@@ -21,7 +21,7 @@ const VALUE_OF_TYPE: readonly (readonly [RegExp, string | number])[] = [
   [/int|dec|num|real|floa|doub|bool|bit|year|fixed/i, 0],
 ];
 
-/** Returns the value that existing rows get in a new NOT NULL column that has no default. */
+/** Returns the value to store in existing rows when a NOT NULL column without a default is added. */
 export function fillOf(column: ColumnText): string | number | undefined {
   const { type, parts } = column;
   const has = (kind: Part["kind"]): boolean => parts.some((part) => part.kind === kind);

@@ -4,8 +4,8 @@ import { isSame } from "./definition_tokens.ts";
 import type { ConstraintText, Part, TableText } from "./table_text.ts";
 
 /**
- * Returns the SQLite name of a key. It has the table name as a prefix, because MySQL key names are unique
- * only within a table.
+ * Returns the SQLite index name for a key. The name is prefixed with the table name, because MySQL key names
+ * are unique only within a table.
  */
 export function ownName(table: string, key: string): string {
   return `${table}.${key}`;
@@ -44,8 +44,8 @@ export function finds(key: readonly (string | null | undefined)[], columns: read
 }
 
 /**
- * Returns the table with a name assigned to every foreign key and to every CHECK that does not represent a
- * column type.
+ * Assigns a name to each of the table's foreign keys and CHECK constraints, except for a CHECK that
+ * represents a column type.
  */
 export function withNames(table: string, text: TableText): TableText {
   const references = [

@@ -10,7 +10,7 @@ export type TableChange =
   /** Changes the collation of all text columns. */
   | { readonly kind: "convert"; readonly ignoresCase: boolean }
   | { readonly kind: "drop primary key" }
-  /** `type` is FOREIGN, CHECK, or CONSTRAINT to match any kind. */
+  /** `type` is FOREIGN, CHECK or CONSTRAINT. CONSTRAINT matches any kind of constraint. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: string }
   | { readonly kind: "set default"; readonly name: string; readonly value: string | undefined }
   | { readonly kind: "rename column" | "rename key"; readonly name: string; readonly to: string }
@@ -22,8 +22,8 @@ export interface NewColumn {
   /** The column definition as written in CREATE TABLE. */
   readonly text: string;
   /**
-   * The column to place this one after. Null means first. Undefined means its current position, or last for a
-   * new column.
+   * The column after which to place this column. If null, this column is placed first. If undefined, an
+   * existing column keeps its position and a new column is placed last.
    */
   readonly behind: string | null | undefined;
   /** Whether the column is declared UNIQUE. */
@@ -47,7 +47,7 @@ export interface NewKey {
 }
 
 export interface KeyPart {
-  /** Undefined for an expression. */
+  /** Undefined if this part of the key is an expression rather than a column. */
   readonly column: string | undefined;
   readonly text: string;
 }

@@ -30,7 +30,7 @@ export class TableDraft {
   readonly #before: string;
   /** The source of each column's values when the table is rebuilt, keyed by lowercase column name. */
   readonly #sources = new Map<string, ColumnSource>();
-  /** The AUTO_INCREMENT column and its key clause before DROP PRIMARY KEY. */
+  /** The AUTO_INCREMENT column and its key clause, saved when DROP PRIMARY KEY removes the clause. */
   #counter: readonly [column: string, key: Part] | undefined;
 
   constructor(table: string, text: TableText) {
@@ -98,7 +98,10 @@ export class TableDraft {
     return next;
   }
 
-  /** SQLite has no table collation, so it is inferred from the table's text columns. */
+  /**
+   * Whether the table's default collation is case-insensitive. SQLite has no table-level collation, so this
+   * is inferred from the text columns.
+   */
   get #ignoresCase(): boolean {
     const texts = this.columns.filter(isText);
     return texts.length === 0 || texts.some(hasNoCase);
@@ -144,8 +147,9 @@ export class TableDraft {
   }
 
   /**
-   * Returns whether the table generates ids. If it has a plain INTEGER PRIMARY KEY (created by SQLite or an
-   * older walraft), also adds AUTOINCREMENT to that key, which would otherwise reuse the ids of deleted rows.
+   * Returns whether the table generates ids. If the table has a plain INTEGER PRIMARY KEY (created by SQLite
+   * or an older walraft), this method also adds AUTOINCREMENT, so that the ids of deleted rows are not
+   * reused.
    */
   counts(): boolean {
     if (this.columns.some(isCounter)) return true;

@@ -89,8 +89,8 @@ function columnOf(text: string, tokens: Tokens): ColumnText {
 }
 
 /**
- * Whether a constraint starts at `at`. Some starting keywords also occur in the middle of a constraint, as in
- * `SET NULL`, `SET DEFAULT`, `NOT DEFERRABLE` and `ALWAYS AS`.
+ * Whether a constraint starts at `at`. Some keywords that can start a constraint also occur in the middle of
+ * one, as in `SET NULL`, `SET DEFAULT`, `NOT DEFERRABLE` and `ALWAYS AS`.
  */
 function beginsPart(tokens: Tokens, at: number): boolean {
   const { word } = tokens[at]!;

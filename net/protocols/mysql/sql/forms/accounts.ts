@@ -10,8 +10,8 @@ export interface Privileges {
   /** A database name or pattern, as in `Grant`. */
   readonly database: string;
   /**
-   * The highest permission that GRANT gives, or the lowest that REVOKE removes. Undefined if no walraft
-   * permission is affected.
+   * For GRANT, the highest permission given. For REVOKE, the lowest permission removed. Undefined if no
+   * walraft permission is affected.
    */
   readonly right: Right | undefined;
   /** Whether the statement covers all privileges on all databases WITH GRANT OPTION. */

@@ -54,7 +54,10 @@ export function withDefaults(
 
 export const isDefault = (value: Tokens): boolean => value.length === 1 && value[0]!.word === "DEFAULT";
 
-/** Functions that may return a different value on each call, so their calls must not be duplicated. */
+/**
+ * Functions that may return a different value each time. Substitution must not duplicate a call to any of
+ * them.
+ */
 const CHANGES: ReadonlySet<string> = new Set(["RAND", "RANDOM", "UUID", "RANDOMBLOB", "LAST_INSERT_ID"]);
 
 interface Assigned {

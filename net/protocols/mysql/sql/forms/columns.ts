@@ -15,7 +15,7 @@ export interface SqliteColumn {
   readonly counts: boolean;
   /** Whether the column has ON UPDATE CURRENT_TIMESTAMP. */
   readonly updatesTimestamp: boolean;
-  /** Whether the column is UNIQUE. It then gets a separate index, which clients can drop by name. */
+  /** Whether the column is UNIQUE. Such a column gets a separate index, which clients can drop by name. */
   readonly isUnique: boolean;
 }
 
@@ -47,7 +47,8 @@ export function columnText(
     if (!IS_INTEGER.test(column.type?.name ?? "")) {
       throw syntaxFailure(`AUTO_INCREMENT needs an integer: ${name} ${column.type?.name ?? ""}`);
     }
-    // Only an INTEGER PRIMARY KEY generates ids, and only AUTOINCREMENT prevents their reuse.
+    // SQLite generates ids only for an INTEGER PRIMARY KEY, and it may reuse ids unless the key has
+    // AUTOINCREMENT.
     const others = rest.filter((chunk) => chunk !== "PRIMARY KEY");
     return {
       name,
@@ -59,8 +60,8 @@ export function columnText(
       isUnique: false,
     };
   }
-  // SQLite allows NULL in a primary key, so add NOT NULL. An INTEGER key does not need it, because SQLite
-  // generates a value instead.
+  // SQLite allows NULL in a primary key, so add NOT NULL. An INTEGER key does not need NOT NULL, because
+  // SQLite replaces a NULL with a generated id.
   const isRowid = column.type?.tokens.length === 1 && column.type.name === "INTEGER" && key.length < 2;
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
@@ -70,8 +71,9 @@ export function columnText(
 }
 
 /**
- * Records the client's type as a constraint name when SQLite needs a different type. Otherwise, a client that
- * reads the schema back would see the wrong type and recreate the column, losing its values.
+ * If a column needs a different type in SQLite, records the original MySQL type in a constraint name. Without
+ * this record, a client that reads the schema would see the wrong type and recreate the column, losing its
+ * values.
  */
 function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): string {
   const type = name === "SERIAL" ? "bigint" : name === "INTEGER" ? "int" : name.toLowerCase();
@@ -144,7 +146,8 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
       return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.group(size)})`];
     case "SET":
       return [`text${nameOfType(writer, type)} NULL`];
-    // Use `blob`, because SQLite would convert a string of digits to a number under these type names.
+    // Declare these types as `blob`. If a column were declared BINARY or VARBINARY, SQLite would convert
+    // strings of digits to numbers.
     case "BINARY":
     case "VARBINARY":
       return [`blob${nameOfType(writer, type)} NULL`];

@@ -25,7 +25,7 @@ export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isC
       writer.add(`CREATE TABLE ${condition}${table} ${withoutForeignKeys(text.replace(TABLE, ""))}`);
     } else if (type === "index") {
       const [head, unique = ""] = INDEX.exec(text) ?? [""];
-      // The index `t.k` is key `k` of table `t`.
+      // A SQLite index named `t.k` represents key `k` of table `t`.
       const key = toBinary(name).replace(`${plainName(from.table.text)}.`, "");
       const own = inBackticks(`${plainName(to.table.text)}.${key}`);
       writer.add(`CREATE ${unique}INDEX ${condition}${own} ON ${to.table.text} ${text.slice(head.length)}`);

@@ -21,7 +21,7 @@ const OPTIONS = /^(?:LOW_PRIORITY|QUICK|IGNORE)$/;
 
 /**
  * Translates `DELETE FROM t WHERE …` and the multi-table forms `DELETE a, b FROM t a JOIN u b …` and `DELETE
- * FROM a, b USING t a JOIN u b …`, which delete from the tables listed first.
+ * FROM a, b USING t a JOIN u b …`. Both multi-table examples delete rows from `a` and `b`.
  */
 export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   const first = tokens.findIndex(({ word }, at) => at > 0 && !OPTIONS.test(word));

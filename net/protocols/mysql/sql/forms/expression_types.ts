@@ -1,6 +1,6 @@
 /**
- * Infers the types of computed result columns. SQLite reports no type for them, and clients need one to
- * convert strings to dates or JSON.
+ * Infers the types of computed result columns. SQLite does not report types for these columns, but clients
+ * need the types to convert strings to dates or JSON.
  */
 import { listOf } from "../grammar/clauses.ts";
 import { asJson } from "../grammar/json_values.ts";
@@ -57,8 +57,8 @@ function typeOf(column: Tokens): string {
     return isFormatted ? "" : TYPES.get(name.word) ?? "";
   }
   const [first = []] = listOf(values.inner);
-  // If the argument is a plain column, its type is unknown. Assume datetime, which the actual values must
-  // then confirm.
+  // If the argument is a plain column, its type is unknown, so assume datetime. That type is reported only if
+  // the actual values turn out to be datetimes.
   return first.some(({ kind }) => kind === "group") ? typeOf(first) : "datetime";
 }
 

@@ -13,7 +13,10 @@ import { rawText, resultColumns, resultText } from "./query.ts";
 type Tokens = readonly Token[];
 
 const CLAUSES: ReadonlySet<string> = new Set(["SET", "VALUES", "VALUE", "SELECT", "WITH", "DEFAULT"]);
-/** The SET form is split only at SET, because `SET a = DEFAULT` contains another clause keyword. */
+/**
+ * `INSERT … SET` is split only at SET, so that the DEFAULT in `SET a = DEFAULT` is not mistaken for the start
+ * of a clause.
+ */
 const ONLY_SET: ReadonlySet<string> = new Set(["SET"]);
 const ENDS: ReadonlySet<string> = new Set(["ON", "RETURNING"]);
 /** MySQL's scheduling hints, which are ignored. */
@@ -152,8 +155,8 @@ function givenRows(
 }
 
 /**
- * MariaDB dumps include values for generated columns. They are dropped once the table is known; see
- * `KnownTables.again`.
+ * Removes the values for generated columns, which MariaDB dumps include. This is possible only after the
+ * table's definition is loaded. See `KnownTables.again`.
  */
 function withoutGenerated(writer: SqlWriter, { name, rows }: Insert): Insert["rows"] {
   const sql = rows === undefined ? undefined : writer.knownTable(name)?.schema[0]?.sql;
@@ -173,8 +176,8 @@ interface Block {
 }
 
 /**
- * SQLite applies a default only to an omitted column, so consecutive rows that use the same defaults are
- * grouped into one statement.
+ * Groups consecutive rows that use DEFAULT for the same columns into one statement. SQLite applies a default
+ * only if the statement omits the column.
  */
 function withoutDefaults(columns: readonly Token[], rows: readonly (readonly Tokens[])[]): readonly Block[] {
   const blocks: {
@@ -191,7 +194,10 @@ function withoutDefaults(columns: readonly Token[], rows: readonly (readonly Tok
   return blocks;
 }
 
-/** Adds `WHERE TRUE`, because SQLite would parse an ON directly after a table as a join condition. */
+/**
+ * Adds `WHERE TRUE`, because SQLite would mistake an ON that directly follows a table name for a join
+ * condition.
+ */
 function withWhere(query: Tokens): Tokens {
   const has = (...words: readonly string[]): boolean => query.some(({ word }) => words.includes(word));
   if (!has("FROM") || has("WHERE", "GROUP", "ORDER", "LIMIT", "HAVING")) return query;

@@ -22,7 +22,7 @@ export function calledAs({ table, alias }: TableItem): string {
 
 /**
  * Finds the table to write to.
- * @param name the table's alias or name; if undefined, the first item that is a table is used
+ * @param name the table's alias or name; if undefined, the first table in `items` is used
  */
 export function targetOf(items: readonly TableItem[], name: Token | undefined): TableItem {
   const tables = items.filter(({ table }) => table.kind !== "group");

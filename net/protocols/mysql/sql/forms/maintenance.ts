@@ -1,6 +1,6 @@
 /**
- * Translates CHECK TABLE and related statements into queries with MySQL's result columns. Most of them have
- * nothing to do in SQLite.
+ * Translates CHECK TABLE and related statements into queries that return MySQL's result columns. Most of
+ * these statements are no-ops in SQLite.
  */
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
@@ -20,7 +20,7 @@ interface Named {
   readonly token: Token;
 }
 
-/** Operations that are no-ops on this server, with the note that each returns. */
+/** Operations that are no-ops on this server, mapped to the message that each returns. */
 const NOTES: ReadonlyMap<string, string> = new Map([
   ["OPTIMIZE", "Not needed: free pages are reused automatically"],
   ["ANALYZE", "Not needed: queries are planned without it"],

@@ -56,7 +56,7 @@ export class NewRow {
       } else if (token.kind === "group") out.push(grouped(this.in(token.inner), token.gap));
       else {
         out.push(token);
-        // Copy another table's qualified column unchanged.
+        // This column belongs to another table, so copy its qualified name unchanged.
         if (column !== undefined) out.push(value[++at]!, value[++at]!);
       }
     }

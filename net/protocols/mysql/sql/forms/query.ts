@@ -95,8 +95,8 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return "";
     case "PROCEDURE":
       throw unsupported("SELECT … PROCEDURE");
-    // Row locks are unnecessary, because a transaction's write fails if the data that the transaction read
-    // has since changed.
+    // Row locks are unnecessary. If another client changes data that a transaction has read, the
+    // transaction's next write fails.
     case "FOR":
     case "LOCK":
       return "";
@@ -116,7 +116,10 @@ function withoutEnd(token: Token): Token {
   return token.kind === "number" && token.text.length > INTEGER_DIGITS ? { ...token, text: "-1" } : token;
 }
 
-/** Translates what follows UNION. SQLite does not accept a parenthesized query there, so it becomes a subquery. */
+/**
+ * Translates the query after UNION. SQLite does not accept a parenthesized query there, so such a query
+ * becomes a subquery.
+ */
 function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string {
   let text = "";
   for (const token of body) {
@@ -188,7 +191,10 @@ export function resultColumns(writer: SqlWriter, tokens: Tokens): string {
   return text;
 }
 
-/** Returns a column's table qualifier, an empty string for a parenthesized expression, or otherwise undefined. */
+/**
+ * Returns a column's table qualifier. Returns an empty string for a parenthesized expression, and undefined
+ * in all other cases.
+ */
 function qualifierOf(column: Tokens): string | undefined {
   const [first, point, , next] = column;
   if (first?.kind === "group") return "";

@@ -55,8 +55,8 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
   for (const { name, head, body } of clauses) {
     if (name === "FROM") text += rawText(head) + fromText(writer, body);
     else if (name === "RETURNING") text += rawText(head) + resultColumns(writer, body);
-    // ORDER BY is dropped. It would only determine which row fails first, and any failure undoes the whole
-    // statement.
+    // ORDER BY is dropped. It would only determine which row fails first, and that does not matter because
+    // any failure undoes the whole statement.
     else if (name !== "ORDER") text += rawText(head) + writer.expression(body);
   }
   writer.add(text);

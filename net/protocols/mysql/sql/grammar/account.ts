@@ -9,7 +9,7 @@ export interface AccountName {
   readonly host: string;
 }
 
-/** An account in a statement. An undefined name means the current user. */
+/** An account in a statement. If the name is undefined, the statement refers to the current user. */
 export interface NamedAccount {
   readonly name: AccountName | undefined;
   /** The password after IDENTIFIED BY, if any. */

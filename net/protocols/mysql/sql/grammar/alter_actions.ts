@@ -20,9 +20,9 @@ export type AlterAction =
   /** Converts all text columns. `collation` may name a character set, which implies a collation. */
   | { readonly kind: "convert"; readonly collation: string }
   | { readonly kind: "drop primary key" }
-  /** `type` is FOREIGN, CHECK, or CONSTRAINT to match any kind. */
+  /** `type` is FOREIGN, CHECK or CONSTRAINT. CONSTRAINT matches any kind of constraint. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: Token }
-  /** An undefined value drops the default. */
+  /** If the value is undefined, the default is dropped. */
   | { readonly kind: "set default"; readonly name: Token; readonly value: Tokens | undefined }
   | { readonly kind: "rename column" | "rename key"; readonly name: Token; readonly to: Token }
   | { readonly kind: "rename table"; readonly to: TableName }

@@ -52,7 +52,10 @@ function convert(inner: Tokens): Call {
   return { name: "CONVERT", values: /^binary$/i.test(charset?.[0]?.text ?? "") ? [value, charset!] : values };
 }
 
-/** In `CHAR(77, 121 USING utf8mb4)`, the numbers are bytes. Without USING, CHAR may be a type. */
+/**
+ * In `CHAR(77, 121 USING utf8mb4)`, the numbers are bytes. Without USING, `CHAR(…)` could be a type name
+ * rather than a call.
+ */
 function characters(inner: Tokens): Call {
   const [numbers, charset] = cutAt(inner, "USING");
   return { name: charset === undefined ? "CHAR" : "CHAR_OF_BYTES", values: listOf(numbers) };
@@ -68,8 +71,8 @@ function extract(inner: Tokens): Call {
 }
 
 /**
- * Returns three arguments: the values with any DISTINCT, the ordering and the separator. The last two may be
- * empty.
+ * Splits a GROUP_CONCAT call into three arguments: the values (including DISTINCT, if present), the ordering
+ * and the separator. The last two may be empty.
  */
 function groupConcat(inner: Tokens): Call {
   const [all, separator = NO_TOKENS] = cutAt(inner, "SEPARATOR");
@@ -93,7 +96,7 @@ function trim(inner: Tokens): Call {
   const side = SIDES[what[0]?.word ?? ""];
   const removed = side === undefined ? what : what.slice(1);
   if (removed.length === 0) return { name: side ?? "TRIM", values: [text] };
-  // Use SQLite's trim() only to remove a single character, because it treats a longer string as a set of
+  // Use SQLite's trim() only to remove a single character, because trim() treats a longer string as a set of
   // characters.
   const isOne = removed.length === 1 && removed[0]!.kind === "string" && removed[0]!.text.length === 1;
   if (!isOne) return { name: "TRIM_TEXT", values: [[made("sqlite", `'${side ?? "TRIM"}'`)], removed, text] };

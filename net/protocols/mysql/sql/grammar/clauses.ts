@@ -78,7 +78,10 @@ export function listOf(tokens: readonly Token[], separator = ","): readonly (rea
 /** An InnoDB table has at most 1,017 columns and 64 keys. */
 const DEFINITIONS_MAX = 1_200;
 
-/** Splits a list of columns, keys or alterations. Their number is limited because they are compared pairwise. */
+/**
+ * Splits a list of columns, keys or alterations. The length of the list is limited because its items are
+ * compared pairwise.
+ */
 export function definitionsOf(tokens: readonly Token[]): readonly (readonly Token[])[] {
   const parts = listOf(tokens);
   if (parts.length > DEFINITIONS_MAX) throw new MysqlFailure(1117, "42000", "Too many columns");

@@ -150,7 +150,7 @@ export function columnOf(tokens: Tokens): ColumnDefinition {
 
 /**
  * Returns the end of the column type. Unknown words are rejected, because SQLite would accept any word as
- * part of the type, and it treats any type that contains INT as an integer.
+ * part of the type. If that word contained INT, SQLite would treat the column as an integer.
  */
 function endOfType(tokens: Tokens, name: Token): number {
   for (let at = 1;; at += 1) {

@@ -68,7 +68,10 @@ export function withSqliteOperators(tokens: Tokens, pipesConcatenate: () => bool
   return tokens.length < 2 ? tokens : new ExpressionParser(tokens, pipesConcatenate).parse();
 }
 
-/** A precedence-climbing parser. Parenthesized groups are single tokens, which are parsed when they are written. */
+/**
+ * A precedence-climbing parser. It treats a parenthesized group as a single token. The group's contents are
+ * parsed later, when the group is written as SQL.
+ */
 class ExpressionParser {
   readonly #tokens: Tokens;
   readonly #pipesConcatenate: () => boolean;
@@ -102,7 +105,10 @@ class ExpressionParser {
     if (this.#at === start) this.#copy(1);
   }
 
-  /** Parses an operand and all following operators of at least `levelMin`. @returns the level of the outermost operator */
+  /**
+   * Parses an operand and all following operators whose precedence is at least `levelMin`.
+   * @returns the level of the outermost operator
+   */
   #expression(levelMin: number): number {
     if (++this.#depth > LIMITS.parserDepthMax) throw tooLong();
     const start = this.#out.length;
@@ -158,8 +164,8 @@ class ExpressionParser {
   }
 
   /**
-   * Parses a right operand. SQLite gives all bitwise operators the same precedence, and ranks comparisons
-   * differently than MySQL does.
+   * Parses a right operand, adding parentheses if SQLite would group it differently. Unlike MySQL, SQLite
+   * gives all bitwise operators the same precedence. The two also rank comparison operators differently.
    */
   #rightSide(operatorLevel: number, levelMin: number): void {
     const start = this.#out.length;
@@ -207,7 +213,10 @@ class ExpressionParser {
     }
   }
 
-  /** SQLite's `%` truncates its operands to integers, and its `mod()` never returns an integer. */
+  /**
+   * Translates the remainder operator. SQLite's `%` truncates its operands to integers, and its `mod()` never
+   * returns an integer, so MOD is used only if an operand contains a number with a decimal point.
+   */
   #remainder(start: number, inputStart: number): void {
     const sign = this.#out.length;
     this.#replace(made("symbol", "%", this.#tokens[this.#at]!.gap));
@@ -297,7 +306,7 @@ class ExpressionParser {
 
   #case(): void {
     this.#copy(1);
-    // END is not reserved: where an operand is expected, it is a column.
+    // END is not a reserved word. Where an operand is expected, END is a column name.
     const isEnd = (): boolean => this.#word() === "END" && !/^(?:CASE|WHEN|THEN|ELSE)$/.test(this.#word(-1));
     while (this.#at < this.#tokens.length && !isEnd()) this.#item();
     this.#copy(1);
@@ -324,8 +333,8 @@ class ExpressionParser {
     const start = this.#out.length;
     this.#expression(Level.operand);
     if (before === "REGEXP" || before === "RLIKE") {
-      // Cast to bytes, which functions compare case-sensitively. A collation would not work, because
-      // functions do not receive it.
+      // Cast the value to bytes, so that functions compare it case-sensitively. A COLLATE clause would not
+      // work, because collations are not passed to functions.
       const value = this.#out.splice(start);
       for (const token of called("CAST", [...value, made("word", "AS"), made("word", "BINARY")])) {
         this.#out.push(token);
@@ -333,7 +342,10 @@ class ExpressionParser {
     } else if (before !== "LIKE") this.#out.push(made("word", "COLLATE"), made("word", "BINARY"));
   }
 
-  /** Skips an operator of this level and returns its right side instead of writing it. */
+  /**
+   * Skips an operator with precedence `level`, parses its right operand, and returns that operand instead of
+   * adding it to the output.
+   */
   #takeRight(level: number): Tokens {
     const start = this.#out.length;
     this.#at += 1;

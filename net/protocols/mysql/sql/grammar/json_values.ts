@@ -57,8 +57,8 @@ const OTHER_VALUE = /^(?:true|false|null|[-\d.].*)$/;
 
 /**
  * Returns an expression for the unquoted value at a path.
- * @param behind the tokens that follow. Equality tests compare the value as text, but ordering tests keep
- * numbers numeric.
+ * @param behind the tokens after the expression. If they begin an equality test, the value is converted to
+ * text. If they begin a comparison such as `<`, numbers stay numeric.
  */
 export function unquoted(document: Tokens, path: Tokens, behind: Tokens): Tokens {
   const [sign, text] = behind;

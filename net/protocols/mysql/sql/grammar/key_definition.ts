@@ -7,7 +7,7 @@ import { isName } from "./tables.ts";
 type Tokens = readonly Token[];
 
 export interface KeyColumn {
-  /** Undefined for an expression. */
+  /** Undefined if this part of the key is an expression rather than a column. */
   readonly column: Token | undefined;
   /** The prefix length, as in `a(10)`. */
   readonly length: Token | undefined;
@@ -38,7 +38,7 @@ const KINDS: Readonly<Record<string, KeyDefinition["kind"]>> = {
 const OPTIONS = /^(?:USING|COMMENT|KEY_BLOCK_SIZE|PARSER)$/;
 const NEEDLESS = /^(?:VISIBLE|INVISIBLE|WITH|=)$/;
 
-/** @returns undefined for a column definition; SQLite allows a column named `key` */
+/** @returns undefined if the tokens define a column. SQLite allows a column to be named `key`. */
 export function keyOf(tokens: Tokens): KeyDefinition | undefined {
   let at = 0;
   let name: Token | undefined;

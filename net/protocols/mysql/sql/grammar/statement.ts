@@ -17,7 +17,10 @@ export interface Statement {
   textOf(start: number, end: number): string;
 }
 
-/** Symbols that are invalid in MySQL but that SQLite could read as a parameter or a quoted name. */
+/**
+ * Symbols that are invalid in MySQL, and that SQLite could interpret as the start of a parameter or quoted
+ * name.
+ */
 const REJECTED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
 /** The number of leading tokens to search for TRIGGER, as in `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
@@ -39,7 +42,8 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
     if (word === ";" && !(isTrigger && !isEndOfBody(tokens))) break;
-    // The size is limited because, as with other requests, parsing runs on the thread that sends heartbeats.
+    // Limit the statement's size, as for other requests, because parsing runs on the thread that sends
+    // heartbeats.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
       isTrigger ||= word === "BEGIN" && tokens[0]?.word === "CREATE" &&

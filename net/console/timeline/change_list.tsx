@@ -46,7 +46,7 @@ export function ChangeList(
             Now
           </button>
         )}
-        {/* This button takes up space even while it is hidden, so that a new write does not shift the list under the pointer. */}
+        {/* This button is hidden rather than removed, so that a new write does not shift the list under the pointer. */}
         <button type="button" class="link newest" disabled={onNewest === undefined} onClick={onNewest}>
           Show the newest changes
         </button>

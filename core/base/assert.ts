@@ -17,7 +17,10 @@ export function assertNever(value: never, what: string): never {
   throw new AssertionError(`Unreachable ${what}: ${JSON.stringify(value)}`);
 }
 
-/** Returns a value that is optional according to its type, but that an invariant guarantees to be present. */
+/**
+ * Asserts that `value` is present and returns it. Use it when the type is optional but an invariant
+ * guarantees a value.
+ */
 export function mustHave<T>(value: T | undefined | null, what: string | (() => string)): T {
   if (value === undefined || value === null) {
     throw new AssertionError(`Missing ${typeof what === "string" ? what : what()}`);

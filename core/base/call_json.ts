@@ -17,7 +17,7 @@ export interface CallInput {
 interface Conversion {
   /** Whether objects that look like tags are ordinary data. */
   readonly isPlain: boolean;
-  /** Whether to wrap malformed tags, which older modules and clients cannot read otherwise. */
+  /** Whether to wrap malformed tags in `{"object":…}`. Older modules and clients cannot read them unwrapped. */
   readonly escapes: boolean;
   isChanged: boolean;
 }
@@ -77,7 +77,8 @@ function readNumber(value: number, source: string, isPlain: boolean): number | b
         `contains an integer of more than ${INTEGER_DIGITS_MAX} digits; send it as a string`,
       );
     }
-    // In tagged mode, JavaScript callers send large doubles in this notation and expect them to stay numbers.
+    // In tagged mode, JavaScript callers send large doubles in integer notation and expect them to remain
+    // numbers.
     const isDouble = Number.isSafeInteger(value) ||
       (!isPlain && digitsOf(String(value)) === digitsOf(source));
     return isDouble ? value : BigInt(source);
@@ -102,7 +103,7 @@ function digitsOf(number: string): string {
   return digits.slice(0, end);
 }
 
-/** Changes `value` in place. */
+/** Applies the conversion recursively, modifying `value` in place. */
 function convert(value: unknown, conversion: Conversion, depth: number): unknown {
   const changed = (tag: object): object => {
     conversion.isChanged = true;

@@ -36,7 +36,8 @@ export function parseCall(text: string): ProcedureCall | undefined {
   const sql = withoutComment(text);
   const [head, module, procedure] = HEAD.exec(sql) ?? [];
   if (head === undefined || module === undefined || procedure === undefined) return undefined;
-  // A single regular expression would backtrack badly on long runs of spaces.
+  // Find the end with string operations, because a regular expression for the whole statement would backtrack
+  // badly on long runs of spaces.
   const end = sql.lastIndexOf(")") + 1;
   const rest = sql.slice(end).trim().replace(/^;/, "").trim();
   if (end <= head.length || (rest !== "" && !COMMENT.test(rest))) return undefined;
@@ -53,8 +54,8 @@ export function callText(module: string, procedure: string, json?: "plain" | "ta
 }
 
 /**
- * The modules built into every database. Each maps to the permission that a caller needs for procedures that
- * modify data.
+ * Maps each module that is built into every database to the permission required to call its data-modifying
+ * procedures.
  */
 export const BUILT_IN_PERMISSIONS: ReadonlyMap<string, "write" | "schema"> = new Map([
   ["modules", "schema"],

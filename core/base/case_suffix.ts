@@ -1,6 +1,6 @@
 /**
- * File names for names that differ only in case. On a case-insensitive file system, the first such name gets the plain file name, and
- * later ones get a suffix that encodes their case.
+ * Assigns distinct file names to names that differ only in case. On a case-insensitive file system, the first
+ * such name is used unchanged, and each later name gets a suffix that encodes its case.
  */
 
 /** Returns `NAME~case-MASK`. Bit n of the hexadecimal mask is set if character n is uppercase: `shop~case-0`, `Shop~case-1`. */

@@ -7,8 +7,8 @@ import type { Random } from "./ports.ts";
 
 const HALF_BYTES = 8;
 /**
- * Maximum number of consecutive recoveries, including interrupted ones. Two unrelated clusters match with
- * probability 2^-54.
+ * Maximum number of consecutive recoveries, including interrupted ones. With this limit, the probability of
+ * mistaking an unrelated cluster for a successor is 2^-54.
  */
 const GENERATIONS_MAX = 1_024n;
 

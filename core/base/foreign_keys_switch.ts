@@ -11,7 +11,7 @@ export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
  * that they always agree.
  */
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
-  // Skip long statements, which are not this PRAGMA in practice.
+  // Skip long statements, because in practice this PRAGMA is always short.
   if (sql.length > LIMITS.cachedStatementLengthMax) return undefined;
   const [, value] = FOREIGN_KEYS.exec(sql.replace(COMMENTS, " ")) ?? [];
   if (value === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Basic numeric types. All are safe integers, which is asserted on input, and take eight bytes on disk and on
- * the wire.
+ * Basic numeric types. Their values are safe integers and are checked on input. Each takes eight bytes on
+ * disk and on the wire.
  */
 
 /** Index of an entry in the Raft log. The first entry is 1, and 0 means none. */

@@ -1,8 +1,8 @@
 /**
- * Tagged JSON, the default encoding of procedure inputs and results, job data and cache values. A tag is an object with one key:
- * `{"int64":"…"}`, `{"base64":"…"}`, `{"real":"Infinity"}`, or `{"object":{…}}` around an object that looks like a tag.
- *
- * Nodes, the client and stored modules share this file, so it uses only the language itself.
+ * Tagged JSON, the default encoding of procedure inputs and results, job data and cache values. A tag is an
+ * object with one key: `{"int64":"…"}`, `{"base64":"…"}`, `{"real":"Infinity"}` or `{"object":{…}}`. The last
+ * form wraps an ordinary object that looks like a tag. Nodes, the client and stored modules share this file,
+ * so it uses only standard JavaScript and no runtime APIs.
  */
 
 export type JsonTag = "int64" | "base64" | "real" | "object";
@@ -41,8 +41,7 @@ function isValidContent(name: JsonTag, content: unknown): boolean {
 }
 
 /**
- * Converts parsed tagged JSON to plain JSON text, in which integers have all their digits.
- *
+ * Converts parsed tagged JSON to plain JSON text. Integers are written in full, without rounding.
  * @param unsupported returns the text for a tag that has no plain form: bytes, NaN or an infinity
  */
 export function toPlainText(json: unknown, unsupported: (tag: object) => string): string {

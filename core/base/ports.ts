@@ -15,9 +15,9 @@ export interface DiskFile {
   /** Writes all bytes at `offset`, extending the file if necessary. */
   writeAt(bytes: Uint8Array, offset: number): void;
   /**
-   * Resolves when all earlier writes are durable. After a failure, the data may be lost even if a later sync
-   * succeeds (promise 1), so a failure is fatal to the process. The exception is NodeError `disk_full`: the
-   * caller may rewrite everything since the last successful sync and sync again.
+   * Resolves when all earlier writes are durable. If a sync fails, the data may be lost even if a later sync
+   * succeeds, so the process must exit (promise 1). The exception is NodeError `disk_full`. After that error,
+   * the caller may repeat every write since the last successful sync and then sync again.
    */
   sync(): Promise<void>;
   truncate(size: number): void;
@@ -27,7 +27,10 @@ export interface DiskFile {
 
 /** The files in a node's data directory. Paths are relative to that directory and use `/`. */
 export interface Disk {
-  /** In `read` mode, the file must exist. In `write` mode, it is also readable and is created if missing. */
+  /**
+   * In `read` mode, the file must exist. In `write` mode, the file is opened for reading and writing, and is
+   * created if missing.
+   */
   openFile(path: string, mode: "read" | "write"): DiskFile;
   exists(path: string): boolean;
   /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
@@ -36,7 +39,10 @@ export interface Disk {
   makeDirectory(path: string): void;
   remove(path: string): void;
   rename(from: string, to: string): void;
-  /** Overwrites `to` without syncing it. The files share their blocks if the file system supports that. */
+  /**
+   * Copies `from` over `to` without syncing the copy. The two files share disk blocks if the file system
+   * supports it.
+   */
   copyFile(from: string, to: string): void;
   /** Makes file creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
@@ -92,10 +98,9 @@ export interface Transport {
    */
   call(to: NodeId, method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /**
-   * Sets the peers to stay connected to, and is called on every membership change. Any other node of the
-   * cluster that connects is also treated as a peer, because the entry that adds it may not have arrived here
-   * yet.
-   *
+   * Sets the peers to stay connected to. It is called on every membership change. An unlisted node of this
+   * cluster is also accepted as a peer if it connects, because this node may not have received the log entry
+   * that adds it yet.
    * @param certificates the certificate names of all current and former members, including this node
    */
   setPeers(peers: readonly PeerAddress[], certificates?: MemberCertificates): void;
@@ -136,8 +141,8 @@ export interface PeerAddress {
 }
 
 /**
- * The names on the members' TLS certificates, if peers authenticate with certificates. A membership satisfies
- * this interface.
+ * The names on the members' TLS certificates, if peers authenticate with certificates. A membership object
+ * can be passed wherever this type is expected.
  */
 export interface MemberCertificates {
   readonly members: readonly { readonly id: NodeId; readonly certificateName?: string }[];
@@ -155,22 +160,21 @@ export interface Caller {
   readonly version?: number;
 }
 
-/** Handles a call from another node. A rejection is returned to the caller as an ErrorRecord. */
+/** Handles a call from another node. If the promise rejects, the error is sent to the caller as an ErrorRecord. */
 export type ServeCall = (from: Caller, method: string, body: Uint8Array) => Promise<Uint8Array>;
 
 /** The transport's callbacks into the node. All of them run on the main thread. */
 export interface TransportHandler {
   onMessage(message: Message): void;
   readonly onCall: ServeCall;
-  /** A message to the peer could not be delivered. */
+  /** Called when a message to the peer could not be delivered. */
   onUnreachable(peer: NodeId): void;
   /**
-   * The peer has become reachable.
-   *
+   * Called when the peer becomes reachable.
    * @param version the newest peer protocol version that both sides support
    */
   onConnected(peer: NodeId, version: number): void;
-  /** The peer closed an established connection, which often means that its process died. */
+  /** Called when the peer closes an established connection, which often means that its process died. */
   onDisconnected(peer: NodeId): void;
 }
 

@@ -1,6 +1,9 @@
 /** The quota table in the settings database. The API writes it, and every node reads it. */
 
-/** The name of the default quota, which applies to databases without their own. */
+/**
+ * The name under which the default quota is stored. The default applies to databases that have no quota of
+ * their own.
+ */
 export const ALL_DATABASES = "*";
 
 /** In each quota column, NULL selects the default quota and 0 means unlimited. */

@@ -6,8 +6,9 @@ interface Entry<V> {
 }
 
 /**
- * A bounded map with second-chance eviction: an eviction candidate that was used since it was queued moves to
- * the back instead. Unlike strict LRU, a lookup does not have to reorder entries.
+ * A bounded map with second-chance eviction. If the entry at the front of the eviction queue has been used
+ * since it was queued, it moves to the back instead of being evicted. Unlike in a strict LRU cache, lookups
+ * do not reorder entries.
  */
 export class RecentMap<K, V> {
   readonly #countMax: number;

@@ -1,6 +1,6 @@
 /**
- * Returns a proxy that overrides some members of `object` and delegates the rest, including those that use
- * private fields.
+ * Returns a proxy that overrides some members of `object` and delegates the rest to it. Delegation also works
+ * for members that use private fields.
  */
 export function replacing<T extends object>(object: T, members: Partial<T>): T {
   return new Proxy(object, {

@@ -15,8 +15,8 @@ export function toRows<Row>(fields: Uint8Array): Row[] {
 
 /**
  * Whether a settings query failed only because nothing has been set yet. The settings database and its tables
- * are created on first use. A missing column also counts: such a table was created by a user under version
- * 0.1, which did not reserve the database name.
+ * are created on first use. A missing column also counts as "nothing set". It means that a user created a
+ * table with the same name under version 0.1, which did not reserve the settings database's name.
  */
 export function isNothingSet(error: unknown): boolean {
   if (!(error instanceof NodeError)) return false;
@@ -24,7 +24,10 @@ export function isNothingSet(error: unknown): boolean {
     (error.code === "sql_error" && /no such (table|column)/.test(error.message));
 }
 
-/** If a settings write failed because a user's table has the same name, returns an error that explains the fix. */
+/**
+ * If a settings write failed because a user-created table has the same name as the settings table, returns an
+ * error that explains the fix.
+ */
 export function toSettingsError(error: unknown, table: string): unknown {
   if (!(error instanceof NodeError) || !/no (such column|column named)/.test(error.message)) return error;
   return new NodeError(

@@ -20,7 +20,10 @@ export class SortedMap<V> extends Map<string, V> {
     super.clear();
   }
 
-  /** Yields the keys that are at least `first`, in ascending order. The map must not change during iteration. */
+  /**
+   * Yields the keys that are greater than or equal to `first`, in ascending order. The map must not change
+   * during iteration.
+   */
   *keysFrom(first: string): IterableIterator<string> {
     const sorted = this.#sorted ??= [...this.keys()].sort();
     for (let at = positionOf(sorted, first); at < sorted.length; at++) yield sorted[at] as string;

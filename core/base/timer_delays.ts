@@ -4,8 +4,8 @@ import type { Milliseconds } from "./ids.ts";
 const BOUNDS_MS = [1, 5, 20, 100] as const;
 
 /**
- * A histogram of how late a thread's timers fired. Only a busy event loop delays a due timer, so this
- * measures event loop lag without needing a timer of its own.
+ * A histogram of how late a thread's timers fired. A timer fires late only if the event loop is busy, so the
+ * histogram measures event loop lag without a dedicated timer.
  */
 export class TimerDelays {
   readonly #counts = BOUNDS_MS.map(() => 0);

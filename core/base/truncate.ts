@@ -11,8 +11,8 @@ export function truncate(text: string): string {
   const head = text.slice(0, LIMITS.messageLengthMax - TAIL_LENGTH - NOTE_LENGTH_MAX);
   const omitted = text.length - head.length - TAIL_LENGTH;
   const short = `${head} [… ${omitted} characters omitted …] ${text.slice(-TAIL_LENGTH)}`;
-  // Copy the string, because a slice would keep the whole original in memory. The round trip also replaces a
-  // split surrogate pair.
+  // Copy the string by encoding and decoding it, because a slice would keep the whole original in memory.
+  // This also replaces any surrogate pair that the truncation split.
   return new TextDecoder().decode(new TextEncoder().encode(short));
 }
 

@@ -1,4 +1,4 @@
-/** Default names for the database that a rollback keeps. */
+/** A rollback keeps the replaced database under a new name. This module generates the default name. */
 import { LIMITS } from "./limits.ts";
 import { timeText } from "./time_text.ts";
 

@@ -4,9 +4,9 @@
 export const FIELD_LENGTH_MAX = 100;
 
 /**
- * The known name that `name` most likely stands for. Case, `_`, `-` and a missing `ms` suffix do not count as differences.
- *
- * @param typosMax how many typos are allowed in a known name of the given length
+ * Returns the known name that was most likely intended by `name`. The comparison ignores case, `_`, `-` and a
+ * missing `ms` suffix.
+ * @param typosMax returns how many typos are allowed in a known name of the given length
  */
 export function closestName(
   name: string,
@@ -26,7 +26,7 @@ export function closestName(
   return best?.name;
 }
 
-/** The end of an error message about an unknown name. */
+/** Returns the suggestion to append to an error message about an unknown name. */
 export function suggestName(name: string, known: readonly string[]): string {
   if (known.length === 0) return "this call has no fields";
   const closest = closestName(name, known, (length) => Math.ceil(length / 3));

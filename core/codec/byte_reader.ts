@@ -6,8 +6,8 @@ export class ByteReadError extends Error {
 }
 
 /**
- * Reads little-endian fields sequentially. Each read takes a field name for the ByteReadError that it throws
- * on malformed input. Lengths are checked against the remaining input before anything is allocated.
+ * Reads little-endian fields sequentially. Each method takes a field name, which appears in the ByteReadError
+ * if the input is malformed. Lengths are checked against the remaining input before anything is allocated.
  */
 export class ByteReader {
   readonly #bytes: Uint8Array;

@@ -80,7 +80,10 @@ export class ByteWriter {
     return this.bytesWithLength(TEXT.encode(value));
   }
 
-  /** Overwrites four earlier bytes, for a length or checksum that is known only at the end. */
+  /**
+   * Overwrites four bytes that were already written. Use it for a length or checksum that is known only at
+   * the end.
+   */
   patchU32(offset: number, value: number): void {
     assertUnsigned(value, 0xffff_ffff);
     assert(

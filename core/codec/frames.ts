@@ -9,8 +9,8 @@ const ARRAYS = { u: Uint32Array, f: Float64Array, b: Uint8Array } as const;
 type ArrayType = keyof typeof ARRAYS;
 
 /**
- * A placeholder in the head. It holds a typed array's type and part index, or a number or bigint as a string,
- * or the entries of a record with arbitrary client-supplied keys.
+ * A placeholder in the head. It holds one of three things: the type and part index of a typed array, the text
+ * of a number or bigint, or the entries of a record whose keys come from a client.
  */
 type Mark = [ArrayType, part: number] | ["number" | "bigint", digits: string] | [
   "record",
@@ -122,7 +122,7 @@ function fromMark(mark: Mark, parts: readonly Buffer[]): unknown {
   const [type, part] = mark;
   const { buffer, byteOffset, length } = parts[part] as Buffer<ArrayBuffer>;
   if (type === "b") return new Uint8Array(buffer, byteOffset, length);
-  // Copy the bytes, because arrays with wider elements must be aligned.
+  // Copy the bytes, because a typed array with multi-byte elements must be aligned in its buffer.
   return new ARRAYS[type](buffer.slice(byteOffset, byteOffset + length));
 }
 

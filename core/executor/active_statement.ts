@@ -17,7 +17,7 @@ export type CancelOutcome = "cancelled" | "stopping" | "logged";
 
 /** A statement or transaction that is running or waiting on this node. */
 export interface ActiveStatement {
-  /** Identifies the statement. Every report about the same statement refers to the same object. */
+  /** An object that identifies the statement. Every report about the same statement has the same `subject`. */
   readonly subject: object;
   /** The id assigned by the client's protocol, if any. */
   readonly activityId?: string | undefined;

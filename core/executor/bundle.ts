@@ -7,9 +7,9 @@ import type { WriteBatch, WriteJob, WriteResult } from "../sql/writer/writer_ses
 import type { WriteRequestData } from "./messages.ts";
 
 /**
- * Write requests from many clients, serialized together. Only an executor decodes a bundle and encodes its
- * responses. Every layer in between treats it as one request and sees only the SQL text and the request
- * count.
+ * Write requests from many clients, serialized together. Only the executor decodes a bundle and encodes its
+ * responses. The layers between the sender and the executor treat the bundle as one request, and see only the
+ * SQL text and the request count.
  */
 export interface Bundle {
   readonly count: number;
@@ -22,7 +22,10 @@ export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> 
   readonly timeoutMs: Milliseconds;
 }
 
-/** Null means that the request must be resent: it changed nothing, and it did not cause the failure. */
+/**
+ * The response to one bundled request. It is null if the request must be resent because the batch failed or
+ * ended early. Such a request changed nothing and did not cause the failure.
+ */
 export type BundledResponse =
   | { readonly ok: true; readonly fields: EncodedFields; readonly replayed: boolean }
   | { readonly ok: false; readonly error: ErrorRecord }
@@ -108,8 +111,8 @@ function sealResults(
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
-    // A request that failed because the executor lacked module code is also resent. The executor has the code
-    // by the time the request arrives again.
+    // A request that failed because the executor lacked module code is also resent. By the time it arrives
+    // again, the executor will have received the code.
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;

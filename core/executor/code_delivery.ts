@@ -3,8 +3,8 @@ import type { GroupId } from "../base/ids.ts";
 import type { ExecutorSlots } from "./slots.ts";
 
 /**
- * Looks up compressed module code that a group's databases share. Returns undefined if the cluster does not
- * have it.
+ * Looks up compressed module code that is shared by a group's databases. Returns undefined if the cluster
+ * does not have the code.
  */
 export type FindCode = (groupId: GroupId, hash: string) => Promise<Uint8Array | undefined>;
 
@@ -22,7 +22,7 @@ export class CodeDelivery {
   }
 
   /**
-   * Sends every running executor the module code that a failed call needed.
+   * Sends the module code that a failed call needed to every running executor.
    * @returns whether a retry may succeed
    * @throws NodeError if the code cannot be read
    */

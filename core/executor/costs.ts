@@ -3,14 +3,18 @@ import type { Milliseconds } from "../base/ids.ts";
 import { RecentMap } from "../base/recent_map.ts";
 
 /**
- * The expected duration of a statement. `short` queries are batched into one message. `long` queries are sent
- * alone and never occupy all executors. `unknown` queries have not been measured yet.
+ * Classifies a statement by its expected duration. `short` queries are batched into one message. `long`
+ * queries are sent one at a time and are never allowed to occupy all executors. `unknown` queries have not
+ * been measured yet.
  */
 export type ReadLane = "short" | "unknown" | "long";
 
 /** Maximum duration of a short query. A slower query would delay the other queries in the same message. */
 const SHORT_MS_MAX = 1;
-/** The threshold for writes is higher because a write delays only the next write in the queue. */
+/**
+ * Maximum duration of a short write. It is higher than the limit for queries, because a write delays only the
+ * next write in the queue.
+ */
 const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
 const SLOW_MS_MIN = 100;

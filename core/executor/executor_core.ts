@@ -50,7 +50,7 @@ export interface ExecutorCoreOptions {
   readonly diskOf: (groupId: GroupId) => Disk;
   readonly clock: Clock;
   readonly random: Random;
-  /** If omitted, elapsed time counts as CPU time. */
+  /** If these counters are omitted, elapsed time is used in place of CPU time. */
   readonly cpu?: CpuCounters;
   /** Returns the id of the job to stop, or 0 for none. It is polled while a statement runs. */
   readonly jobToStop: (nowMs: Milliseconds) => number;
@@ -73,7 +73,7 @@ export interface ExecutorCoreOptions {
  */
 const RETURN_AFTER_MS = 10;
 
-/** A copy that fails with one of these codes has done no harm and can be retried. */
+/** A file copy that fails with one of these error codes has corrupted nothing and can be retried. */
 const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
 
 /** Lets an executor yield to other work on its thread. */
@@ -98,9 +98,9 @@ interface OpenGroup {
 }
 
 /**
- * The logic of an executor, independent of the process that hosts it. It follows its databases' feeds, runs
- * queries against views and write batches at the tip, and copies checkpoints. Each message is handled
- * completely before the next one starts.
+ * The logic of an executor, independent of the process that hosts it. It applies feed updates for its
+ * databases, runs queries against views, runs write batches at the tip of the log, and copies pages for
+ * checkpoints. Each message is handled completely before the next one starts.
  */
 export class ExecutorCore {
   readonly #options: ExecutorCoreOptions;
@@ -262,8 +262,8 @@ export class ExecutorCore {
       try {
         return { ok: true, value: query() };
       } catch (error) {
-        // The script engine is loaded lazily. Most procedure calls that are sent as queries do not need it:
-        // the procedure may write, so the call is rejected without running.
+        // The script engine is loaded lazily, because most procedure calls that are sent as queries never
+        // need it. They call a procedure that may write, so they are rejected before they run.
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };
@@ -273,14 +273,14 @@ export class ExecutorCore {
     }
   }
 
-  /** Loads the script engine without charging the time to the query. */
+  /** Loads the script engine. The loading time does not count toward the query's time. */
   async #prepareCalls(session: ReaderSession): Promise<void> {
     this.#cpu.suspend();
     await session.prepareCalls();
     this.#cpu.start();
   }
 
-  /** Opens a session without charging the time to the query. */
+  /** Opens a session. The time that this takes does not count toward the query's time. */
   async #openReader(readers: OpenReaders, databaseId: DatabaseId): Promise<ReaderSession> {
     this.#cpu.suspend();
     const session = await readers.open(databaseId);
@@ -498,7 +498,7 @@ function findInline(
     const schemaCookie = readers.session(databaseId)?.findInline(sql);
     return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };
   } catch {
-    // If EXPLAIN fails, the statement is not known to be safe to run inline.
+    // If EXPLAIN fails, assume that the statement is not safe to run inline.
     return undefined;
   }
 }

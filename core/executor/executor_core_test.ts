@@ -1,4 +1,7 @@
-/** Follows pages from a statement into the log, to views, to the `.db` file and back, on a simulated disk. */
+/**
+ * Tests the path of pages on a simulated disk: from a statement to the log, to views, to the `.db` file and
+ * back.
+ */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import type { View } from "../pages/database.ts";
@@ -227,8 +230,8 @@ Deno.test("a database without pages can be queried, and a missing table gives a 
 });
 
 /**
- * Returns an executor whose clock advances 10 ms on every read, and the updates that describe an empty
- * database.
+ * Returns an executor whose clock advances by 10 ms each time it is read, along with the feed updates for an
+ * empty database.
  */
 function slowExecutor() {
   const responses: MessageFromExecutor[] = [];

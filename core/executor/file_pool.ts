@@ -70,7 +70,10 @@ export class FilePool {
     return true;
   }
 
-  /** Fails the jobs that a stopping node does not wait for. @returns the executors that are still running them */
+  /**
+   * Fails the jobs that are abandoned when the node shuts down.
+   * @returns the executors that are still running those jobs
+   */
   giveUp(error: NodeError): ExecutorSlot[] {
     const slots = [...this.#slots].filter(([kind]) => EXECUTORS[kind].isGivenUp).map(([, slot]) => slot);
     for (const slot of slots) failJobs(slot, error);

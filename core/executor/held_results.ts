@@ -38,7 +38,10 @@ export class HeldResults {
     if (shortText !== undefined) this.#shortTexts.push(shortText);
   }
 
-  /** Sends the results if they are due. It is called after each query and periodically while one runs. */
+  /**
+   * Sends the held results if they have waited long enough. It is called after each query, and periodically
+   * while a query runs.
+   */
   sendLate(nowMs: Milliseconds): void {
     if (this.#jobIds.length > 0 && nowMs - this.#sinceMs >= HELD_MS_MAX) this.send();
   }

@@ -54,7 +54,7 @@ interface OpensSession {
 export type WriteWork = Unsent<WriteMessage> & OpensSession;
 /** One step of an interactive transaction. */
 export type TransactionWork = Unsent<TransactionMessage> & OpensSession & {
-  /** Called when the session, and with it the transaction, is lost between steps. */
+  /** Called if the session is lost between steps, which also ends the transaction. */
   readonly onLost: () => void;
 };
 /** Work for a database's writer session. */
@@ -71,7 +71,7 @@ export interface Running<R> {
   readonly stop: () => void;
 }
 
-/** The executor terminated, and the work had no effect. */
+/** Indicates that the executor terminated and that the work had no effect. */
 export class ExecutorLost extends Error {
   /** Whether the executor was running this work when it was lost. If not, the work may be resent. */
   readonly isCulprit: boolean;

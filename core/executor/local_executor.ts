@@ -35,7 +35,10 @@ const TEXTS_MAX = 1_000;
  * Each session needs a SQLite instance and a page cache.
  */
 const DATABASES_MAX = 4;
-/** Opening a session takes 3 ms, so opens are rate-limited in case many databases compete for the sessions. */
+/**
+ * Minimum interval between opening sessions. Opening a session takes 3 ms, and many databases may compete for
+ * the few sessions on this thread.
+ */
 const OPEN_EVERY_MS = 1_000;
 /**
  * After a writer session moves to an executor, it stays there at least this long, because every move discards
@@ -50,13 +53,13 @@ const STATEMENTS_MAX = 8;
 
 /**
  * Runs inline statements on the main thread, because a round trip to an executor would take ten times as long
- * as the statement. A statement qualifies once an executor has reported it as short. If a statement cannot
- * finish here, it is sent to an executor and no longer qualifies.
+ * as the statement. A statement qualifies for inline execution once an executor has reported it as short. If
+ * it cannot finish on the main thread, it is sent to an executor and no longer qualifies.
  */
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
-  /** Maps each inline statement to the schema version under which it qualifies. */
+  /** Maps each inline statement to the schema version under which it may run inline. */
   readonly #texts = new RecentMap<string, number>(TEXTS_MAX);
   readonly #guard = new RunGuard();
   #core: ExecutorCore | undefined;
@@ -135,7 +138,7 @@ export class LocalExecutor implements Executor {
     }
     this.#guard.begin(1);
     const { sql, parameters, format, rowShape } = query;
-    // The session polls the guard only if the query has a deadline, so set one that is never reached.
+    // The session polls the guard only if the query has a deadline, so set a deadline that is never reached.
     const deadlineMs = Number.MAX_VALUE;
     const viewIndex = database.published;
     try {
@@ -144,7 +147,7 @@ export class LocalExecutor implements Executor {
       this.readCount++;
       return fields;
     } catch (error) {
-      // An executor retries the query and reports the error.
+      // The error is not reported here. An executor will rerun the query and report it.
       if (!isRequestError(error as { code: ErrorCode })) this.#texts.delete(key);
       return undefined;
     }

@@ -49,8 +49,9 @@ export interface ReadJob {
 export type PagesJob =
   | { readonly kind: "read"; readonly first: PageNumber; readonly count: number }
   /**
-   * Returns the pages that change when module code is embedded (`pages_with_code.ts`). `missing` lists hashes
-   * that the cluster does not have. If `file` is set, it is read instead of the view.
+   * Returns the pages that change when module code is embedded (`pages_with_code.ts`). `missing` lists the
+   * hashes of code that the cluster does not have. If `file` is set, the job reads that file instead of the
+   * view.
    */
   | { readonly kind: "code"; readonly missing: readonly string[]; readonly file?: DatabaseFile | undefined }
   | {
@@ -85,7 +86,10 @@ export interface WriteRequestData {
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
-  /** The name of the idempotency key table that all nodes support. Defaults to the database's existing table. */
+  /**
+   * The name of the idempotency key table, chosen so that all nodes support it. Defaults to the database's
+   * existing table.
+   */
   readonly keyTable?: KeyTableName | undefined;
   readonly client?: ClientState | undefined;
   /** See `WriteJob`. */
@@ -115,7 +119,7 @@ interface WriterMessage extends GroupMessage {
   readonly schemaCookie?: number | undefined;
   /** The database's size quota, if it has one. */
   readonly sizeBytesMax?: number | undefined;
-  /** If set, system tables must not be created in the database. The value is the reason. */
+  /** If set, system tables must not be created in the database, and this string explains why. */
   readonly systemTablesRejection?: string | undefined;
 }
 
@@ -217,8 +221,8 @@ export interface ReadsReturned {
 }
 
 /**
- * A statement that the main thread may run inline (`inline_program.ts`). Each executor reports it once, after
- * running it.
+ * A statement that the main thread may run inline (`inline_program.ts`). An executor reports each such
+ * statement once, after running it.
  */
 export interface ShortText {
   readonly groupId: GroupId;
@@ -245,7 +249,10 @@ export interface WriteResults {
   readonly batchNumber: number;
   /** One response per request, in order. */
   readonly responses: PackedResults;
-  /** The positions of responses that were replayed because their idempotency key was already known. */
+  /**
+   * The positions of requests whose idempotency key was already known, so that the stored response was
+   * returned.
+   */
   readonly replayed: readonly number[];
   /** The bodies of the entries to propose, in order. Empty if nothing changed. */
   readonly bodies: readonly Uint8Array[];

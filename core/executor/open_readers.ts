@@ -36,8 +36,8 @@ interface OpenReader {
 }
 
 /**
- * The databases that one executor has open for reading. Each has a page source, kept current by feed updates,
- * and a session.
+ * The databases that one executor has open for reading. Each has a session and a page source. Feed updates
+ * keep the page source current.
  */
 export class OpenReaders {
   readonly #options: OpenReadersOptions;

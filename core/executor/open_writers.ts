@@ -95,7 +95,10 @@ export class OpenWriters {
     }
   }
 
-  /** Applies a feed update. Every new entry comes from this session, in batch order. */
+  /**
+   * Applies a feed update. Every new entry in the update was produced by this session, and the entries arrive
+   * in batch order.
+   */
   update(update: FeedUpdate): void {
     const writer = this.#writer(update.databaseId);
     writer.source.update(update);
@@ -164,8 +167,8 @@ export class OpenWriters {
   }
 
   /**
-   * Returns the statements of successful requests that may run inline. The check itself can crash and close
-   * the session.
+   * Returns the statements that may run inline, considering only successful requests. The check itself can
+   * crash the session, which is then closed.
    */
   findInline(
     databaseId: DatabaseId,
@@ -178,7 +181,7 @@ export class OpenWriters {
         for (const { sql } of statements) if (session?.isShort(sql)) found.push(sql);
       }
     } catch {
-      // If EXPLAIN fails, the statement is not known to be safe to run inline.
+      // If EXPLAIN fails, assume that the statement is not safe to run inline.
       if (session?.isDead) this.close(databaseId);
     }
     if (found.length === 0 || session === undefined || session.isDead) return [];

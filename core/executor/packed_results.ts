@@ -3,9 +3,9 @@ import type { Outcome } from "./messages.ts";
 import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/values.ts";
 
 /**
- * Responses in transit from an executor: one buffer for all bytes and one flat list for everything else.
- * Passing a buffer to another thread costs microseconds regardless of its size, and a separate object per
- * response would cost as much again.
+ * Responses in transit from an executor, packed as one buffer for all bytes and one flat list for everything
+ * else. Packing saves time: passing a buffer to another thread costs microseconds regardless of its size, and
+ * passing a separate object for each response would cost about the same.
  */
 export interface PackedResults {
   /**

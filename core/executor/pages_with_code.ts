@@ -41,8 +41,9 @@ export async function pagesWithCode(
 }
 
 /**
- * Retries `read`, each time skipping code that the cluster does not have. @param read fails with
- * `module_code` for such code
+ * Calls `read` repeatedly until no module code is missing. Each attempt skips the code that earlier attempts
+ * found to be missing.
+ * @param read fails with the `module_code` detail if the cluster does not have code that it needs
  */
 export async function withoutMissing<T>(read: (missing: readonly string[]) => Promise<T>): Promise<T> {
   const missing: string[] = [];

@@ -47,7 +47,10 @@ import { WriterPool } from "./writer_pool.ts";
 
 export interface PoolOptions {
   readonly start: StartExecutor;
-  /** The number of executors for short statements. More may start while some are running slow statements. */
+  /**
+   * The number of executors for short statements. Additional executors may start while some of these are
+   * running slow statements.
+   */
   readonly executorCount: number;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
@@ -69,16 +72,22 @@ export interface PoolOptions {
   readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
 }
 
-/** How long an idle executor is kept. It uses 50 MiB, and a new one can start within 200 ms. */
+/** How long an idle executor is kept. An executor uses 50 MiB, and a replacement can start within 200 ms. */
 const IDLE_MS_MAX = 30_000;
-/** A slow statement may have used a lot of memory, which is released only when the process exits. */
+/**
+ * The idle timeout for an executor that has run a slow statement. It is shorter because the statement may
+ * have used a lot of memory, which is released only when the process exits.
+ */
 const IDLE_SLOW_MS_MAX = 5_000;
 
-/** If this many executors crash at startup before any has ever been ready, the installation is broken and the node exits. */
+/**
+ * If this many executors crash at startup and none has ever become ready, the node assumes that the
+ * installation is broken and exits.
+ */
 const FAILED_STARTS_MAX = 3;
 /**
- * The delay before retrying a failed executor start. It doubles up to the maximum. A write that is waiting
- * for an executor can exceed its time limit by this delay.
+ * The delay before retrying a failed executor start. It doubles with each failure, up to the maximum. A write
+ * that is waiting for an executor can overrun its time limit by as much as this delay.
  */
 const RETRY_MS = { first: 100, max: 2_000 };
 
@@ -97,7 +106,10 @@ const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
   compare: "compared pages",
   code: "pages with code",
 };
-/** Packing this many pages takes less than a millisecond, which does not justify starting another executor. */
+/**
+ * Packing up to this many pages takes less than a millisecond, so such a job does not justify starting
+ * another executor.
+ */
 const FEW_PAGES = 16;
 
 /**
@@ -195,7 +207,7 @@ export class SqlPool {
       if (isOnProbation) quarantine.exonerate(work);
       return fields;
     } finally {
-      // If a view expired in the meantime, any result or error from it is invalid.
+      // If a view expired while the query was running, the query's result or error is invalid.
       view.mustBeKept();
       query.otherViews?.forEach((other) => other.mustBeKept());
     }
@@ -230,8 +242,7 @@ export class SqlPool {
 
   /**
    * Compares pages from an open view with a `.db` file in the data directory.
-   *
-   * @returns the first page that differs or exists on only one side
+   * @returns the first page that differs, or that exists only in the view or only in the file
    * @throws NodeError `view_expired`, `data_damaged`
    */
   async comparePages(
@@ -245,9 +256,8 @@ export class SqlPool {
   }
 
   /**
-   * Returns the pages that change when module code is embedded in a view, for a file that is exported from
-   * the cluster.
-   *
+   * Returns the pages that change when module code is embedded in a view. They are needed when a database is
+   * exported from the cluster.
    * @param file if set, this file is read instead, and the view only identifies the group
    * @throws NodeError like `readPages`
    */
@@ -356,9 +366,8 @@ export class SqlPool {
 
   /**
    * Applies an archive file to the `.db` file `into`. Both are in the data directory.
-   *
-   * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not continue
-   * `into`, which is then invalid
+   * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not follow on
+   * from the state in `into`. In that case, `into` is left invalid.
    */
   unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
     if (this.#rejectsQueries) return Promise.reject(stopping());
@@ -413,7 +422,10 @@ export class SqlPool {
     this.#files.failAll(stopping());
   }
 
-  /** Job ids are positive 31-bit integers, because an executor reads the id of the job to stop from a file. */
+  /**
+   * Job ids are limited to positive 31-bit integers, because an executor is signaled to stop a job through a
+   * 32-bit field in a file.
+   */
   #newJobId(): number {
     this.#nextJobId = this.#nextJobId % 0x7fff_ffff + 1;
     return this.#nextJobId;
@@ -519,14 +531,17 @@ export class SqlPool {
     this.#dispatch();
   }
 
-  /** The machine may be out of memory, processes or file descriptors. Work waits until an executor is free or a start succeeds. */
+  /**
+   * Pauses starting executors, because the machine may be out of memory, processes or file descriptors. Work
+   * waits until an executor is free or a later start succeeds.
+   */
   #pauseStarts(): void {
     const delayMs = Math.min(RETRY_MS.first * 2 ** (this.#failedStarts - 2), RETRY_MS.max);
     this.#executors.isStartPaused = true;
     this.#cancelRetry?.();
     this.#cancelRetry = this.#options.clock.after(delayMs, () => {
       this.#executors.isStartPaused = false;
-      // Retry even without work, so that a broken installation is detected at startup.
+      // Retry even if no work is waiting, so that a broken installation is detected at startup.
       if (!this.#wasAnyReady) this.warm();
       this.#dispatch();
     });

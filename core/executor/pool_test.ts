@@ -292,7 +292,7 @@ Deno.test("SqlPool ends the process when executors crash at startup and none has
   deepStrictEqual(bench.fatal, ["executor-1 failed: no such module; 3 executors failed to start"]);
 });
 
-/** Fails every start of an executor for a while. */
+/** Makes every executor start fail for the given duration. */
 function failStarts(bench: PoolFixture, durationMs: number, isCulprit: boolean): void {
   for (let passedMs = 0; passedMs < durationMs; passedMs += 10) {
     bench.clock.advance(10);
@@ -405,7 +405,7 @@ Deno.test("SqlPool.stopQueries() rejects queries permanently instead of moving t
   deepStrictEqual(bench.sqlOf(0).at(-1), ["a", "b"]);
   bench.pool.stopQueries();
   for (const query of rejected) await rejects(query, { code: "stopping" });
-  // Remaining writes still need a new executor.
+  // Writes that arrive during shutdown still need a new executor.
   bench.write(11);
   bench.reader(0).answer({ kind: "ready" });
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.waitingReadCount], [0, 0]);
@@ -443,7 +443,7 @@ Deno.test("SqlPool does not start an executor for each archive round, even if pa
   await measured;
   wait(10_000);
   deepStrictEqual([executor.isEvictable, executor.isTerminated], [true, false]);
-  // Unlike packing, a statement may have used any amount of memory.
+  // Unlike a packing job, a statement may use a lot of memory, so its executor is terminated sooner.
   const long = bench.read("a");
   executor.finish();
   await long;

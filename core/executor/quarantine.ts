@@ -64,14 +64,17 @@ const CRASHES_BEFORE_QUARANTINE = 2;
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
-  /** The entries by digest, ordered by when each entry's work was last running in a lost executor. */
+  /**
+   * The entries, keyed by digest. They are ordered by the last time that an executor was lost while running
+   * the entry's work.
+   */
   readonly #quarantine = new Map<string, QuarantineEntry>();
 
   constructor(deps: QuarantineDeps) {
     this.#deps = deps;
   }
 
-  /** Almost always true, which lets callers skip the lookup. */
+  /** Whether no work is tracked. This is almost always the case, and callers can then skip the lookup. */
   get isEmpty(): boolean {
     return this.#quarantine.size === 0;
   }
@@ -106,12 +109,12 @@ export class Quarantine {
   /** Records that the work crashed an executor while running alone. */
   recordCrash(work: Work): void {
     const [statements, ...others] = partsOf(work);
-    // A crash cannot be attributed to one of several requests in a bundle.
+    // If a bundle has several requests, it is unknown which of them caused the crash.
     if (statements === undefined || others.length > 0) return;
     this.#deps.tell(this.#reportOf(this.#add(work.database, statements, 1)));
   }
 
-  /** Clears work that has succeeded. */
+  /** Takes work off probation after it has succeeded. */
   exonerate(work: Work): void {
     for (const { digest } of this.#find(work)) this.#quarantine.delete(digest);
   }

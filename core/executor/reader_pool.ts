@@ -20,14 +20,17 @@ export interface ReaderPoolDeps {
   readonly newJobId: () => number;
 }
 
-/** Maximum number of queries per message. The executor returns any that are stuck behind a slow query. */
+/** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
 const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 1 };
 /**
  * How long new short queries wait for an executor that is already running short queries. After that, they are
  * sent to another executor.
  */
 const GATHER_MS = 1;
-/** Maximum number of databases that an executor keeps open for reading. Each costs an instance of about 1.5 MB. */
+/**
+ * Maximum number of databases that an executor keeps open for reading. Each needs a SQLite instance of about
+ * 1.5 MB.
+ */
 const OPEN_DATABASES_MAX = 64;
 
 /** Queues queries and sends them to executors in batches, grouped by expected duration. */
@@ -160,8 +163,8 @@ export class ReaderPool {
   }
 
   /**
-   * Handles the queries of a lost executor. If there was only one, it fails. If there were several, the cause
-   * is unknown, so each is retried alone.
+   * Handles the queries of a lost executor. If it had only one query, that query fails. If it had several,
+   * any of them may have caused the crash, so each is retried alone.
    */
   onExecutorLost(slot: ExecutorSlot, reason: string): void {
     const reads = queriesOf(slot);
@@ -179,7 +182,10 @@ export class ReaderPool {
     this.rejectLate(this.#deps.clock.nowMs());
   }
 
-  /** Fails all queries. @returns the executors that are still running one */
+  /**
+   * Fails all queries.
+   * @returns the executors that are still running a query
+   */
   failAll(error: NodeError): ExecutorSlot[] {
     const busy = this.#slots.all.filter((slot) => queriesOf(slot).length > 0);
     for (const read of this.#waiting.takeWhere(() => true)) read.settle(error);
@@ -216,8 +222,8 @@ export class ReaderPool {
   }
 
   /**
-   * Sends short queries to a single executor while it keeps up, because a message with many queries costs
-   * little more than a message with one.
+   * Sends all short queries to the same executor as long as that executor keeps up, because a message with
+   * many queries costs little more than a message with one.
    */
   #dispatchShort(nowMs: Milliseconds): void {
     for (const slot of this.#waiting.lengthOf("short") === 0 ? [] : this.#slots.forShort()) {
@@ -259,8 +265,8 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    // Starting an executor costs as much as packing 10,000 pages. An executor that is busy packing therefore
-    // justifies starting another only if writes would otherwise wait.
+    // Starting an executor costs as much as packing 10,000 pages. If an executor is only packing pages,
+    // another is therefore started only when writes would otherwise have to wait.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
@@ -286,8 +292,8 @@ function cancelled(): NodeError {
 }
 
 /**
- * Returns false and rejects the query if its view has expired. A snapshot may have replaced the database, in
- * which case the executor must follow the new database.
+ * Rejects the query and returns false if its view has expired. The view may have expired because a snapshot
+ * replaced the database, and the executor must then read only the new database.
  */
 function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {

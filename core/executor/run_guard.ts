@@ -2,11 +2,14 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
-/** A session polls the guard before each page read and after this many VDBE operations. */
+/** A session polls the guard before each page read, and also once per this many VDBE operations. */
 const OPERATIONS_PER_QUESTION = 20;
 export const QUESTIONS_MAX = 64;
 
-/** Limits for sessions on the main thread, where copying larger values or results would block for milliseconds. */
+/**
+ * Limits for sessions on the main thread. Copying larger values or results would block the thread for
+ * milliseconds.
+ */
 export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
   progressOperations: OPERATIONS_PER_QUESTION,
   valueBytesMax: 16 * 1024,
@@ -16,8 +19,9 @@ export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
 };
 
 /**
- * Stops a statement that does too much work for the main thread. A statement's bytecode bounds the cost of
- * each operation, but the number of operations and page reads depends on the data.
+ * Stops a statement that does too much work for the main thread. Inspecting the bytecode in advance is not
+ * enough: it bounds the cost of each operation, but the number of operations and page reads depends on the
+ * data.
  */
 export class RunGuard implements CancelFlag {
   #questionsLeft = 0;

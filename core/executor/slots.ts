@@ -8,7 +8,7 @@ import type { Job } from "./job.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "./messages.ts";
 import type { Work } from "./quarantine.ts";
 
-/** The log's segments, with a version that changes whenever they do. */
+/** The log's segments, and a version number that changes whenever the segments change. */
 export interface Segments {
   readonly version: number;
   readonly list: readonly SegmentInfo[];
@@ -17,14 +17,14 @@ export interface Segments {
 /** An executor process, or the simulator's in-thread equivalent. */
 export interface Executor {
   post(message: MessageToExecutor): void;
-  /** Stops the job, whether it is running now or starts later. Pass 0 to clear the request. */
+  /** Stops the job, whether it is running now or starts later. Pass 0 to withdraw the stop request. */
   stopJob(jobId: number): void;
   /** Lowers the process's scheduling priority. This cannot be undone. */
   lowerPriority(): void;
   /**
-   * Kills the executor immediately.
-   * @param isHung true if the executor overran its time limit. It may then be kept alive for a few more
-   * seconds, to determine whether it is using the CPU.
+   * Kills the executor.
+   * @param isHung true if the executor overran its time limit. The kill is normally immediate, but a hung
+   * executor may be kept alive for a few more seconds to determine whether it is using the CPU.
    */
   terminate(isHung?: boolean): void;
 }
@@ -82,7 +82,7 @@ export class ExecutorSlot {
   beganMs: Milliseconds = -Infinity;
   /** The jobs in the current message, in execution order, with their time limits. */
   readonly #jobs = new Map<number, StartedJob>();
-  /** The jobs that must stop. The executor is signaled about one at a time, in execution order. */
+  /** The jobs that must stop. The executor is signaled to stop them one at a time, in execution order. */
   readonly #cancelled = new Set<number>();
   #shownJobId = 0;
   /** The job that was running at the last check, and its deadline. */
@@ -174,7 +174,7 @@ export class ExecutorSlot {
     this.#watched = 0;
   }
 
-  /** Whether the executor began its current message just after startup, when all code still runs slowly. */
+  /** Whether the executor began its current message just after startup, before its code had warmed up. */
   get isNew(): boolean {
     return this.beganMs - this.readyMs < NEW_MS;
   }
@@ -237,8 +237,8 @@ export class ExecutorSlot {
   }
 
   /**
-   * A job's time limit starts once all earlier jobs have finished, so that jobs behind a slow one are not
-   * blamed.
+   * Whether the running job has overrun its time limit. The limit starts only when all earlier jobs have
+   * finished, so that time spent waiting behind a slow job does not count.
    */
   isHung(nowMs: Milliseconds): boolean {
     const [oldest] = this.#jobs.keys();
@@ -256,8 +256,8 @@ export class ExecutorSlot {
 }
 
 /**
- * The CPU time after which a statement counts as slow. Its executor's priority is lowered, and another
- * executor takes its place.
+ * The CPU time after which a statement counts as slow. The executor that runs it then drops to low priority,
+ * and another executor takes over the short statements.
  */
 const SLOW_CPU_MS = 100;
 /**
@@ -266,15 +266,16 @@ const SLOW_CPU_MS = 100;
  */
 const SLOW_CPU_MS_LENIENT = 1_000;
 /**
- * An executor counts as stalled if it is still on the same message after this many checks, 10 ms apart. It
- * may be waiting for a CPU core or a disk, or running one long operation during which it cannot send reports.
- * Another executor may then start, but the stalled one keeps its priority and its sessions. The limit counts
- * checks because elapsed time would include delays in the main thread.
+ * An executor counts as stalled if it is still handling the same message after this many checks, which are 10
+ * ms apart. It may be waiting for a CPU core or a disk, or it may be in one long operation during which it
+ * cannot send reports. Another executor may then start, but the stalled one keeps its priority and its
+ * sessions. The limit is a number of checks rather than a duration, because elapsed time would include delays
+ * in the main thread.
  */
 const STALLED_CHECKS = 100;
 /**
- * After this many checks, an executor's priority is lowered even without a CPU report. A statement that stays
- * below the CPU time limit lasts this long only if it gets less than 2% of a core.
+ * After this many checks, an executor's priority is lowered even if it has not reported high CPU time. A
+ * statement can run this long without reaching the CPU time limit only if it gets less than 2% of a core.
  */
 const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
@@ -318,8 +319,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * Returns idle executors for a write that is not known to be slow. An unmeasured write avoids executors
-   * with open transactions.
+   * Returns idle executors for a write that is not known to be slow. If the write has not been measured yet,
+   * executors with open transactions are avoided.
    */
   forWrite(lane: ReadLane): ExecutorSlot[] {
     const idle = this.#slots.filter((slot) => this.#isIdle(slot));
@@ -338,7 +339,7 @@ export class ExecutorSlots {
     const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
-    // As a last resort, share an executor with a transaction rather than wait forever.
+    // As a last resort, use an executor that has an open transaction rather than wait forever.
     return normal.length > 0 || this.#isAnotherComing()
       ? free
       : this.#slots.filter((slot) => this.#isIdle(slot));
@@ -352,12 +353,13 @@ export class ExecutorSlots {
   }
 
   /**
-   * Starts another executor for waiting work, if the limit allows. Executors start one at a time, because one
-   * more may be enough.
+   * Starts another executor for waiting work, if the limit allows. Executors start one at a time, because a
+   * single additional executor may be enough.
    */
   startAnother(): void {
     if (this.isStartPaused) return;
-    // After a failed start, a slot without a process may be waiting for its next attempt.
+    // Prefer an existing slot that is not ready. After a failed start, such a slot has no process and is
+    // waiting for its next attempt.
     let slot = this.#slots.find(({ isReady }) => !isReady);
     if (slot === undefined && this.#mayStart()) this.#slots.push(slot = this.#make());
     void slot?.executor;
@@ -370,8 +372,8 @@ export class ExecutorSlots {
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
-      // Lowering the priority during a module load would make the sessions move and reload their modules on
-      // every call.
+      // Do not lower the priority while a module is loading. The sessions would move to another executor and
+      // reload their modules, and this would repeat on every call.
       if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.lowerPriority(slot);
     }
   }
@@ -393,8 +395,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * @returns false if the executor must stay, because it has an open transaction or is the last one for short
-   * statements
+   * @returns false if the executor must be kept, because it has an open transaction or is the last executor
+   * for short statements
    */
   remove(slot: ExecutorSlot): boolean {
     const at = this.#slots.indexOf(slot);
@@ -421,7 +423,10 @@ export class ExecutorSlots {
     return !slot.isBusy && this.#isUp(slot);
   }
 
-  /** A sole executor accepts work while it is still starting, because no other could run the work sooner. */
+  /**
+   * Whether the executor accepts work. If it is the only executor, it accepts work while it is still
+   * starting, because no other executor could run the work sooner.
+   */
   #isUp(slot: ExecutorSlot): boolean {
     return slot.isReady || (this.#slots.length === 1 && !this.isStartPaused);
   }

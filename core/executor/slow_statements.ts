@@ -7,7 +7,7 @@ import type { ActiveStatement } from "./active_statement.ts";
 export interface SlowStatementsDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
-  /** Statements that take at least this long are logged. If 0 or omitted, none are. */
+  /** Statements that take at least this long are logged. If 0 or omitted, slow statements are not logged. */
   readonly slowMs?: Milliseconds;
 }
 

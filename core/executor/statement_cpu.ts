@@ -55,7 +55,10 @@ export class StatementCpu {
     return Math.max(0, cpuMs) + (sleptMs?.() ?? 0) - this.#sleptStartMs;
   }
 
-  /** Called by the progress handler every few microseconds, so it reads the counters only when a report can be due. */
+  /**
+   * The progress handler calls this every few microseconds. To stay cheap, it reads the counters only when a
+   * report could be due.
+   */
   check(nowMs: Milliseconds): void {
     this.#checkAtMs ??= nowMs + FIRST_CHECK_MS;
     if (nowMs < this.#checkAtMs) return;

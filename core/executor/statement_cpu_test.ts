@@ -1,7 +1,10 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { StatementCpu } from "./statement_cpu.ts";
 
-/** A statement on a simulated machine. Shares are fractions of the elapsed time. */
+/**
+ * Simulates a running statement. The `thread`, `background` and `slept` arguments of `run` are fractions of
+ * the elapsed time.
+ */
 function measuredStatement() {
   const time = { clock: 0, thread: 5_000, background: 700, slept: 300 };
   const reports: number[] = [];

@@ -25,8 +25,8 @@ interface Session {
   readonly slot: ExecutorSlot;
   readonly cursor: FeedCursor;
   /**
-   * The schema version of a session on the main thread, where it cannot change. Undefined for a session in an
-   * executor.
+   * For a session on the main thread, the schema version, which cannot change while the session is there.
+   * Undefined for a session in an executor.
    */
   readonly schemaCookie: number | undefined;
   /** See `TransactionWork`. Undefined while no transaction is open. */
@@ -40,8 +40,8 @@ interface Session {
 const MOVE_MS = 5;
 
 /**
- * Schedules work on writer sessions. A session stays in one executor, and moves when that executor is busy
- * with another database.
+ * Schedules work on writer sessions. A session normally stays in one executor. It moves when that executor is
+ * busy with another database.
  */
 export class WriterPool {
   readonly #deps: WriterPoolDeps;

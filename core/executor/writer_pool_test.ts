@@ -38,7 +38,7 @@ Deno.test("SqlPool moves a writer session when its executor is busy with another
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   bench.write(11);
-  // Startup time is not charged to the statement, and a new executor has a higher CPU limit.
+  // Startup time does not count toward the statement's time, and a new executor has a higher CPU limit.
   bench.clock.advance(5_000);
   executor!.answer({ kind: "ready" });
   bench.clock.advance(900);
@@ -158,7 +158,7 @@ Deno.test("SqlPool runs sixteen slow statements concurrently and still serves sh
     for (const executor of bench.executors) {
       if (!executor.isUp) executor.answer({ kind: "ready" });
       executor.isUp = true;
-      // The executor returns the queries behind the first one.
+      // The executor hands back the queries that were waiting behind the first one.
       const behind = executor.reads.at(-1)?.jobs.slice(1).map(({ jobId }) => jobId) ?? [];
       if (!executor.hasReturned) executor.answer({ kind: "reads_returned", jobIds: behind });
       executor.hasReturned ||= behind.length > 0;

@@ -6,7 +6,10 @@ export type LogFormat = "text" | "json";
 
 const ORDER: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
-/** The log level of each event. Unlisted events default to `warn`, so that an omission cannot hide them. */
+/**
+ * The log level of each event. Unlisted events default to `warn`, so that an event that was left out by
+ * mistake is still visible.
+ */
 const LEVELS: Readonly<Record<string, LogLevel>> = {
   // Events that are useful only for troubleshooting.
   append_malformed: "debug",

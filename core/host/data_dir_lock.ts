@@ -5,14 +5,14 @@ import { endLeftExecutors } from "./executor/executor_file.ts";
 const LOCK_FILE = "lock";
 
 /**
- * An exclusive lock on a data directory, since two nodes sharing a Raft log would corrupt it. The OS releases
- * the lock however the process exits, so a leftover lock file is harmless. Taking the lock also kills any
- * orphaned executors.
+ * An exclusive lock on a data directory. Two nodes that shared a Raft log would corrupt it. The OS releases
+ * the lock no matter how the process exits, so a leftover lock file is harmless. Taking the lock also kills
+ * any orphaned executors.
  */
 export class DataDirLock {
   readonly #file: Deno.FsFile;
 
-  /** Use `take`. */
+  /** Call `take` instead of using this constructor directly. */
   constructor(file: Deno.FsFile) {
     this.#file = file;
   }
@@ -57,8 +57,8 @@ export class DataDirLock {
   }
 
   /**
-   * Releases the lock but keeps the file. Removing it could defeat the lock of a process that has just opened
-   * it.
+   * Releases the lock but keeps the file. If the file were removed just after another process had opened it,
+   * that process's lock would exclude no other process.
    */
   release(): void {
     this.#file.close();

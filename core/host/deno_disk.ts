@@ -4,8 +4,8 @@ import { NodeError } from "../base/errors.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
 
 /**
- * A write ran out of disk space. It may have been partly applied, but the file is otherwise intact and a
- * later write may succeed.
+ * Thrown when a write runs out of disk space. The write may have been partly applied, but the file is
+ * otherwise intact and a later write may succeed.
  */
 export class DiskFullError extends NodeError {
   override name = "DiskFullError";
@@ -15,7 +15,7 @@ export class DiskFullError extends NodeError {
   }
 }
 
-/** This permission is queried before use, because Deno would otherwise block on a terminal prompt. */
+/** Query this permission before calling `statfs`. Otherwise Deno would block on a terminal prompt. */
 const STATFS = { name: "sys", kind: "statfs" } as const;
 /** The error codes for a full device and an exhausted user quota. */
 const DISK_FULL_CODES = new Set(["ENOSPC", "EDQUOT"]);
@@ -89,7 +89,7 @@ export function makeDirectory(path: string): void {
   }
 }
 
-/** The process may have permission to read only its data directory. */
+/** Whether the process has permission to read the path. Its permission may be limited to the data directory. */
 function mayRead(path: string): boolean {
   return Deno.permissions.querySync({ name: "read", path }).state === "granted";
 }

@@ -1,7 +1,7 @@
 /**
- * Determines the program's version. `deno.json` has a version such as `0.2.0` in a release commit, and
- * `0.3.0-dev` in later commits, which are distinguished by their Git hash. A build embeds the result in the
- * bundle, so Git runs only when the program runs from source.
+ * Determines the program's version. In a release commit, `deno.json` has a version such as `0.2.0`. Later
+ * commits all have a version such as `0.3.0-dev`, so the Git hash is appended to distinguish them. A build
+ * embeds the result in the bundle, so Git is called only when the program runs from source.
  */
 import { crc32 } from "node:zlib";
 import project from "../../deno.json" with { type: "json" };
@@ -23,9 +23,8 @@ export function programVersion(entry: string): Promise<string> {
 }
 
 /**
- * Turns `0.3.0-dev` into `0.3.0-dev.gCOMMIT`. Uncommitted changes add `xHASH` to any version. If Git or the
- * repository is unavailable, the version is returned unchanged.
- *
+ * Turns `0.3.0-dev` into `0.3.0-dev.gCOMMIT`. If there are uncommitted changes, `xHASH` is appended, even to
+ * a release version. If Git or the repository is unavailable, the version is returned unchanged.
  * @param directory the source root, ending in `/`
  */
 export async function versionOfTree(version: string, directory: string): Promise<string> {
@@ -36,7 +35,7 @@ export async function versionOfTree(version: string, directory: string): Promise
   return parts.length === 0 ? version : `${version}${version.includes("-") ? "." : "-"}${parts.join(".")}`;
 }
 
-/** Hashes the uncommitted changes, including untracked files, which modified files may import. */
+/** Hashes the uncommitted changes. Untracked files are included, because modified files may import them. */
 async function hashOfChanges(directory: string): Promise<string> {
   const changes = await git(directory, ["diff", "HEAD", "--binary", "--no-ext-diff", "--no-color"]) ?? "";
   const unknown =
@@ -51,7 +50,7 @@ async function hashOfChanges(directory: string): Promise<string> {
 
 /** Returns the output of a Git command, or undefined if it cannot run or fails. */
 async function git(directory: string, args: readonly string[]): Promise<string | undefined> {
-  // Only query the permission. Requesting it would prompt the user on every command.
+  // Check the permission without requesting it. A request would prompt the user on every command.
   if (Deno.permissions.querySync({ name: "run", command: "git" }).state !== "granted") return undefined;
   try {
     const { success, stdout } = await new Deno.Command("git", {

@@ -19,7 +19,7 @@ export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clo
   readonly known: Pick<KnownMembers, "current">;
 }
 
-/** A healthy node responds within milliseconds. */
+/** How long to wait for another node's response. A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
 /**
  * Each process starts numbering its statements at an arbitrary value below this limit, so that an id from
@@ -75,7 +75,7 @@ export class Activities {
     );
   }
 
-  /** Collects the statements from every node that may run them. */
+  /** Collects the database's statements from every node that could be running any. */
   async everywhere(database: string): Promise<ActivityReport> {
     const { nodeId, remote, tickMs } = this.#deps;
     const silent: NodeId[] = [];

@@ -30,12 +30,13 @@ export class Branches {
 
   /** See `Databases.branch`. */
   async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
-    // The settings database is excluded, because every node reads it as soon as it is published and cannot
-    // wait for a copy.
+    // The settings database cannot be created by copying files. Every node reads it as soon as it is
+    // published, and cannot wait for the copy to finish.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
     const { name, asOf, timeoutMs } = options;
-    // The typed client sends an idempotency key with every branch of this kind. Storing the key must not
-    // create the settings database, so if that database does not exist, only the Raft log records the key.
+    // The typed client sends an idempotency key whenever it branches the current state. Storing the key must
+    // not create the settings database, so if that database does not exist, the key is recorded only in the
+    // Raft log.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
     const request = ["branch", from, asOf && pointInTimeOf(asOf)];
@@ -49,7 +50,7 @@ export class Branches {
   /** @returns null if a node is too old to copy files for a branch */
   async #copy(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer | null> {
     const { calls, clock, random } = this.#deps;
-    // A key allows the call to be retried if the leader fails.
+    // Always use an idempotency key, so that the call can be retried if the leader fails.
     const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
     try {
       return await calls.atLeader("branch", { from, name, idempotencyKey }, clock.nowMs() + timeoutMs);

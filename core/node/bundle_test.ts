@@ -61,8 +61,8 @@ Deno.test("a bundle is one write to the main thread, and each request in it gets
 Deno.test("a bundled request that crashes SQLite fails, and the others are returned for resending (promise 7)", async () => {
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY)"));
-  // The depth check misses an expression that is nested through views, so the expression overflows the SQLite
-  // instance's stack.
+  // The depth check does not detect nesting through views, so this expression overflows the SQLite instance's
+  // stack.
   for (let level = 0; level < 20; level++) {
     const from = level === 0 ? "(SELECT 1 AS a)" : `v${level - 1}`;
     await cluster.finish(

@@ -4,8 +4,8 @@ import type { NodeRuntime } from "./node_runtime.ts";
 import type { ClusterStatus } from "../service/cluster.ts";
 
 /**
- * Maximum wait for the leader, which knows each node's replication progress. Without its response, the status
- * lists only the membership.
+ * How long to wait for the leader, which knows each node's replication progress. If the leader does not
+ * respond, the status lists only the membership.
  */
 const ASK_TICKS_MAX = 10;
 

@@ -121,8 +121,8 @@ Deno.test("two voters lose no acknowledged write, regardless of the leader and t
       await cluster.advance(random.integer(0, 60));
     };
     for (let n = 0; n < 20; n++) await write(n);
-    // Later entries may never reach the other node and would be unrecoverable, so only this part is
-    // corrupted.
+    // Corrupt only the entries written so far. Later entries may never reach the other node, so they could
+    // not be recovered.
     const shared = usedBytes(disk);
     cluster.network.partition([1], [2], random.chance(0.5));
     for (let n = 20; n < 30; n++) await write(n);

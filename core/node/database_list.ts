@@ -5,7 +5,7 @@ import type { DatabaseDescription } from "../service/databases.ts";
 
 /**
  * Lists any number of databases in chunks, yielding to the event loop between chunks. A database that exists
- * throughout appears exactly once.
+ * for the whole duration of the listing appears exactly once.
  */
 export async function listInChunks(
   clock: Clock,

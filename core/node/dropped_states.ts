@@ -18,8 +18,8 @@ export interface HiddenStates {
 }
 
 /**
- * Finds the archived states under a database name that a token may not see, because they belong to a database
- * that was dropped before the token was created.
+ * Finds the archived states of a database name that must be hidden from a token. A state is hidden if it
+ * belongs to a database that was dropped before the token was created.
  * @param tokenCreatedMs undefined for an admin
  */
 export async function hiddenStates(
@@ -28,8 +28,8 @@ export async function hiddenStates(
   tokenCreatedMs: Milliseconds | undefined,
 ): Promise<HiddenStates> {
   if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
-  // Read this before listing the drop notes, because the in-memory record is removed once the archive has the
-  // note.
+  // Read the in-memory record of drops before listing the archive's drop notes, because the record is removed
+  // as soon as its note is archived.
   const recent = changed?.drops.get(files.database);
   const current = store.find(files.database);
   const notes = await files.dropNotes();

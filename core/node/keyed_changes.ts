@@ -20,7 +20,10 @@ export interface KeyedChangesDeps extends Pick<GroupOptions, "clock" | "random" 
 export interface Change {
   readonly database: string;
   readonly idempotencyKey: string | undefined;
-  /** The operation and the arguments that a retry must repeat. They are stored as JSON: keep their order. */
+  /**
+   * The operation and its arguments, which must be identical in a retry. They are stored as JSON, so do not
+   * change their order.
+   */
   readonly request: readonly unknown[];
   readonly timeoutMs: Milliseconds;
 }
@@ -36,8 +39,8 @@ interface Holder {
 }
 
 /**
- * A plan is stored under the idempotency key before the final call is made. Any attempt may make that call,
- * because the call can succeed only once.
+ * Describes the final call, which makes a change take effect. The plan is stored under the idempotency key
+ * before that call is made. Any attempt may then make the call, because it can succeed only once.
  */
 interface Plan {
   /** Distinguishes identical plans from concurrent attempts. */
@@ -61,7 +64,10 @@ interface Plan {
  */
 type Outcome = LogIndex | "pending" | "obsolete" | "unknown";
 
-/** Few rounds are needed, because a key changes owner only when a concurrent attempt fails. */
+/**
+ * Maximum number of rounds. A few are enough, because a key passes to another attempt only when a concurrent
+ * attempt fails.
+ */
 const ROUNDS_MAX = 5;
 const PLAN_ID_BYTES = 8;
 
@@ -128,7 +134,7 @@ export class KeyedChanges {
   async #commit(request: KeyedRequest, call: FinalCall, facts: object): Promise<Result> {
     const { calls, clock, keys } = this.#deps;
     const direct = this.#direct(request.timeoutMs);
-    // A plan cannot be stored in the database that it replaces.
+    // Plans are stored in the settings database, so a change that replaces that database cannot use a plan.
     if (request.database === SETTINGS_DATABASE) return await direct(call, facts);
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const plan = await this.#plan(request.database, call, facts);
@@ -163,8 +169,8 @@ export class KeyedChanges {
     }
     if (call.method === "import_finish" || call.method === "import_finish_unchanged") return plan;
     if (call.method === "create_database" || plan.afterId !== undefined) return plan;
-    // A staged database can be activated only once. The other calls need a condition to get the same
-    // guarantee.
+    // Activating a staged database can succeed only once. The other calls need a precondition so that they
+    // also succeed only once.
     if (before === undefined) throw notFound(name);
     const conditional = { ...call, request: { ...call.request, expectedId: before.id } } as FinalCall;
     const to = call.method === "rollback" ? call.request.to : undefined;
@@ -192,7 +198,7 @@ export class KeyedChanges {
     }
   }
 
-  /** @throws the call's error if the plan may still take effect */
+  /** @throws the failed call's error, if the plan could still take effect */
   async #outcomeAfter(
     error: unknown,
     request: KeyedRequest,

@@ -141,7 +141,7 @@ Deno.test("a retry does not run again when a later replacement hides the outcome
   const { cluster } = bench;
   const target = await prepare(bench, "shop");
   const upload = (key: string) => CHANGES.upload![0](cluster.node(1), target, key);
-  // The five calls are begin, pages, two for the plan, and the activation.
+  // The five calls are one to begin, one for the pages, two for the plan and one for the activation.
   ok(await interrupt(bench, 5, () => upload("first")));
   await cluster.finish(upload("second"));
   await addRow(bench, "shop");

@@ -65,7 +65,10 @@ import type {
   WriteResponse,
 } from "../service/sql.ts";
 
-/** Maximum time that a call without its own time limit waits to confirm that its result is current. */
+/**
+ * Maximum time to wait for confirmation that a result is current, for calls that have no time limit of their
+ * own.
+ */
 const CONFIRM_MS_MAX = 10_000;
 
 /** The protocol result formats that version 0.1 supports. */
@@ -184,13 +187,13 @@ export class Node implements NodeService {
     if (committed !== undefined) return committed;
     const { isWaiting, error } = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch(
       (error) => {
-        // An older leader has no queued writes, but it does store idempotency keys.
+        // An older leader does not support queued writes, but it does store idempotency keys.
         if (isUnknownCall(error)) return { isWaiting: false, error: undefined };
         throw error;
       },
     );
     if (isWaiting) return { state: "waiting" };
-    // The write may have committed since the first check, but it can no longer commit after this point.
+    // Check again, because the write may have committed since the first check. If it has not, it never will.
     return await this.#firstResponse(request) ??
       (error === undefined ? { state: "not_done" } : { state: "failed", error });
   }
@@ -454,8 +457,8 @@ export class Node implements NodeService {
   }
 
   /**
-   * Whether this node runs transactions with the given access locally. This is the only code that decides
-   * where transactions run.
+   * Whether this node runs transactions with the given access mode locally. This is the only code that
+   * decides where transactions run.
    */
   runsHere(access: TransactionAccess): boolean {
     return this.leads() || (access === "read" && !this.#group.known.isSpare);
@@ -488,7 +491,10 @@ export class Node implements NodeService {
     return this.member.options.clock.nowMs() + timeoutMs;
   }
 
-  /** Redirects a spare's clients to the leader, for requests that are not worth forwarding. */
+  /**
+   * On a spare, throws `not_leader` to redirect the client to the leader. It is used for requests that are
+   * not worth forwarding.
+   */
   #requireDatabases(action: string): void {
     const { known, driver } = this.#group;
     if (!known.isSpare) return;

@@ -140,7 +140,8 @@ export class NodeRuntime implements TransportHandler {
   start(): void {
     for (const group of this.groups.values()) group.start();
     this.#tick();
-    // Executors start while the first sync runs, after any messages that have already arrived are handled.
+    // Start the executors while the first sync runs, but only after handling any messages that have already
+    // arrived.
     this.options.endOfTurn(() => this.pool.warm());
   }
 
@@ -205,8 +206,8 @@ export class NodeRuntime implements TransportHandler {
   }
 
   /**
-   * Sends a best-effort crash report. A node that misses it, or is too old for the method, detects the
-   * crashes itself.
+   * Reports an executor crash to another node, on a best-effort basis. A node that misses the report, or is
+   * too old to accept it, finds out when its own executors crash.
    */
   #report(member: NodeId, ended: EndedExecutors): void {
     if (member !== this.options.nodeId) this.calls.to(member, "executor_ended", ended).catch(() => {});

@@ -35,7 +35,7 @@ export interface NodeRuntimeOptions extends Omit<GroupOptions, OfGroup> {
   readonly startExecutor: StartExecutor;
   readonly inlineWork?: InlineWorkOptions;
   readonly readerCount: number;
-  /** Statements that take at least this long are logged. If 0 or omitted, none are. */
+  /** Statements that take at least this long are logged. If 0 or omitted, slow statements are not logged. */
   readonly slowMs?: Milliseconds;
   /** Returns the main process's memory usage. */
   readonly memoryBytes?: () => number;

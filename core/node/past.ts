@@ -50,12 +50,15 @@ export interface PastState {
   close(): void;
 }
 
-/** A healthy archive lags by at most this many intervals: one spent waiting and one spent writing. */
+/**
+ * A healthy archive lags by at most this many archiving intervals: a change waits for up to one interval, and
+ * writing it takes up to one more.
+ */
 const USUAL_INTERVALS = 2;
 
 /**
- * Provides past states of databases, from this node's Raft log if it reaches back far enough, and otherwise
- * from the archive.
+ * Provides past states of databases. A state comes from this node's Raft log if the log reaches back far
+ * enough, and otherwise from the archive.
  */
 export class Past {
   readonly #deps: PastDeps;
@@ -111,8 +114,9 @@ export class Past {
   }
 
   /**
-   * Opens a state, which the caller must close. The node must have caught up. @param asOf defaults to the
-   * published state
+   * Opens a past state of a database, which the caller must close. This node must already have caught up with
+   * the leader.
+   * @param asOf defaults to the published state
    */
   async hold(name: string, asOf: AsOf | undefined, deadlineMs: Milliseconds): Promise<PastState> {
     const { disk, reads, store, uploads } = this.#deps;
@@ -131,7 +135,7 @@ export class Past {
     if (!(found instanceof NodeError)) return this.#loggedState(name, found.pages);
     const file = uploads.newPath();
     const restored = await this.#fetch(name, asOf, file, found).catch((error) => {
-      // The caller is only reading, so the error must not suggest that anything was being replaced.
+      // The caller is only reading, so the error message must not mention a restore.
       if (error instanceof NodeError) error.message = error.message.replace(/^Cannot restore/, "Cannot read");
       throw error;
     });
@@ -287,7 +291,8 @@ export class Past {
     } catch (error) {
       if (disk.exists(into)) disk.remove(into);
       if (!(error instanceof NodeError) || !IS_PAST.has(error.code)) throw error;
-      // The log's error is irrelevant if the database was dropped or was created later.
+      // Omit the Raft log's error message if the database was dropped, or was created after the requested
+      // time.
       const isLater = error instanceof NoState && error.reason === "later";
       const ofLog = isLater || reason.code === "database_not_found"
         ? ""
@@ -334,8 +339,8 @@ function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): Past
 }
 
 /**
- * Error codes that indicate that a source does not have the requested point in time. Another source may still
- * have it.
+ * Error codes that mean that one source (the Raft log or the archive) lacks the requested point in time. The
+ * other source may still have it.
  */
 const IS_PAST: ReadonlySet<string> = new Set(["view_expired", "database_not_found"]);
 

@@ -17,8 +17,8 @@ export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" 
 
 const STEP_MS_MIN = 1_000;
 /**
- * Changes are merged if the time between them is less than this fraction of their age. This gives about 200
- * steps for a month.
+ * Changes are merged into one step if the time between them is less than this fraction of their age. A month
+ * of history then has about 200 steps.
  */
 const STEP_PART = 0.07;
 /** Ten years. */
@@ -73,8 +73,8 @@ function loggedChanges(
 ): PastChange[] {
   const changes: PastChange[] = [];
   /**
-   * The number of page versions already reported, tracked per database because a rollback moves the name to
-   * another database.
+   * The number of page versions already reported. It is tracked per database, not per name, because a
+   * rollback moves the name to another database.
    */
   const reported = new Map<Database, number>();
   for (const endMs of steps) {

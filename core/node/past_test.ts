@@ -18,7 +18,7 @@ interface PointInTime {
 class Bench {
   readonly store = new MemoryObjectStore();
   cluster!: NodeCluster;
-  /** The point in time after each row. */
+  /** The point in time just after each row was inserted. */
   readonly moments: PointInTime[] = [];
 
   static async start(hasArchive = true): Promise<Bench> {

@@ -22,8 +22,8 @@ export class RecordedPeers {
     const isRecorded = raftAddress === this.#identity.raftAddress &&
       JSON.stringify(peers) === JSON.stringify(this.#identity.peers);
     if (isRecorded) return;
-    // The addresses are needed only for recovery, and a node that cannot write them will also fail to write
-    // its Raft log.
+    // A failed write is tolerated. The addresses are needed only for recovery, and a node that cannot write
+    // them will also fail to write its Raft log.
     this.#write({ peers, raftAddress }).catch((error) => {
       events.event("members_not_recorded", { reason: String(error) });
     });

@@ -104,8 +104,8 @@ Deno.test("two voters continue after the third becomes a spare, and the spare ca
 });
 
 Deno.test("the Raft log is not retained for a spare, which gets a snapshot when its role changes", async () => {
-  // Keep the log well below three quarters of its limit. Above that, it is compacted even if followers still
-  // need it.
+  // Keep the log well below three quarters of its size limit. A larger log is compacted even if followers
+  // still need its entries.
   const cluster = await NodeCluster.start(2, { logBytesMax: 4 * 1024 * 1024, checkpointBytes: 64 * 1024 });
   await cluster.finish(cluster.write(1, TABLE));
   await cluster.add(3, { role: "spare" });

@@ -1,6 +1,6 @@
 /**
- * Four names move between databases while nodes crash, stop, checkpoint and fall behind. Three of the names differ only in case, and odd
- * seeds use case-insensitive disks.
+ * Moves four names between databases while nodes crash, stop, checkpoint and fall behind. Three of the names
+ * differ only in case. Runs with an odd seed use case-insensitive disks.
  */
 import { RollbackCluster } from "../../tests/support/rollback_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";

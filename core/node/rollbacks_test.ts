@@ -227,7 +227,8 @@ Deno.test("databases keep their files across crashes, and the files are renamed 
   await cluster.boot(1);
   deepStrictEqual(bench.files(1), ["main.db", "undone.db"]);
 
-  // Each database now uses files named after the other, and only the catalog records that.
+  // After this rollback, each database uses files named after the other database, and only the catalog
+  // records this mapping.
   await bench.rollBack({ ...UNDO, keepAs: "undone" });
   await bench.fillLog();
   cluster.crash(1);

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 
-/** The interval between checks of waiting reads and writes, which is the resolution of their time limits. */
+/** The interval between checks of waiting reads and writes. Their time limits are enforced with this precision. */
 const TICK_MS: Milliseconds = 10;
 
 /** The part of a group that has waiting requests. */

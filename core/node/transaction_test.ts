@@ -311,8 +311,8 @@ Deno.test("a session crash ends the transaction, and the next write gets a new s
   await withCluster(3, async (cluster) => {
     const transaction = await begin(cluster);
     await run(cluster, transaction, insert("gone"));
-    // The depth check misses an expression that is nested through views, so the expression overflows the
-    // SQLite instance's stack.
+    // The depth check does not detect nesting through views, so this expression overflows the SQLite
+    // instance's stack.
     for (let level = 0; level < 20; level++) {
       const from = level === 0 ? "(SELECT 1 AS a)" : `v${level - 1}`;
       await run(

@@ -1,14 +1,14 @@
 /**
  * Describes the node's methods as data, so that another process can call them (`node_channel.ts`). Calls use
- * the methods' own names, arguments and results. All values are sent as plain data, except at the places that
- * these tables list.
+ * the methods' own names, arguments and results. All values are serialized, except for the arguments and
+ * results that the tables below list.
  */
 import type { NodeService } from "./node_service.ts";
 import type { PageView, PageWriter } from "./pages.ts";
 import type { Transaction, TransactionAccess } from "./sql.ts";
 
 export interface Call {
-  /** Set if the call may have changed something even when no response arrives. */
+  /** Set if the call can modify state, and so may have taken effect even if no response arrives. */
   readonly changes?: true;
   /** The argument that stays in the calling process. */
   readonly takes?: Place;
@@ -26,25 +26,28 @@ export interface Place {
   readonly kind: ObjectKind;
 }
 
-/** A synchronous getter with one argument. Its result is sent in advance for each value in `of`. */
+/**
+ * Describes a synchronous getter with one argument. Its result for each argument in `of` is sent to the other
+ * process in advance.
+ */
 export interface Facts {
   readonly of: readonly string[];
 }
 
 /**
- * Describes an interface as data. Properties and facts (synchronous getters) are pushed to the other process
- * in advance and after each change.
+ * Describes an interface as data. The values of properties and facts (synchronous getters) are pushed to the
+ * other process at the start and after each change.
  */
 export interface ObjectKind {
   readonly members: { readonly [name: string]: "property" | "fact" | Facts | Call };
   /**
-   * The call that releases the object. Its result is ignored, and it is made automatically if the other
-   * process dies.
+   * The name of the call that releases the object. The call's result is ignored. If the other process dies,
+   * the call is made automatically.
    */
   readonly end?: string;
   /** Whether a call has ended the object. @param answer undefined if the call failed */
   readonly isOver?: (object: never, answer: never) => boolean;
-  /** Adapts a value that is not used through methods, such as a function or a promise. */
+  /** Wraps a value that has no methods to call, such as a function or a promise, in an object. */
   readonly toObject?: (value: never) => object;
   readonly fromObject?: (object: never) => unknown;
 }
@@ -74,7 +77,7 @@ const PAGE_VIEW: Members<PageView> = {
   close: READS,
 };
 
-/** A promise inside a result, which settles after the result itself is returned. */
+/** A promise that is part of a result. It settles after the result itself has been returned. */
 const LATER: ObjectKind = {
   members: { answer: CHANGES },
   isOver: () => true,

@@ -30,7 +30,8 @@ export interface Cluster {
    * Makes the cluster the owner of its archive, provided that the cluster was restored from that archive. The
    * call is idempotent.
    * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). If undefined, the
-   * cluster reclaims its own archive from a copy of the cluster or from a later owner.
+   * cluster takes back ownership of its own archive after a copy of the cluster or a later owner has written
+   * to it.
    */
   takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover>;
   /**
@@ -50,8 +51,8 @@ export interface MemberStatus extends MemberAddresses {
   readonly weight: Unsigned64;
   readonly failureDomain: Unsigned64;
   /**
-   * The last index known to be durable on the member. Undefined if the responding node did not get it from
-   * the leader.
+   * The last index known to be durable on the member. Undefined if the responding node did not receive this
+   * value from the leader.
    */
   readonly matchIndex: LogIndex | undefined;
   /**
@@ -62,9 +63,9 @@ export interface MemberStatus extends MemberAddresses {
   /** The time since the leader's last contact with the member, capped at the time since the leader was elected. */
   readonly lastContactMs: Milliseconds | undefined;
   /**
-   * Why the member is not participating, if the responding node or the leader knows: it has a different
-   * cluster secret, it stopped because a majority contradicts its log, or its version cannot read the next
-   * entry.
+   * Why the member is not participating, if the responding node or the leader knows. `other_secret` means
+   * that it has a different cluster secret. `other_log` means that it stopped because its log conflicts with
+   * the majority's log. `too_old` means that its version cannot read the next entry.
    */
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
@@ -90,8 +91,8 @@ export interface ClusterStatus {
   /** Whether the responding node rejects writes because its disk is full. */
   readonly diskFull: boolean;
   /**
-   * An upper bound on the staleness of the responding node's data. Undefined on spares and until the node has
-   * first caught up.
+   * An upper bound on the staleness of the responding node's data. Undefined on a spare, and on a node that
+   * has not yet caught up for the first time.
    */
   readonly ageMs: Milliseconds | undefined;
   /** How long the responding node keeps history, if its log has the space. Omitted only in protocol tests. */
@@ -107,7 +108,7 @@ export interface ClusterStatus {
 export interface ArchiveStatus {
   /** The value of `--archive`. */
   readonly url: string;
-  /** The archive's lag. All changes older than this are archived. */
+  /** The archive's lag. All changes older than this have been archived. */
   readonly behindMs: Milliseconds;
   /** The number of databases that are being archived or waiting to be archived. */
   readonly waitingCount: number;
@@ -124,11 +125,11 @@ export interface ArchiveStatus {
   readonly problem: string | undefined;
   /** Whether archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
   readonly hasConflict?: boolean;
-  /** The problem that the last verification found, or the files that were deleted. */
+  /** Describes the problem that the last verification found, or the archive files that were deleted. */
   readonly flaw: string | undefined;
 }
 
-/** A member that asks to be a `voter` can vote only once it has caught up. */
+/** The role requested for a member. A member that requests `voter` can vote only once it has caught up. */
 export type WantedRole = "voter" | "stand_by" | "spare";
 
 export interface NewMember extends MemberAddresses, MemberTraits {
@@ -150,8 +151,8 @@ export interface Metric {
 }
 
 /**
- * A time series of client calls to one node, in equal steps, oldest first. Null means that there were no
- * calls or that the node was suspended.
+ * A time series of client calls to one node, in equal steps, oldest first. A value is null if there were no
+ * calls in that step or the node was suspended.
  */
 export interface CallSeries {
   /** Successful calls per second. */
@@ -177,8 +178,8 @@ export interface MemberTraffic {
   /** The main process's memory usage, excluding executors. */
   readonly memoryBytes: number | undefined;
   /**
-   * An upper bound on the staleness of the node's data. Undefined on spares and until the node has first
-   * caught up.
+   * An upper bound on the staleness of the node's data. Undefined on a spare, and on a node that has not yet
+   * caught up for the first time.
    */
   readonly dataAgeMs: Milliseconds | undefined;
 }
@@ -193,7 +194,7 @@ export interface DatabaseTraffic {
 export interface TrafficReport {
   readonly stepMs: Milliseconds;
   readonly members: readonly MemberTraffic[];
-  /** The databases in use, summed over all nodes, busiest first. */
+  /** The databases in use, busiest first. Their rates are summed over all nodes. */
   readonly databases: readonly DatabaseTraffic[];
   /** The nodes that did not respond in time or are too old to support the call. */
   readonly silent: readonly NodeId[];

@@ -47,9 +47,9 @@ export interface Databases {
   ): Promise<{ index: LogIndex; bytes: number; chunks: AsyncIterableIterator<Uint8Array> }>;
   /**
    * Validates a `.db` file and atomically creates or replaces a database with it.
-   *
    * @param unchangedSince the restore fails if the database changed after this index
-   * @param isUndone marks the database as one that a rollback kept
+   * @param isUndone marks the database as a former version that a rollback replaced and kept under another
+   * name
    */
   restore(
     name: string,
@@ -68,7 +68,7 @@ export interface Databases {
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
    * Rolls a database back by reassigning its name to one of its past states or to another database. In the
-   * same atomic step, the current database is renamed and keeps every acknowledged write.
+   * same atomic step, the current database is kept under a new name, so no acknowledged write is lost.
    */
   rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
   /**
@@ -80,8 +80,8 @@ export interface Databases {
    */
   changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
   /**
-   * Returns the schema and row differences between this database and another database or point in time, which
-   * is the "before" side. Rows are matched by key.
+   * Compares this database with another database or point in time, and returns the schema and row
+   * differences. The other database or point in time is the "before" side. Rows are matched by key.
    */
   diff(name: string, options: DiffOptions): Promise<DiffResponse>;
   /** Copies committed changes into this node's `.db` file. */
@@ -115,11 +115,11 @@ export interface BranchOptions {
 export interface RollbackOptions {
   readonly target: AsOf | { readonly database: string };
   /**
-   * The new name of the current database. The call fails with `database_exists` if a database other than the
-   * target has this name.
+   * The name under which the current database is kept. The call fails with `database_exists` if this name is
+   * taken, unless it belongs to the rollback target.
    */
   readonly keepAs: string;
-  /** Whether `keepAs` was generated, in which case a retry may have a different value. */
+  /** Whether `keepAs` was generated automatically. If so, a retry may pass a different `keepAs`. */
   readonly isNameGenerated?: boolean | undefined;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
@@ -170,8 +170,8 @@ export interface DiffResponse {
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
   readonly fields: EncodedFields;
   /**
-   * The rows that are counted in `fields` but not included there. Each chunk has `table` and `rows`. Both
-   * database states stay open until the iteration finishes or is closed.
+   * The rows that `fields` counts but does not include. Each chunk has `table` and `rows`. Both database
+   * states stay open until the iterator is exhausted or closed.
    */
   readonly rest: AsyncIterableIterator<EncodedFields>;
 }
@@ -184,8 +184,8 @@ export interface PastMoment {
   readonly index: LogIndex;
   readonly source: "log" | "archive";
   /**
-   * The archive files that were corrupt or missing. Had they been intact, a later state might have been
-   * available.
+   * The archive files that were corrupt or missing. A later state might have been available if these files
+   * had been intact.
    */
   readonly damaged: readonly string[];
 }
@@ -218,10 +218,10 @@ export interface DatabaseDescription {
 }
 
 /**
- * - `passive`: copies only what open views and the retention window no longer need in the log, and never
- * waits.
+ * - `passive`: copies only the changes that need not stay in the log for open views or the retention window.
+ *   It never waits.
  * - `full`: copies everything that is published, waits for older views to close, and discards the earlier
- * history.
+ *   history.
  */
 export type CheckpointMode = "passive" | "full";
 

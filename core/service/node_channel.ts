@@ -71,7 +71,7 @@ interface Waiting {
   readonly release: () => void;
 }
 
-/** Maximum staleness of the node's state in the other process. */
+/** Maximum age of the other process's copy of the node's state. */
 const STATE_MS = 100;
 
 /** Serves a node to the process at the other end of the pipe, until that process exits. */
@@ -186,7 +186,8 @@ class ObjectChannel {
     const signal = signalOf(given[stoppedBy]);
     const sent = given.map((one, at) => at === stoppedBy ? { ...one as object, signal: undefined } : one);
     const packed = this.#pack(sent, call.takes);
-    // An upload may be rejected before it is read, so it is released when the response arrives.
+    // Release an upload when the response arrives, because the call may be rejected without ever reading the
+    // upload.
     const upload = call.takes?.kind.end === undefined ? undefined : this.#lastObject;
     const stop = (): void => this.#send({ kind: "stop", id });
     const answer = new Promise((resolve, reject) => {
@@ -225,7 +226,8 @@ class ObjectChannel {
       if (name !== kind.end) this.#requireFreeSpace(name, this.#running.size, call.gives);
       this.#running.set(id, stop);
       const taken = (this.#unpack(given, call.takes) as unknown[]).map((one, at) =>
-        // Serialization turns undefined array elements into null. No argument is ever really null.
+        // Serialization turns undefined array elements into null. Converting them back is safe, because
+        // callers never pass null.
         stop !== undefined && at === stoppedBy ? { ...one as object, signal: stop.signal } : one ?? undefined
       );
       const answer = await (object[name] as Method)(...taken);
@@ -290,7 +292,7 @@ class ObjectChannel {
     this.#held.delete(id);
     if (held?.kind.end === undefined) return;
     const end = held.object[held.kind.end] as (() => unknown) | undefined;
-    // No caller is left to receive an error.
+    // Ignore errors, because the calling process has exited.
     void (async () => await end?.call(held.object))().catch(() => {});
   }
 }

@@ -4,7 +4,7 @@ import type { Pages } from "./pages.ts";
 import type { Sql } from "./sql.ts";
 
 /**
- * Everything that a node offers to the protocols in `net/`. Code that needs only one part should depend on
- * that interface.
+ * Everything that a node offers to the protocols in `net/`. Code that needs only one part, such as `Sql`,
+ * should depend on that part's interface.
  */
 export interface NodeService extends Sql, Databases, Pages, Cluster {}

@@ -1,7 +1,7 @@
 import type { LogIndex, Milliseconds, PageNumber, Term } from "../base/ids.ts";
 import type { Frame } from "../pages/entry_body.ts";
 
-/** Page-level access to databases, for a SQLite that runs outside walraft. */
+/** Page-level access to databases, for a SQLite instance that runs outside walraft. */
 export interface Pages {
   /**
    * Opens a view of a database's pages. The caller must close it.
@@ -15,8 +15,8 @@ export interface Pages {
     tokenCreatedMs?: Milliseconds,
   ): Promise<PageView>;
   /**
-   * Acquires the database's write lock, waiting for it as a transaction does. Fails with `not_leader` except
-   * on the leader.
+   * Acquires the database's write lock, waiting for it as a transaction does. Fails with `not_leader` unless
+   * this node is the leader.
    */
   openPageWriter(name: string, options: PageWriterOptions): Promise<PageWriter>;
 }
@@ -42,8 +42,8 @@ export interface PageView {
 }
 
 /**
- * Holds a database's write lock for an external SQLite, which commits transactions by sending pages. Other
- * writes are rejected meanwhile.
+ * Holds a database's write lock for an external SQLite instance, which commits transactions by sending pages.
+ * Other writes are rejected while the lock is held.
  */
 export interface PageWriter {
   /** False after `close`, a timeout, the loss of leadership, or a commit with an unknown outcome. */
@@ -62,7 +62,10 @@ export interface PageWriter {
    * @param base the index that the transaction read from, which must equal `index`
    */
   commit(base: LogIndex, pages: readonly Frame[], timeoutMs: Milliseconds): PageCommit | Promise<PageCommit>;
-  /** Extends the lock to `holdMs` from now. If the writer has closed, this fails with the reason. */
+  /**
+   * Extends the lock until `holdMs` from now. If the writer has already closed, the call fails with an error
+   * that explains why it closed.
+   */
   renew(holdMs: Milliseconds): void | Promise<void>;
   close(): void;
 }
@@ -78,7 +81,7 @@ export interface PageCommit {
 export interface PageWriterOptions {
   /** The program's name, which appears in the errors that other clients receive. */
   readonly holder: string;
-  /** The writer closes automatically after this long without `renew`. */
+  /** The writer closes automatically if `renew` is not called for this long. */
   readonly holdMs: Milliseconds;
   readonly timeoutMs: Milliseconds;
 }

@@ -61,8 +61,8 @@ export class RequestKeys {
   }
 
   /**
-   * Runs a request once and returns the first response. `run` must be safe to repeat, in case a node fails
-   * before the result is stored.
+   * Runs a request once per key, and returns the first attempt's response. `run` must be safe to repeat, in
+   * case a node fails before the result is stored.
    */
   async once<Response>(request: KeyedRequest, run: () => Promise<Response>): Promise<Response> {
     const response = (await this.find(request))?.response ?? null;
@@ -71,7 +71,7 @@ export class RequestKeys {
 
   /**
    * Runs the settings statements and stores the response in one transaction, unless the key is already in
-   * use. Returns the first response.
+   * use. Returns the first attempt's response.
    */
   async writeOnce<Response>(
     request: KeyedRequest,
@@ -134,7 +134,10 @@ export class RequestKeys {
     return (await this.find(request))?.plan !== plan;
   }
 
-  /** Stores the response of a request that succeeded. Returns the first response, which a concurrent attempt may have stored. */
+  /**
+   * Stores the response of a request that succeeded, and returns it. If a concurrent attempt stored a
+   * response first, returns that response instead.
+   */
   async record<Response>(request: KeyedRequest, response: Response): Promise<Response> {
     const stored = { plan: null, response: JSON.stringify(response) };
     const onConflict = "ON CONFLICT DO UPDATE SET response = coalesce(response, ?6) WHERE request = ?3";

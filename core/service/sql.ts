@@ -24,23 +24,24 @@ export interface Sql {
   /** Returns the outcome of the write with an idempotency key. It works on any node. */
   writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome>;
   /**
-   * Begins a transaction on this node or on the leader, as its access requires. The caller must end it with
-   * `commit` or `rollback`.
+   * Begins a transaction on this node or on the leader, depending on its access mode. The caller must end it
+   * with `commit` or `rollback`.
    */
   beginTransaction(database: string, options: TransactionOptions): Promise<Transaction>;
   /**
-   * Whether this node would run such a transaction itself, according to local state. `write` runs on the
-   * leader, and `read` on any node except a spare. Protocols use this to decide whether to forward a whole
-   * session or redirect the client.
+   * Whether this node would run a transaction with this access mode itself, according to local state. A
+   * `write` transaction runs on the leader, and a `read` transaction runs on any node except a spare.
+   * Protocols use this to decide whether to forward a whole session or redirect the client.
    */
   runsHere(access: TransactionAccess): boolean;
   /**
-   * Lists the statements on all nodes that are running or waiting for an executor, the write lock or a
-   * majority. It omits inline queries, statements that are waiting for a leader, and backups.
+   * Lists the statements on all nodes that are either running or waiting for an executor, the write lock or a
+   * majority. It omits inline queries, backups, and statements that are waiting for a leader.
    */
   activity(database: string): Promise<ActivityReport>;
   /**
-   * Cancels a statement on any node. Its client receives `cancelled`, and a transaction is rolled back.
+   * Cancels a statement on any node. The statement's client receives a `cancelled` error, and its
+   * transaction, if any, is rolled back.
    * @throws NodeError not_found
    */
   cancel(database: string, id: string): Promise<CancelOutcome>;
@@ -48,7 +49,10 @@ export interface Sql {
 
 export type ReadLevel = "linearizable" | "index" | "stale" | "as_of";
 
-/** A point in the retained history: a log index, or a time, which selects the last change at or before it. */
+/**
+ * A point in the retained history, given as a log index or a time. A time selects the last change made at or
+ * before that time.
+ */
 export type AsOf = ({ readonly index: LogIndex } | { readonly wallMs: Milliseconds }) & {
   /** Set for non-admin clients. Databases that were dropped at or before this time are hidden. */
   readonly tokenCreatedMs?: Milliseconds;
@@ -61,7 +65,10 @@ export interface QueryRequest {
   readonly level: ReadLevel;
   /** For level `index`, the minimum index that the result must reflect. */
   readonly index?: LogIndex | undefined;
-  /** For level `stale`, the query fails if the node may lack commits that are older than this. */
+  /**
+   * For level `stale`, the maximum staleness. The query fails if the node's data could be further out of date
+   * than this.
+   */
   readonly maxAgeMs?: Milliseconds | undefined;
   /**
    * For level `as_of`, the point in time to read. The query fails with `view_expired` if the history does not
@@ -75,7 +82,7 @@ export interface QueryRequest {
   readonly signal?: CancelSignal | undefined;
   /** The id of the client's token, for `activity`. */
   readonly tokenId?: string | undefined;
-  /** Reads a missing database as an empty one, because programs check for tables before they create them. */
+  /** Treats a missing database as empty, because programs check for tables before they create them. */
   readonly mayBeMissing?: boolean | undefined;
   /**
    * Returns the statement's parameters and columns without running it (`core/sql/statement_description.ts`).
@@ -107,12 +114,13 @@ export interface WriteRequest {
   readonly idempotencyKey?: string;
   /**
    * Runs the write on the leader and then rolls it back. The response is the same as for a real write. In the
-   * API formats it also has `would_change`, the changed rows per table, if the engine can report them.
+   * API formats, the response also includes `would_change`, which gives the changed rows per table if the
+   * engine can report them.
    */
   readonly isDry?: boolean | undefined;
   /**
-   * Responds without fields as soon as the write is in the leader's queue. It requires an idempotency key,
-   * which `writeOutcome` uses to look up the result.
+   * If true, an empty response is sent as soon as the write is in the leader's queue. The write must have an
+   * idempotency key, which `writeOutcome` uses to look up the result.
    */
   readonly isQueued?: boolean | undefined;
   readonly client?: ClientState | undefined;
@@ -130,8 +138,8 @@ export interface WriteRequest {
 
 export interface WriteResponse {
   /**
-   * For `execute`, `changes` and `last_insert_rowid`, plus `columns`, `types` and `rows` with RETURNING. For
-   * `batch`, `results`.
+   * For `execute`, the fields are `changes` and `last_insert_rowid`. A RETURNING clause adds `columns`,
+   * `types` and `rows`. For `batch`, the field is `results`.
    */
   readonly fields: EncodedFields;
   readonly index: LogIndex;
@@ -185,8 +193,8 @@ export interface TransactionOptions {
 
 export interface TransactionRunOptions {
   /**
-   * Set if the statement writes or reads state that only the writer's connection has. A deferred transaction
-   * then takes the write lock.
+   * Set if the statement is a write, or if it reads state that exists only on the writer's connection. A
+   * deferred transaction then takes the write lock.
    */
   readonly needsWriter?: boolean | undefined;
   /** See `QueryRequest.isDescribed`. */
@@ -215,11 +223,14 @@ export interface Transaction {
   /** False after `commit`, `rollback`, a timeout, or the loss of the writer session or of leadership. */
   readonly isOpen: boolean;
   /**
-   * The log index that the transaction's queries have read. Undefined before the first query and after the
+   * The log index at which the transaction's queries read. Undefined before the first query and after the
    * first write.
    */
   readonly shownIndex?: LogIndex | undefined;
-  /** Whether the access is `read`, either by request or because the client has no write permission. */
+  /**
+   * Whether the access mode is `read`, either because the client requested it or because the client has no
+   * write permission.
+   */
   readonly isReadOnly?: boolean | undefined;
   /**
    * Resolves once a majority has committed the transaction. It fails with the same errors as a write, such as

@@ -24,11 +24,11 @@ export class ExecutorFile {
   constructor(dataDirectory: string, recordCount: number) {
     this.recordCount = recordCount;
     this.#file = Deno.openSync(`${dataDirectory}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
-    // If an earlier node left a longer file, clear all of it, because its process IDs may belong to other
-    // programs by now.
+    // If an earlier node left a longer file, clear the whole file, because the process IDs in it may belong
+    // to other programs by now.
     this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
-    // Sync the file, because its length shows which versions have used the directory and must survive a power
-    // failure.
+    // Sync the file so that its length survives a power failure. The length shows which walraft versions have
+    // used the directory.
     this.#file.syncDataSync();
   }
 
@@ -105,8 +105,8 @@ const ENDING_MS_MAX = 5_000;
 const PAUSE_MS = 5;
 
 /**
- * Kills the orphaned executors of a previous node. One may still be in a long operation or be copying pages
- * into a `.db` file, so the directory is unsafe to use until all have exited.
+ * Kills the orphaned executors of a previous node. An orphan may still be running a long operation or copying
+ * pages into a `.db` file, so the directory is unsafe to use until all of them have exited.
  */
 export function endLeftExecutors(dataDirectory: string): void {
   const path = `${dataDirectory}/${FILE}`;

@@ -46,7 +46,8 @@ export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "node
  * process can also write to the data directory.
  */
 export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
-  // A compiled binary would start a copy of itself with all of its permissions, instead of a sandboxed Deno.
+  // A compiled binary cannot start a sandboxed Deno process. It would start a copy of itself, with all of its
+  // permissions.
   if (Deno.build.standalone) {
     throw new Error(
       "Cannot run SQL in a binary built with `deno compile`; use `deno task build` to create a single-file bundle",
@@ -59,7 +60,8 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
     );
   }
   const dataDirectory = Deno.realPathSync(settings.dataDirectory);
-  // An executor keeps its record until it has exited, which can be seconds after its replacement started.
+  // Allocate two records per executor. An executor keeps its record until it exits, which can be seconds
+  // after its replacement started.
   const file = new ExecutorFile(dataDirectory, 2 * countMax);
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
@@ -131,11 +133,11 @@ function connect(
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * A shell script that kills process `$0`. It exits with 0 if the process used another 0.2 s of CPU time
- * before being killed. That shows that the SQL was at fault, because interruptible SQL notices its timeout
- * sooner, even on a busy machine. A process that is suspended or blocked on I/O does not use that much CPU
- * time within 5 s. Without /proc, the script exits with 1. A shell is needed because Deno requires all
- * permissions to read /proc.
+ * A shell script that kills process `$0`. The script exits with 0 if the process used another 0.2 s of CPU
+ * time before being killed. In that case the SQL was at fault, because an interruptible statement would have
+ * noticed its timeout sooner, even on a busy machine. A process that is suspended or blocked on I/O does not
+ * use that much CPU time within 5 s. If /proc is unavailable, the script exits with 1. A shell is needed
+ * because Deno requires all permissions to read /proc.
  */
 const END_HUNG = `first=
 for look in $(seq 50); do
@@ -148,8 +150,8 @@ done
 kill -9 "$0"; exit 1`;
 
 /**
- * A command prefix that makes the Linux OOM killer prefer executors to the node. A process may always raise
- * its own score, but a shell has to do it because Deno requires all permissions to write to /proc.
+ * A command prefix that makes the Linux OOM killer kill executors before the node. A process may always raise
+ * its own OOM score, but a shell has to do it here because Deno requires all permissions to write to /proc.
  */
 const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
   ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
@@ -167,8 +169,8 @@ function lowerPriority(processId: number | undefined): void {
 }
 
 /**
- * Returns a Deno permission flag. If a path contains a comma, which Deno treats as a separator, the flag
- * allows all paths.
+ * Returns a Deno permission flag for the given paths. Deno treats commas as separators, so if a path contains
+ * a comma, the returned flag allows all paths.
  */
 function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;

@@ -1,7 +1,7 @@
 /**
- * The entry point and composition root of an executor process. It bypasses the event loop: each cycle is one
- * blocking read, the work and one write, which takes a third of the time of asynchronous I/O. The process
- * exits at the end of its input.
+ * The entry point of an executor process, which also creates its components. It bypasses the event loop: each
+ * cycle makes one blocking read, does the work and makes one write. This takes a third as long as
+ * asynchronous I/O. The process exits at the end of its input.
  */
 import process from "node:process";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
@@ -72,7 +72,8 @@ export async function runExecutor(
 function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
   const totalMs = ({ user, system }: { user: number; system: number }): number => (user + system) / 1_000;
   const threadMs = (): number => totalMs(process.threadCpuUsage());
-  // Startup has used CPU time by now, so zero means that the system does not report it per thread.
+  // Startup has already used some CPU time, so a reading of zero means that the system does not report CPU
+  // time per thread.
   const hasThreadTime = "threadCpuUsage" in process && threadMs() > 0;
   return {
     processMs: () => totalMs(process.cpuUsage()),

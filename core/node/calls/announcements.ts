@@ -35,8 +35,8 @@ export class Announcements {
   /**
    * Notifies the leader if this node was started with addresses or traits that differ from its membership
    * record. It may be called repeatedly while a leader is known. The weight and failure domain are announced
-   * only once, because an operator may change them later. The other fields are announced whenever they are
-   * missing, because leaders drop fields that older members do not support.
+   * only once, so that an operator's later changes are not overwritten. The other fields are announced
+   * whenever the record lacks them, because a leader drops fields that older members do not support.
    */
   toLeader(): void {
     const { clock, events, nodeId, addresses, known, calls } = this.#deps;
@@ -60,9 +60,9 @@ export class Announcements {
 
   /**
    * Called on every tick. A leader sends the membership to spares, because they do not receive the log. A
-   * leader or candidate also sends its address to nodes that run older versions. Those nodes may have been
-   * down when this node joined, and would then have no address to reply to. Newer nodes learn the address
-   * from each connection.
+   * leader or candidate also sends its address to nodes that run older versions. Such a node would have no
+   * address to reply to if it was down when this node joined. Newer nodes learn the address from each
+   * connection.
    */
   sweep(): void {
     const { clock, nodeId: id, addresses: { raftAddress }, driver, versions, calls } = this.#deps;

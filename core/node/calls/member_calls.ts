@@ -34,8 +34,8 @@ const MEMBER_CALL_MS_MAX = 10_000;
 const RETRY_MS = 20;
 /**
  * Extra time to wait for a response after the time limit. The called node stops at the limit and reports
- * whether anything was written to the Raft log. Without that response, a statement that timed out would look
- * like a write with an unknown outcome, which clients retry.
+ * whether it wrote anything to the Raft log. Without that response, a statement that timed out would look
+ * like a write with an unknown outcome, and the client would retry it.
  */
 const VERDICT_MS_MAX = 500;
 
@@ -84,9 +84,9 @@ export class MemberCalls {
   }
 
   /**
-   * Runs a call on the leader, which may be this node. A request is forwarded at most one hop. It is retried
-   * if the error guarantees that it had no effect, or if it is idempotent. Retries continue until the
-   * deadline, so that they outlast an election, or until it is clear that no leader can be elected.
+   * Runs a call on the leader, which may be this node. A request is forwarded at most one hop. The call is
+   * retried if it is idempotent, or if the error guarantees that it had no effect. Retries continue through
+   * an election. They stop at the deadline, or when it is clear that no leader can be elected.
    */
   async atLeader<M extends PeerMethod>(
     method: M,
@@ -128,7 +128,8 @@ export class MemberCalls {
       return await this.to(leader, method, request, Math.max(1, timeoutMs));
     } catch (error) {
       if (!(error instanceof NodeError) || error.code !== "stopping") throw error;
-      // A leader that is shutting down logged nothing, so the call can be retried on the next leader.
+      // A leader that returns `stopping` wrote nothing to the Raft log, so the call can be retried on the
+      // next leader.
       throw new NodeError("not_leader", error.message, error.details, { cause: error });
     }
   }
@@ -146,8 +147,9 @@ export class MemberCalls {
   }
 
   /**
-   * Wakes the calls that are waiting for a leader, and has the transport check the connection to the previous
-   * leader. A machine that crashes does not close its connections, so calls to it would otherwise hang.
+   * Wakes the calls that are waiting for a leader, and asks the transport to check the connection to the
+   * previous leader. A machine that crashes does not close its connections, so without this check, calls to
+   * it would hang.
    */
   onLeader(leader: NodeId): void {
     const before = this.#leader;

@@ -113,7 +113,7 @@ Deno.test("MemberCalls.atLeader() still reports an unknown outcome if the retry 
     bench.onSleep = () => end(bench);
     await rejects(bench.calls.atLeader("write", write, 100), { code: "commit_unknown" });
   }
-  // If the statement fails on retry, the first attempt did not commit. Had it committed, the retry would have
+  // If the statement fails on retry, the first attempt cannot have committed. Otherwise the retry would have
   // returned the stored response.
   const bench = new Bench();
   bench.driver.leader = 2;

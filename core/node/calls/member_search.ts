@@ -12,15 +12,15 @@ export interface MemberSearchDeps
 }
 
 /**
- * The search interval, which is longer than a successful connection attempt. While a node is missing, each
- * address is tried once per interval.
+ * The search interval, which is longer than a successful connection attempt takes. While a node is missing,
+ * each address is tried once per interval.
  */
 const EVERY_MS = 2_000;
 const RESPONSE_MS_MAX = 1_500;
 
 /**
- * Finds nodes whose addresses have changed, which can happen to all nodes at once after a restart. It
- * contacts every address from `--join` and the Raft log, and asks the node there for its identity and the
+ * Finds nodes whose addresses have changed. After a restart, every node may have a new address. The search
+ * contacts each address from `--join` and the Raft log, and asks the node there for its identity and the
  * peers that it can reach. The responses are only hints: each connection still verifies the cluster id, the
  * node ids, and the secret or certificate.
  */
@@ -54,8 +54,8 @@ export class MemberSearch {
     const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
-    // A node's own response overrides what other nodes report about it, because they may still be connected
-    // to a machine that no longer exists.
+    // A node's own response overrides what other nodes report about it, because those nodes may still be
+    // connected to a machine that no longer exists.
     for (const [id, raftAddress] of new Map([...seen, ...met].map((peer) => [peer.id, peer.raftAddress]))) {
       if (missing.some((member) => member.id === id)) known.found({ id, raftAddress });
     }

@@ -3,12 +3,12 @@ import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /**
- * Replaces the SQL error from a leader that is too old for a CALL statement with an error that explains the
- * cause.
+ * A leader that is too old for a CALL statement returns an SQL error. This function replaces that error with
+ * one that explains the cause.
  */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
-  // An older leader parses both arguments as one row value. A current leader's message mentions the second
-  // argument.
+  // An older leader parses the two CALL arguments as one row value. A current leader can return a similar
+  // error, but its message mentions the second argument.
   const rejectsMode = error instanceof NodeError &&
     /is no input of a procedure \(row value misused\).*\)$/.test(error.message) &&
     statements.some(({ sql }) => parseCall(sql)?.isPlain === true);

@@ -65,11 +65,14 @@ export type TransactionCall =
     readonly step: "begin";
     readonly database: string;
     readonly options: SentTransactionOptions;
-    /** The first statement. Older leaders ignore it and return no result for it, so the caller sends it again. */
+    /**
+     * The transaction's first statement. An older leader ignores it and returns no result, in which case the
+     * caller sends the statement again.
+     */
     readonly first?: SentStatement | undefined;
     /**
-     * Identifies the call, so that the caller can stop it before receiving the transaction's id in the
-     * response.
+     * Identifies the call, so that the caller can stop it before the response with the transaction's id has
+     * arrived.
      */
     readonly key?: number;
   }
@@ -83,11 +86,11 @@ export interface SentStatement {
   readonly options: Omit<TransactionRunOptions, "timeoutMs" | "signal">;
 }
 
-/** Transaction options, with the access encoded in the form that all versions understand. */
+/** Transaction options, with the access mode encoded in the form that all versions understand. */
 export interface SentTransactionOptions extends Omit<TransactionOptions, "access" | "timeoutMs" | "signal"> {
-  /** True for any access except `write`. */
+  /** True for any access mode except `write`. */
   readonly isDeferred?: boolean | undefined;
-  /** True for `read`. */
+  /** True for the access mode `read`. */
   readonly isReadOnly?: boolean | undefined;
 }
 
@@ -133,7 +136,10 @@ export function encodeRequest<M extends PeerMethod>(
   return encodeExactly({ timeoutMs, request } satisfies Envelope);
 }
 
-/** Preserves -0. The library encodes it as the integer 0 unless every number is encoded as a 9-byte float. */
+/**
+ * Encodes a value so that -0 is preserved. The library encodes -0 as the integer 0, unless it is configured
+ * to encode every number as a 9-byte float.
+ */
 function encodeExactly(value: unknown): Uint8Array {
   return encode(value, { ...ENCODE, forceIntegerToFloat: hasNegativeZero(value) });
 }
@@ -147,18 +153,21 @@ export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMet
   return decode(bytes, DECODE) as PeerMethods[M]["answer"];
 }
 
-/** Released nodes detect an unknown method by this suffix of the message, so it must not change. */
+/**
+ * Nodes that run released versions recognize the "unknown method" error by this message suffix, so it must
+ * not change.
+ */
 const UNKNOWN = "which this version lacks";
 
 /**
- * Whether the error means that the called node is too old to have the method. A method may itself fail with
- * `not_found`, so this error is distinguished by having `field` set to "method". It cannot use the
- * `unrecognized` detail, because a failure frame carries a fixed set of details.
+ * Whether the error means that the called node is too old to have the method. The code `not_found` is not
+ * enough, because an existing method can also fail with it, so the error also has `field` set to "method".
+ * The `unrecognized` detail cannot be used, because a failure frame carries only a fixed set of details.
  */
 export function isUnknownCall(error: unknown): boolean {
   if (!(error instanceof NodeError) || error.code !== "not_found") return false;
   const { field } = error.details;
-  // Released nodes send only the message.
+  // Nodes that run released versions send only the message, without `field`.
   return field === undefined ? error.message.endsWith(UNKNOWN) : field === "method";
 }
 

@@ -37,7 +37,7 @@ Deno.test("servePeerCall() rejects unknown methods, including inherited object p
     await rejects(servePeerCall({} as PeerHandlers, { id: 3 }, method, new Uint8Array(0)), {
       code: "not_found",
       details: { field: "method" },
-      // Released nodes match this suffix.
+      // Nodes that run released versions check for this suffix.
       message: /which this version lacks$/,
     });
   }

@@ -63,7 +63,10 @@ export function peerHandlers(
     },
   };
 }
-/** Verifies that a joining node is reachable at its advertised address. Otherwise it would become a dead member. */
+/**
+ * Verifies that a joining node is reachable at its advertised address, so that the cluster does not gain an
+ * unreachable member.
+ */
 async function requireReachable(
   address: string,
   birthId: string,

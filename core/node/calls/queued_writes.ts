@@ -17,7 +17,7 @@ export interface QueuedWritesDeps {
 }
 
 export interface QueuedWrite extends WriteRequest {
-  /** The term of the former leader that is handing the write over. Omitted if the write comes from a client. */
+  /** The term of the former leader that is forwarding the write. Omitted if the write comes from a client. */
   readonly fromTerm?: Term | undefined;
 }
 
@@ -29,7 +29,7 @@ export interface QueuedWriteState {
   readonly error?: ErrorRecord | undefined;
 }
 
-/** The writes that this node reported as not waiting during one term as leader. */
+/** The writes for which this node responded with `isWaiting: false` during one term as leader. */
 interface Announced {
   readonly term: Term;
   /** The value `all` means that there were too many to track. */
@@ -45,9 +45,10 @@ const NOTHING_YET = {
 /**
  * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each write has an
  * idempotency key, so the database records whether it committed. If it failed, this class remembers why. Once
- * a write is reported as not done, it must never commit. Only a leader that has committed an entry in its
- * term makes such a report. A leader therefore accepts a write from a former leader only if no other leader
- * has committed anything in between, and it has not itself reported on that key.
+ * a write has been reported as `not_done`, it must never commit. Only a leader that has committed an entry in
+ * its term makes such a report. A new leader therefore accepts a write from a former leader on two
+ * conditions: no other leader has committed anything in between, and the new leader has not already reported
+ * on that key.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
@@ -61,8 +62,8 @@ export class QueuedWrites {
   #count = 0;
   #bytes = 0;
   /**
-   * Assigned after construction and before the first write, because `MemberCalls` needs the handlers, which
-   * need this object.
+   * Assigned after construction, but before the first write, to break a dependency cycle: `MemberCalls` needs
+   * the handlers, and the handlers need this object.
    */
   calls: Pick<MemberCalls, "atLeader"> | undefined;
 
@@ -71,8 +72,8 @@ export class QueuedWrites {
   }
 
   /**
-   * Resolves once the write is queued. @throws NodeError if it is rejected before that, for example with
-   * `queue_full`
+   * Resolves once the write is queued.
+   * @throws NodeError if the write is rejected before it is queued, for example with `queue_full`
    */
   async add({ fromTerm, ...request }: QueuedWrite, deadlineMs: Milliseconds): Promise<WriteResponse> {
     const { term } = this.#deps.raft;
@@ -153,8 +154,8 @@ export class QueuedWrites {
   }
 
   /**
-   * Hands a write to the next leader after this node loses leadership. The idempotency key prevents it from
-   * being applied twice.
+   * Forwards a write to the next leader after this node loses leadership. The idempotency key prevents the
+   * write from being applied twice.
    */
   async #moveOn(request: QueuedWrite, deadlineMs: Milliseconds): Promise<void> {
     const moved = Promise.allSettled([this.calls?.atLeader("write_queued", request, deadlineMs)]);
@@ -163,7 +164,10 @@ export class QueuedWrites {
     this.#moving.delete(moved);
   }
 
-  /** Resolves once the next leader has received all handed-over writes. A stopping node waits for this. */
+  /**
+   * Resolves once the next leader has received all forwarded writes. A node that is shutting down waits for
+   * this.
+   */
   async moved(): Promise<void> {
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const cancel = this.#deps.clock.after(MOVE_MS_MAX, resolve);
@@ -187,7 +191,7 @@ export class QueuedWrites {
   }
 }
 
-/** Maximum time that a stopping leader waits for the next leader to accept its queue. */
+/** Maximum time that a leader waits during shutdown for the next leader to accept the queued writes. */
 const MOVE_MS_MAX = 2_000;
 
 const NO_SHARE = { count: 0, bytes: 0 } as const;

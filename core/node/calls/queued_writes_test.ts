@@ -19,7 +19,7 @@ function request(key: string, sql = "DELETE FROM t WHERE id = 1"): WriteRequest 
   return { database: "main", statements, idempotencyKey: key, ...how };
 }
 
-/** Returns a writer that queues every write and finishes it only when the test does. */
+/** Returns a writer that queues every write and completes it only when the test requests it. */
 function slowWriter() {
   const ends: PromiseWithResolvers<WriteResponse>[] = [];
   const write = (_request: unknown, _deadline: number, _isPassedOn: boolean, onQueued = () => {}) => {

@@ -8,8 +8,8 @@ interface DatabaseErrors {
 }
 
 /**
- * Stores the errors of queued writes. When a limit is reached, the oldest error of the database that uses the
- * most memory is evicted.
+ * Stores the errors of queued writes. When a limit is reached, it finds the database whose errors use the
+ * most memory and evicts that database's oldest error.
  */
 export class RememberedErrors {
   readonly #databases = new Map<string, DatabaseErrors>();

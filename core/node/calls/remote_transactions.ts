@@ -115,7 +115,8 @@ export class HeldTransactions {
     const { remoteTransactionsMax: value } = LIMITS;
     const { tokenId } = own;
     const { size } = this.#held;
-    // Count this token's transactions only if at least half of the capacity is in use.
+    // Skip counting this token's transactions while less than half of the capacity is in use, because no
+    // token can exceed its share then.
     const ownCount = tokenId === undefined || size < value / 2
       ? 0
       : this.#held.values().reduce((count, each) => count + (each.tokenId === tokenId ? 1 : 0), 0);
@@ -155,8 +156,8 @@ export class HeldTransactions {
   }
 
   /**
-   * Removes transactions that have been idle for longer than their time limit, which means that the nodes
-   * that began them are gone.
+   * Removes transactions that have been idle for longer than their time limit. The nodes that began these
+   * transactions are assumed to be gone.
    */
   async #dropForgotten(): Promise<void> {
     const sinceMs = this.#clock.nowMs() - LIMITS.transactionAloneMsMax;

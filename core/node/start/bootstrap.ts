@@ -23,7 +23,7 @@ export interface Asker extends InitialNode {
 /** A node's response to a `who` call. */
 export type SelfReport =
   | { readonly kind: "empty"; readonly self: NewNode; readonly join: readonly string[] }
-  /** The node has saved the initial membership. Other nodes may already have started the cluster. */
+  /** The node has saved the initial membership. The other nodes may already have started running as a cluster. */
   | { readonly kind: "founding"; readonly self: NewNode; readonly first: FirstMembership }
   | MemberReport;
 
@@ -48,9 +48,9 @@ export type Reports = ReadonlyMap<string, SelfReport | undefined>;
 
 /**
  * Whether a report is outdated. It is outdated if its sender has since called with a different birth id,
- * which means that the sender lost its disk. Trusting such a report could start a bootstrap that no other
- * node takes part in.
- * @param askers the nodes that have called this node since it sent its own request
+ * which means that the sender lost its disk. If this node trusted such a report, it could start a bootstrap
+ * that no other node takes part in.
+ * @param askers the nodes that have called this node since this node sent its `who` request
  */
 export function isOutdated(report: SelfReport, askers: readonly Asker[]): boolean {
   if (report.kind === "member") return false;
@@ -95,7 +95,7 @@ export function nextStep(
 
 /**
  * Handles the case in which no node belongs to a cluster yet. Only the node at the first address chooses the
- * initial membership, so that there is a single decision.
+ * initial membership, so that nodes cannot make conflicting choices.
  */
 function stepOfEmpty(
   join: readonly string[],
@@ -143,9 +143,9 @@ function stepOfEmpty(
 
 /**
  * The cluster starts once every initial node is known to have saved the initial membership. From then on, no
- * second cluster can be bootstrapped at these addresses as long as any of those nodes keeps its disk. Before
- * a node starts, it has notified all the others that it saved the membership, so they can proceed even if
- * that node fails.
+ * second cluster can be bootstrapped at these addresses, as long as at least one initial node keeps its disk.
+ * A node starts only after notifying all the others that it saved the membership, so the others can proceed
+ * even if it then fails.
  */
 function bootstrapStep(
   first: FirstMembership,

@@ -11,7 +11,10 @@ import {
   type Undecided,
 } from "./bootstrap.ts";
 
-/** The model of an initial node. Its responses and callers are lost when its process exits. */
+/**
+ * The model of an initial node. When its process exits, it forgets the responses that it received and the
+ * nodes that called it.
+ */
 interface ModelNode {
   /** The number of disks that the node has lost. Each loss gives it a new birth id. */
   readonly lost: number;
@@ -224,7 +227,8 @@ Deno.test("an initial node that loses its disk during bootstrap rejoins and does
     explore(scope, (nodes, clusters) => {
       const alive = [...clusters].filter((cluster) => hasMajority(nodes, cluster, () => true));
       ok(alive.length <= 1, "two clusters");
-      // A started two-node cluster cannot survive the loss of a disk without an operator.
+      // Once a two-node cluster has started, it cannot recover from a lost disk unless an operator
+      // intervenes.
       if (alive.length === clusters.size) endsInOne(nodes);
     });
   }

@@ -1,7 +1,7 @@
 /**
- * A cluster that started on version 0.1 can be downgraded to it, one node at a time or all together. Its
- * nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same name for the
- * idempotency key table.
+ * A cluster that started on version 0.1 can be downgraded to that version, either one node at a time or all
+ * at once. Its nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same name
+ * for the idempotency key table.
  */
 import type { Disk, EventSink } from "../../base/ports.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
@@ -19,8 +19,8 @@ large databases that have indexes on expressions.
 `;
 
 /**
- * Every later version writes to this file before it serves requests. The file is empty if the directory was
- * only locked.
+ * Every version after 0.1 writes to this file before it serves requests. The file is empty if such a version
+ * only locked the directory.
  */
 const EXECUTORS_PATH = "executors";
 

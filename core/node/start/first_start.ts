@@ -46,25 +46,28 @@ const JOIN_MS_MAX = 10_000;
 /** The pause between polling rounds. */
 const PAUSE_MS = 200;
 const REPORT_AFTER_MS = 1_000;
-/** A follower redirects to the leader. If leadership moves again, the next round retries. */
+/**
+ * A join request takes at most two hops, because a follower redirects it to the leader. If leadership moves
+ * again, the request is retried in the next round.
+ */
 const HOPS_MAX = 2;
-/** Maximum number of callers to remember, which is far more than a round ever has. */
+/** Maximum number of calling nodes to remember. Far fewer nodes call during any one round. */
 const ASKERS_MAX = 64;
 
 /** The identity fields that a node receives when it becomes a member. */
 type Place = Pick<NodeIdentity, "clusterId" | "nodeId" | "peers">;
 
 /**
- * Runs a node's first start until it becomes a member. It polls the `--join` addresses with `who`, responds
- * to the same call from other nodes, and carries out the steps that `bootstrap.ts` chooses. The node listens
- * throughout, so a cluster never gains an unreachable member.
+ * Runs a node's first start, until the node becomes a member. It polls the `--join` addresses with `who`,
+ * responds to the same call from other nodes, and carries out the steps that `bootstrap.ts` chooses. The node
+ * accepts connections the whole time, so a cluster never gains an unreachable member.
  */
 export class FirstStart {
   readonly #options: FirstStartOptions;
   readonly #join: readonly string[];
   /**
-   * This node's response to `who`. It is undefined during a disk write, because other nodes rely on the
-   * report being durable.
+   * This node's response to `who`. It is undefined during a disk write, because other nodes assume that the
+   * reported state is already durable.
    */
   #report: SelfReport | undefined;
   /** The nodes that have called since this node began its current round. */
@@ -196,8 +199,8 @@ export class FirstStart {
   }
 
   /**
-   * Writes the initial log, which is the same on every initial node. After a crash this is repeated, because
-   * `node.json` still says `joining`.
+   * Writes the initial log, which is the same on every initial node. If the node crashes here, `node.json`
+   * still says `joining`, so the next start repeats this step.
    */
   async #begin(birthId: string, { clusterId, entry, founders }: FirstMembership): Promise<Place> {
     const { disk, events } = this.#options;
@@ -225,7 +228,10 @@ export class FirstStart {
     return identity;
   }
 
-  /** Reports why the node is waiting. The reason goes to the server log only if it persists. */
+  /**
+   * Reports why the node is waiting. The reason is written to the server log only if the wait continues for
+   * the same reason.
+   */
   #notify(reason: string): void {
     const { clock, events, onWait } = this.#options;
     if (reason !== this.#waiting.reason) {

@@ -1,7 +1,8 @@
 /**
  * If the durable part of a node's log is corrupt, the node has lost entries that it acknowledged. It stays
- * out of the cluster until it has them again (promise 6). It fetches the corrupt entries from any member. If
- * no member still has them, it fetches a snapshot at a later index and starts a new log from there.
+ * out of the cluster until it has recovered them (promise 6). It fetches intact copies of those entries from
+ * any member. If no member still has them, it fetches a snapshot at a later index and starts a new log from
+ * there.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";
@@ -37,7 +38,10 @@ export interface RebuildOptions {
 const CALL_MS_MAX = 10_000;
 const RETRY_MS = 500;
 
-/** Retries until some member can help, because the node cannot run otherwise. The caller then reopens the log. */
+/**
+ * Retries until some member supplies the missing data, because the node cannot run without it. The caller
+ * then reopens the log.
+ */
 export async function rebuild(
   options: RebuildOptions,
   hardState: HardStateFile,

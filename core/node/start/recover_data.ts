@@ -1,7 +1,7 @@
 /**
- * Implements `walraft recover`. After a majority is lost, it turns one stopped node into a single-node
- * cluster with everything in its data directory. The cluster gets a new id, which keeps the former members
- * from connecting to it.
+ * Implements `walraft recover`, which is used after a majority of the nodes is lost. It turns one stopped
+ * node into a single-node cluster that keeps all the data in that node's directory. The cluster gets a new
+ * id, so that the former members cannot connect to it.
  */
 import { drawSuccessorId } from "../../base/cluster_lineage.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -43,8 +43,8 @@ export interface RecoveryPlan {
   readonly nodeId: NodeId;
   readonly role: MemberRole | undefined;
   /**
-   * The last entry known to have existed. When comparing data directories, the one with the highest term has
-   * the most data, and the index breaks ties.
+   * The last entry known to have existed. Among several data directories, the one whose last entry has the
+   * highest term has the most data. If the terms are equal, the higher index wins.
    */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -262,8 +262,8 @@ class Salvage {
   }
 
   /**
-   * Marks a database as lost if it has no files and the entry that staged it is missing. Only that entry
-   * shows whether the database is a branch.
+   * Marks a database as lost if it has no files and the entry that staged it is missing. Without that entry,
+   * it is unknown whether the database is a branch.
    */
   doubt({ id, visibleFrom }: CatalogDatabase): void {
     const database = this.#store.get(id);
@@ -294,7 +294,7 @@ class Salvage {
   }
 }
 
-/** Returns the index up to which the database needs only its `.db` file. */
+/** Returns the last index whose changes to the database are all in its `.db` file. */
 function inFile({ id, checkpoint }: Database): LogIndex {
   return Math.max(id, checkpoint.index);
 }
@@ -311,7 +311,10 @@ function describe(database: Database, damaged: readonly CorruptRange[]): Recover
   return { name, index: published, state: isTorn ? "torn" : isCut ? "cut" : "complete" };
 }
 
-/** @param known the newest index in the `.db` files. A log that ends earlier has silently lost its tail. */
+/**
+ * @param known the newest index in the `.db` files. If the log ends before this index, its last entries were
+ * lost without any sign of corruption.
+ */
 function corruptIn(report: RecoveryReport, base: LogIndex, known: LogIndex): readonly CorruptRange[] {
   const { damaged, lastIndex } = report;
   if (damaged.length > 0 || Math.max(lastIndex, base) >= known) return damaged;

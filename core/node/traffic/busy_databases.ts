@@ -11,8 +11,8 @@ interface Counts {
 }
 
 /**
- * Counts calls for each database that was used in the last two minutes. The previous minute's counts fade out
- * as the current minute fills, so the rates change smoothly. Idle databases use no memory.
+ * Counts calls for each database that was used in the last two minutes. The previous minute's counts get less
+ * weight as the current minute progresses, so the rates change smoothly. Idle databases use no memory.
  */
 export class BusyDatabases {
   readonly #exists: (name: string) => boolean;
@@ -21,7 +21,10 @@ export class BusyDatabases {
   #sinceMs: Milliseconds;
   readonly #startMs: Milliseconds;
 
-  /** @param exists filters out nonexistent databases, because clients can send queries for any number of names */
+  /**
+   * @param exists used to ignore nonexistent databases, because clients could otherwise add any number of
+   * names
+   */
   constructor(nowMs: Milliseconds, exists: (name: string) => boolean) {
     this.#sinceMs = this.#startMs = nowMs;
     this.#exists = exists;

@@ -25,9 +25,12 @@ export interface TrafficDeps
 }
 
 const STEP_MS = 5_000;
-/** A healthy node responds within milliseconds. */
+/** How long to wait for another node's response. A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
-/** Two clock reads add 2% to an inline query, so under load only one read in this many is timed. */
+/**
+ * Under load, only one out of this many queries is timed, because reading the clock twice makes an inline
+ * query 2% slower.
+ */
 const SAMPLE_EVERY = 8;
 const ALL_TIMED_MAX = 100;
 
@@ -61,7 +64,7 @@ export class Traffic {
   }
 
   countRead(database: string, startMs: Milliseconds | undefined): void {
-    // Reads of the settings database are internal traffic.
+    // Reads of the settings database are internal, so they are not counted.
     if (database === SETTINGS_DATABASE) return;
     this.#reads.count++;
     if (startMs !== undefined) this.#reads.time(this.#deps.clock.nowMs() - startMs);

@@ -6,12 +6,12 @@ import type { LogBase } from "./segment_header.ts";
 const CAPACITY_MIN = 1024;
 
 /**
- * The in-memory index of the log's entries. A log can hold millions, so it uses typed arrays at 24 bytes per
- * entry.
+ * The in-memory index of the log's entries. A log can hold millions of entries, so the index is stored in
+ * typed arrays, at 24 bytes per entry.
  */
 export class EntryTable {
   #base: LogBase;
-  /** The slot of the first entry. Compaction advances it, and reallocation resets it to 0. */
+  /** The slot of the first entry. Compaction advances `#head`, and reallocation resets it to 0. */
   #head = 0;
   #count = 0;
   #terms = new Float64Array(CAPACITY_MIN);

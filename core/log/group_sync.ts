@@ -1,6 +1,6 @@
 /**
- * Coalesces concurrent calls to an expensive action, as in group commit. Callers that arrive during a run
- * share the next run, because the current one may have started before their data was written. After a
+ * Coalesces concurrent calls to an expensive action, as in group commit. Callers that arrive during a run all
+ * wait for the next run, because the current run may have started before their data was written. After a
  * failure, all later runs fail too, unless `isHarmless` returns true for the error.
  */
 export class GroupSync {

@@ -1,6 +1,6 @@
 /**
- * The `raft/state` file holds the term, the vote and the snapshot that the log follows. README.md has the
- * byte layout.
+ * The `raft/state` file holds the term, the vote and the metadata of the snapshot that precedes the log.
+ * README.md has the byte layout.
  */
 import { assert } from "../base/assert.ts";
 import { isDiskFull } from "../base/errors.ts";
@@ -41,7 +41,7 @@ export class HardStateFile {
   #state: DurableState;
   #durableBase: SnapshotMetadata | undefined;
 
-  /** Use `open`. */
+  /** Use `open` instead of calling this constructor. */
   constructor(disk: Disk, state: DurableState) {
     this.#disk = disk;
     this.#state = state;
@@ -65,7 +65,8 @@ export class HardStateFile {
     if (bytes !== undefined) {
       await file.#group.run().catch((error) => {
         if (!isDiskFull(error)) throw error;
-        // The contents were synced before the rename, and syncing the directory needs no free space.
+        // If the rewrite fails on a full disk, syncing the directory is enough, and needs no free space. The
+        // file's contents were already synced before the rename.
         return disk.syncDirectory("raft");
       });
     }
@@ -94,8 +95,8 @@ export class HardStateFile {
   }
 
   /**
-   * Saves the snapshot metadata. It must be durable before the log is restarted at `base` or compacted up to
-   * it.
+   * Saves the snapshot metadata. The save must complete before the log is restarted at `base` or compacted up
+   * to `base`.
    */
   async saveBase(base: SnapshotMetadata): Promise<void> {
     this.#state = { ...this.#state, base };

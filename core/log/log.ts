@@ -20,21 +20,20 @@ import { SegmentReader } from "./segment_reader.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 import { type FillAhead, SegmentWriter, WriteBuffer } from "./segment_writer.ts";
 
-/** An append in progress. It takes effect only after all of it has been written. */
+/** An append in progress. The append takes effect only after all of its entries have been written. */
 interface Staged {
   readonly positions: LogPosition[];
   readonly created: SegmentWriter[];
-  /** The synced index to store in its records. */
+  /** The synced index to store in the appended records. */
   readonly syncedIndex: LogIndex;
   writer: SegmentWriter | undefined;
 }
 
 /**
- * A node's Raft log, which is also the write-ahead log of all its databases. The main thread owns it. Writes
- * are synchronous and go to the OS page cache, and `sync` makes them durable.
- *
- * Any write or sync failure other than a full disk is permanent. After one, only reads work and the process
- * must exit (promise 1).
+ * A node's Raft log, which is also the write-ahead log of all its databases. The main thread owns the log.
+ * Writes are synchronous and go to the OS page cache, and `sync` makes them durable. Any write or sync
+ * failure other than a full disk is permanent. After such a failure, only reads work and the process must
+ * exit (promise 1).
  */
 export class Log implements LogReader {
   readonly #disk: Disk;
@@ -68,7 +67,7 @@ export class Log implements LogReader {
   #directoryChanged = false;
   /** Whether the last sync failed on a full disk, so that unsynced data must be rewritten. */
   #isToWriteAgain = false;
-  /** The position past every byte ever written, including by failed appends. */
+  /** The end position of all data ever written, including data from failed appends. */
   #endPosition: LogPosition;
   /** Every segment that starts before this position is durable, including its directory entry. */
   #durablePosition: LogPosition;
@@ -86,7 +85,10 @@ export class Log implements LogReader {
   #noteTarget: LogIndex = 0;
   /** The synced index stored in the latest record or header. */
   #writtenNote: LogIndex;
-  /** The entry that the last `noteEnd` marker follows, or 0 if the log has been written since. */
+  /**
+   * The index of the entry that precedes the last `noteEnd` marker, or 0 if the log has been written to since
+   * then.
+   */
   #notedEnd: LogIndex = 0;
   /** Compacted segments that await deletion, oldest first. */
   readonly #gone: string[] = [];
@@ -142,8 +144,9 @@ export class Log implements LogReader {
 
   /**
    * Writes a marker that records the last entries as durable, so that recovery does not mistake later
-   * corruption in them for a torn tail. Normally, subsequent records serve this purpose. Does nothing if the
-   * marker exists or the disk is full.
+   * corruption of those entries for a torn tail. The marker is needed only at the end of the log, because
+   * elsewhere the following records carry this information. Does nothing if the marker exists or the disk is
+   * full.
    */
   async noteEnd(): Promise<void> {
     const { lastIndex } = this.#table;
@@ -185,7 +188,7 @@ export class Log implements LogReader {
     return this.#syncCount;
   }
 
-  /** The position past every byte ever written. */
+  /** The end position of all data ever written. */
   get endPosition(): LogPosition {
     return this.#endPosition;
   }
@@ -289,13 +292,13 @@ export class Log implements LogReader {
   }
 
   /**
-   * Appends consecutive entries, with one write per segment. If the first one's index is already in the log,
-   * the log is truncated from there. The entries' data is cached by reference and must not be modified.
-   *
+   * Appends consecutive entries, with one write per segment. If the first entry's index is already in the
+   * log, the log is truncated from that index. The entries' data is cached by reference and must not be
+   * modified.
    * @param commitIndex the highest index known to be committed, which is stored in the records
-   * @throws NodeError `disk_full` if the log was truncated but nothing was appended. Until a later append and
-   * sync succeed, a crash may restore the truncated entries or some of the new ones. A leader may therefore
-   * retry the same entries or step down, but must not append different ones at their indexes
+   * @throws NodeError `disk_full`. Nothing was appended, but any truncation took effect. Until a later append
+   * and sync succeed, a crash may restore the truncated entries or some of the new ones. A leader may
+   * therefore retry the same entries or step down, but must not append different entries at those indexes.
    */
   append(entries: readonly Entry[], commitIndex: LogIndex): void {
     const first = entries[0];
@@ -333,14 +336,14 @@ export class Log implements LogReader {
 
   /**
    * Removes the segments that contain only entries before `index`, and resolves when they are deleted. A
-   * segment is removed only if recovery can tell that its absence is intentional: either the base at `index`
-   * is saved, or a later synced record shows that the next segment is durable. `firstIndex` advances
-   * immediately. The files are deleted oldest first, so that a crash leaves no gap.
+   * segment is removed only if recovery can tell that its absence is intentional: either the snapshot
+   * metadata for `index` has been saved, or a later synced record shows that the next segment is durable.
+   * `firstIndex` advances immediately. The files are deleted oldest first, so that a crash leaves no gap.
    */
   removeBefore(index: LogIndex, isBaseSaved = false): Promise<void> {
     this.#checkUsable("shorten");
-    // Without this condition, recovery would conclude that the node crashed while creating the first
-    // remaining segment.
+    // The first remaining segment must be known to be durable. Otherwise recovery would conclude that the
+    // node crashed while creating that segment.
     const mayBeFirst = ({ firstIndex, startPosition }: SegmentInfo): boolean =>
       firstIndex <= index &&
       (firstIndex <= this.#notedIndex || (isBaseSaved && startPosition < this.#durablePosition));
@@ -353,7 +356,7 @@ export class Log implements LogReader {
     this.#setSegments(list.slice(count));
     for (const path of paths) this.#gone.push(path);
     const removed = this.#removal.then(() => this.#removeFiles());
-    // The caller receives the rejection, and `#group` records a permanent failure.
+    // Ignore the error here: the caller receives it, and `#group` records any permanent failure.
     this.#removal = removed.catch(() => {});
     return removed;
   }
@@ -488,7 +491,7 @@ export class Log implements LogReader {
     }
   }
 
-  /** Truncates the in-memory state from `index`, and marks segments without remaining entries as dead. */
+  /** Truncates the in-memory state from `index`, and marks as dead any segment that has no entries left. */
   #forgetFrom(index: LogIndex, all: boolean): void {
     const { lastIndex } = this.#table;
     if (index <= lastIndex) {
@@ -553,7 +556,7 @@ export class Log implements LogReader {
    * full disk, the OS may have dropped the dirty pages or marked them clean.
    */
   #writeAgain(): void {
-    // Skip durable headers, which a torn rewrite could corrupt.
+    // Do not rewrite headers that are already durable, because a torn write could corrupt them.
     for (const file of this.#dirty) if (file.info.startPosition >= this.#durablePosition) file.writeHeader();
     const { lastIndex } = this.#table;
     for (let from = this.#syncedIndex + 1; from <= lastIndex;) {

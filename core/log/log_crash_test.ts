@@ -25,13 +25,13 @@ class LogModel {
    */
   #versions: Version[] = [[]];
   /**
-   * After a failed truncation, older versions remain possible until a sync completes that began with at least
-   * this many versions.
+   * After a truncating append fails, older versions can still reappear in a crash. They are ruled out only by
+   * a sync that starts when at least this many versions exist.
    */
   #forgetFrom = 0;
   /** The highest acknowledged index that has not been truncated since. */
   durableIndex: LogIndex = 0;
-  /** Entries before this may have been removed. */
+  /** Entries before this index may have been removed. */
   removedBefore: LogIndex = 1;
   term: Term = 1;
 
@@ -56,7 +56,7 @@ class LogModel {
     this.#versions.push([...this.current.slice(0, first - 1), ...entries]);
   }
 
-  /** Records an installed snapshot. From now on, the log never ends before it. */
+  /** Records an installed snapshot. From now on, the log never ends before that snapshot. */
   restart(base: LogBase): void {
     this.base = base;
     const entry = { ...base, type: EntryType.empty, data: new Uint8Array(0) };

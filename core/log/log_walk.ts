@@ -24,7 +24,10 @@ export interface FoundSegment extends SegmentInfo {
 interface Break extends CorruptRange {
   /** The index from which to truncate if this is a torn tail. */
   readonly cutIndex: LogIndex;
-  /** Whether this is certainly corruption, such as a read error, which a crash cannot cause. */
+  /**
+   * Whether the break is certainly corruption, because a crash cannot have caused it. A read error is an
+   * example.
+   */
   readonly certain: boolean;
 }
 
@@ -33,8 +36,8 @@ export type OnWalked = (entry: Entry, bodyPosition: LogPosition) => void;
 type RecordProbe = Extract<Probe, { kind: "record" }>;
 
 /**
- * Scans the records of the live segments from oldest to newest. It collects the entries up to the first
- * break, all breaks, and the highest index recorded as durable.
+ * Scans the records of the live segments from oldest to newest. The walk collects three things: the entries
+ * before the first break, a list of all breaks, and the highest index recorded as durable.
  */
 export class LogWalk {
   readonly table: EntryTable;
@@ -82,8 +85,7 @@ export class LogWalk {
 
   /**
    * Must be called after the last segment.
-   *
-   * @param syncedIndex an index known to have been durable, which the walk may not have seen recorded
+   * @param syncedIndex an index known to have been durable, even if the walk found no record of that
    * @param baseIsKnown false if the start of the log is missing in a way that a crash cannot explain
    */
   finish(syncedIndex: LogIndex, baseIsKnown: boolean, path = "no segment"): void {
@@ -118,8 +120,8 @@ export class LogWalk {
       const certain = scanner.isUnreadable(0, SEGMENT_HEADER_BYTES);
       this.#break(segment.path, firstIndex, firstIndex, header, { certain });
     } else {
-      // The header is newer than all records in earlier segments, so its value wins, even if a truncation
-      // lowered it.
+      // The header is newer than all records in earlier segments, so use its synced index, even if a
+      // truncation made that index lower.
       this.syncedIndex = header.syncedIndex;
       const { base } = header;
       const { table } = this;

@@ -21,8 +21,8 @@ export interface NodeIdentity {
   /**
    * - `joining`: the node does not belong to a cluster yet.
    * - `member`: the node belongs to a cluster.
-   * - `recovering`: `walraft recover` is turning the node into a new cluster, and it belongs to none until
-   * that completes.
+   * - `recovering`: `walraft recover` is creating a new cluster from this node. Until it finishes, the node
+   * belongs to no cluster.
    */
   readonly state: "joining" | "member" | "recovering";
   /** The peers to contact until the log provides a membership. */
@@ -37,8 +37,9 @@ export interface NodeIdentity {
   /** The bootstrap configuration that this node agreed to, while `state` is `joining`. */
   readonly first?: FirstMembership;
   /**
-   * Whether any database has system tables, such as modules or jobs. A release without procedures would not
-   * run them or their timers, so it must not open this directory. Defaults to false.
+   * Whether any database has system tables, such as modules or jobs. A release without procedure support
+   * would not run the procedures or their timers, so such a release must not open this directory. Defaults to
+   * false.
    */
   readonly hasOwnTables?: boolean;
   /**
@@ -48,7 +49,10 @@ export interface NodeIdentity {
   readonly hasNewEntries?: boolean;
 }
 
-/** A cluster's initial membership. A node that has saved one never takes part in bootstrapping another cluster. */
+/**
+ * A cluster's initial membership. A node that has saved an initial membership never takes part in
+ * bootstrapping another cluster.
+ */
 export interface FirstMembership {
   readonly clusterId: string;
   /** The JSON data of log entry 1. Every initial node writes exactly these bytes. */

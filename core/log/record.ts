@@ -23,7 +23,10 @@ export const RECORD_VERSION = 1;
  */
 export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** The index stored in a note. A real entry at a note's position would have a higher index. See `encodeNote`. */
+/**
+ * The index stored in every note. A note always follows at least one entry, so a real entry in its place
+ * would have a higher index. See `encodeNote`.
+ */
 const NOTE_INDEX = 1;
 const CRC_OFFSET = 60;
 const ENTRY_TYPE_MAX = 2;
@@ -43,8 +46,8 @@ export interface RecordHeader {
   readonly commitIndex: LogIndex;
   readonly hash: number;
   /**
-   * The header's own position in the log. It is used to detect misdirected writes and copies of a record
-   * inside another record's body.
+   * The header's own position in the log. It detects two problems: a write that went to the wrong place, and
+   * a copy of a record embedded in another record's body.
    */
   readonly position: LogPosition;
 }
@@ -83,9 +86,9 @@ export function writeRecordHeader(
 }
 
 /**
- * Encodes a note, which is a marker after the last entry that records this entry as durable. A note is a
- * record with an empty body and an index that is too low for its position. It is not part of the log, and the
- * next record overwrites it.
+ * Encodes a note, which is a marker that follows the last entry and records that entry as durable. A note is
+ * a record with an empty body and an index that is too low for its position. It is not part of the log, and
+ * the next record overwrites it.
  * @param last the last entry, with its running hash
  */
 export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, position: LogPosition): Uint8Array {
@@ -97,7 +100,7 @@ export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, positio
   return bytes;
 }
 
-/** Whether a record found in place of entry `expected` is a note. */
+/** Whether the record is a note. `expected` is the index that a real entry at this position would have. */
 export function isNote({ index, bodyLength }: RecordHeader, expected: LogIndex): boolean {
   return index === NOTE_INDEX && expected > index && bodyLength === 0;
 }

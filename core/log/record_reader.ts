@@ -8,8 +8,8 @@ import type { SegmentReader } from "./segment_reader.ts";
 import type { SegmentTable } from "./segment_table.ts";
 
 /**
- * Maximum size of a single read of adjacent records. It covers a whole catch-up message
- * (LIMITS.appendBytesMax).
+ * Maximum size of a single read of adjacent records. It is large enough for a whole append message to a
+ * lagging follower (LIMITS.appendBytesMax).
  */
 const READ_BYTES_MAX = 2 * 1024 * 1024;
 

@@ -16,7 +16,7 @@ import { decodeSegmentHeader, type LogBase, SEGMENT_HEADER_BYTES } from "./segme
 import { SegmentScanner } from "./segment_scanner.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 
-/** Intact data on disk against which the last entry of a corrupt range can be verified. */
+/** Intact data on disk that can be used to verify a replacement for the last entry of a corrupt range. */
 type Proof =
   /** The entry's running hash. */
   | { readonly index: LogIndex; readonly hash: number }
@@ -34,15 +34,16 @@ interface Gap {
 }
 
 /**
- * Fetches each corrupt entry from a peer and rewrites it, provided that the running hash proves it identical
- * to the original. This restores the log exactly, including uncommitted entries.
+ * Fetches a copy of each corrupt entry from a peer and writes it in place, provided that the running hash
+ * proves that the copy is identical to the original. This restores the log exactly, including uncommitted
+ * entries.
  */
 export class LogRepair {
   readonly #disk: Disk;
   readonly #options: Omit<RecoverOptions, "onEntry">;
   /**
-   * The first corrupt range, cached because finding it reads the whole log. `unproven` means that no peer can
-   * repair it.
+   * The first corrupt range, cached because finding it requires reading the whole log. The value is
+   * `unproven` if no replacement can be verified, in which case no peer can repair the range.
    */
   #gap: Gap | "unproven" | undefined;
   #repairedFrom: LogIndex | undefined;
@@ -102,7 +103,10 @@ export async function rewriteRecords(
   }
 }
 
-/** Returns the first corrupt range, or undefined if no intact data after it can verify a replacement. */
+/**
+ * Returns the first corrupt range, or undefined if there is no intact data after the range against which to
+ * verify a replacement.
+ */
 function findGap(disk: Disk, { table, segments }: Recovered): Gap | undefined {
   const index = table.lastIndex;
   const before = { index, term: table.termAt(index) as number, hash: table.hashAt(index) as number };

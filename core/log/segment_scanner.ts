@@ -15,8 +15,8 @@ const CHUNK_BYTES = 4096;
 /** The result of examining one offset of a segment file. */
 export type Probe =
   /**
-   * An intact header. `body` is undefined if the body fails its checksum. Otherwise it is valid only until
-   * the next call.
+   * An intact header. `body` is undefined if the body fails its checksum. Otherwise `body` is valid only
+   * until the next call.
    */
   | { readonly kind: "record"; readonly header: RecordHeader; readonly body: Uint8Array | undefined }
   /** The end of the file, or zeros. */

@@ -8,7 +8,10 @@ import { chainHashOfBody, RECORD_HEADER_BYTES, recordSize, writeRecordHeader } f
 import { encodeSegmentHeader, type SegmentHeader, segmentPath } from "./segment_header.ts";
 import type { SegmentInfo } from "./segment_table.ts";
 
-/** Maximum bytes buffered for one write, which takes about 10 ms at this size. A larger entry is written alone. */
+/**
+ * Maximum bytes buffered for one write. A write of this size takes about 10 ms. A larger entry is written on
+ * its own.
+ */
 const WRITE_BYTES_MAX = 8 * 1024 * 1024;
 const BUFFER_BYTES_MIN = 128 * 1024;
 
@@ -142,7 +145,10 @@ export class SegmentWriter {
     if (length <= FILL_WRITE_BYTES_MAX) this.#fillAhead();
   }
 
-  /** Writes bytes past the last record without advancing, so the next record overwrites them. */
+  /**
+   * Writes bytes after the last record without advancing the write position, so the next record overwrites
+   * them.
+   */
   writeBehind(encode: (position: LogPosition) => Uint8Array): void {
     this.#file.writeAt(encode(this.endPosition), this.#written);
   }

@@ -4,8 +4,8 @@ import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 
 /**
- * The databases that exist at a log index. Once the entries that created these databases are compacted, the
- * catalog takes their place.
+ * The databases that exist at a log index. The catalog preserves this information after compaction removes
+ * the entries that created the databases.
  */
 export interface Catalog {
   readonly index: LogIndex;
@@ -21,7 +21,7 @@ export interface CatalogDatabase {
    * upload.
    */
   readonly visibleFrom: LogIndex | undefined;
-  /** The database's name history, oldest first. Set only if a rollback renamed it. */
+  /** The database's name history, oldest first. Set only if a rollback renamed the database. */
   readonly names?: readonly Naming[] | undefined;
 }
 
@@ -59,7 +59,7 @@ export function decodeCatalog(bytes: Uint8Array): Catalog {
   return { index, databases: databases.map(toCatalog) };
 }
 
-/** Reads the catalog. There is none until the log is first compacted. */
+/** Reads the catalog, which does not exist until the log is first compacted. */
 export function readCatalog(disk: Disk): Catalog | undefined {
   try {
     const bytes = readWholeFile(disk, CATALOG_PATH);

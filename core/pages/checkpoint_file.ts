@@ -32,9 +32,9 @@ export interface CheckpointCopy {
   readonly positions: ArrayLike<LogPosition>;
   readonly checksums: ArrayLike<number>;
   /**
-   * The file's current checkpoint record. It gives the number of valid pages and whether they have checksums.
-   * After a crash, the file may have more pages than that. Missing checksums are computed from the file.
-   * Without a record, no page is valid.
+   * The file's current checkpoint record, which gives the number of valid pages and whether they have
+   * checksums. After a crash, the file may have more pages than the record says. Missing checksums are
+   * computed from the file. If there is no record, no page is valid.
    */
   readonly record: CheckpointMeta | undefined;
 }
@@ -52,7 +52,8 @@ export interface CheckpointCopy {
 export async function copyPages(disk: Disk, log: LogBytes, copy: CheckpointCopy): Promise<void> {
   const name = nameOfDatabaseFile(copy.file);
   if (copy.record !== undefined) {
-    // Record this before any page changes, so that the file is never used for an older view after a crash.
+    // Record the target index before any page changes, so that after a crash the file is never used for an
+    // older view.
     await writeCheckpointMeta(disk, name, { ...copy.record, copiedThrough: copy.index });
   }
   await writePages(disk, log, copy, name);
@@ -60,8 +61,8 @@ export async function copyPages(disk: Disk, log: LogBytes, copy: CheckpointCopy)
 
 /**
  * Like `copyPages`, but writes to new files that start as a copy of the `.db` file. The source is not read or
- * verified, so the files can share blocks. A corrupt page is copied along with its expected checksum, and is
- * detected and repaired later as usual.
+ * verified, so the file system can share blocks between the source and the copy. A corrupt page is copied
+ * along with its expected checksum, and is detected and repaired later as usual.
  */
 export async function copyBranch(
   disk: Disk,
@@ -126,7 +127,7 @@ class PageCopy {
   readonly #page: Uint8Array;
   readonly #zeros: Uint8Array;
   readonly #zeroSum: number;
-  /** The number of existing pages that are kept unless the copy overwrites them. */
+  /** The number of existing pages to keep. The copy may still overwrite some of them. */
   readonly #keepPageCount: number;
 
   constructor(file: DiskFile, log: LogBytes, copy: CheckpointCopy, sums: SumsCopy) {

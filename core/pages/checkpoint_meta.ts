@@ -4,7 +4,10 @@ import type { Disk } from "../base/ports.ts";
 import { readWholeFile, replaceFile } from "../log/replace_file.ts";
 import { decodeCheckedJson, encodeCheckedJson } from "../codec/checked_json.ts";
 
-/** The checkpoint record, which describes the state in a `.db` file. It is written after that file is durable. */
+/**
+ * The checkpoint record, which describes the state in a `.db` file. The record is written after the `.db`
+ * file is durable.
+ */
 export interface CheckpointMeta {
   readonly databaseId: DatabaseId;
   readonly pageSize: number;
@@ -13,9 +16,9 @@ export interface CheckpointMeta {
   /** Whether the `.sum` file holds valid checksums for the `.db` file. */
   readonly hasSums?: boolean;
   /**
-   * The target index of the latest copy that was started, by default `index`. The `.db` file may contain
-   * pages from as late as this index, so older views are unavailable. Later views read those pages from the
-   * log.
+   * The target index of the most recently started copy. Defaults to `index`. The `.db` file may already
+   * contain pages as new as this index, so views at older indexes are unavailable. Views at this index or
+   * later read those pages from the log.
    */
   readonly copiedThrough?: LogIndex;
 }

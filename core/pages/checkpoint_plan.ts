@@ -17,7 +17,7 @@ export interface CheckpointOrder {
   readonly versions: readonly Float64Array[];
 }
 
-/** A request to write that state to new files, leaving the database's own files unchanged. */
+/** A request to write a database's state at `index` to new files, leaving the database's own files unchanged. */
 export interface BranchOrder extends CheckpointOrder {
   /** The base name of the new files. */
   readonly into: string;
@@ -38,8 +38,8 @@ export function orderCheckpoint(database: Database, index: LogIndex): Checkpoint
 }
 
 /**
- * Finds the latest version of each page. The cost grows with the number of versions, so do not call it on the
- * main thread.
+ * Finds the latest version of each page. The cost grows with the number of versions, so do not call this
+ * function on the main thread.
  */
 export function planCheckpoint({ versions, ...order }: CheckpointOrder): CheckpointCopy {
   const { index, record } = order;

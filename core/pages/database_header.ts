@@ -15,8 +15,8 @@ const SQLITE_VERSION_OFFSET = 96;
 const ROLLBACK_JOURNAL = 1;
 const WAL = 2;
 /**
- * The SQLITE_VERSION_NUMBER written to new databases. SQLite replaces it with its own when it next changes
- * page 1.
+ * The SQLITE_VERSION_NUMBER written to new databases. SQLite overwrites it with the running version when it
+ * next changes page 1.
  */
 const SQLITE_VERSION_NUMBER = 3_053_000;
 
@@ -27,7 +27,7 @@ export function emptyDatabasePage(pageSize: number): Uint8Array {
   const view = new DataView(page.buffer);
   view.setUint16(16, pageSize === 65_536 ? 1 : pageSize);
   presentAsWal(page);
-  page[21] = 64; // Payload fractions: fixed by the format.
+  page[21] = 64; // The payload fractions, whose values are fixed by the file format.
   page[22] = 32;
   page[23] = 32;
   view.setUint32(CHANGE_COUNTER_OFFSET, 1);
@@ -35,7 +35,7 @@ export function emptyDatabasePage(pageSize: number): Uint8Array {
   view.setUint32(ENCODING_OFFSET, UTF_8);
   view.setUint32(VERSION_VALID_FOR_OFFSET, 1);
   view.setUint32(SQLITE_VERSION_OFFSET, SQLITE_VERSION_NUMBER);
-  page[HEADER_BYTES] = 13; // An empty leaf of a table b-tree: the schema.
+  page[HEADER_BYTES] = 13; // The schema table starts as an empty b-tree leaf page.
   view.setUint16(105, pageSize === 65_536 ? 0 : pageSize);
   return page;
 }
@@ -78,8 +78,8 @@ export function presentAsWal(page: Uint8Array): void {
 }
 
 /**
- * Makes the header's page count valid. Old SQLite versions did not maintain it, in which case the two change
- * counters differ and the file size is authoritative.
+ * Makes the header's page count valid. Old SQLite versions did not maintain the count. In files that they
+ * wrote, the two change counters differ and the file size is authoritative.
  */
 export function settlePageCount(page: Uint8Array, pageCount: number): void {
   const view = new DataView(page.buffer, page.byteOffset, HEADER_BYTES);
@@ -90,9 +90,9 @@ export function settlePageCount(page: Uint8Array, pageCount: number): void {
 }
 
 /**
- * Marks the header as a plain file in rollback journal mode. The change counter is set to the view's index,
- * so SQLite drops its cache exactly when the view moves. The matching version-valid-for field makes SQLite
- * trust the header's page count.
+ * Changes the header to describe a plain file in rollback journal mode. The change counter is set to the
+ * view's index, so SQLite drops its cache exactly when the view moves. The version-valid-for field gets the
+ * same value, so that SQLite trusts the header's page count.
  */
 export function presentAsView(page: Uint8Array, index: number, pageCount: number): void {
   settlePageCount(page, pageCount);

@@ -3,8 +3,8 @@ import { nameInFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
 
 /**
- * An index of databases by name. Through uploads, drops and rollbacks, a name can refer to several databases
- * over time, and a database can have several names.
+ * An index of databases by name. Because of uploads, drops and rollbacks, a name can refer to several
+ * databases over time, and a database can have several names.
  */
 export class DatabaseNames {
   readonly #byName = new SortedMap<Database[]>();
@@ -50,7 +50,7 @@ export class DatabaseNames {
 
   /**
    * Whether another database's files use this database's name. The comparison ignores case, because some file
-   * systems do.
+   * systems are case-insensitive.
    */
   isFileNameTaken(database: Database): boolean {
     const folded = database.name.toLowerCase();

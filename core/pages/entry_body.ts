@@ -41,11 +41,17 @@ export interface ActivateBody {
   readonly kind: "activate";
   readonly wallMs: Milliseconds;
   readonly databaseId: DatabaseId;
-  /** Marks the database as one that a rollback kept. Older versions ignore the flag. */
+  /**
+   * Marks a database that was replaced in a rollback and kept under another name. Older versions ignore the
+   * flag.
+   */
   readonly isUndone?: true | undefined;
 }
 
-/** Gives `name` to a staged or visible database. The database that had the name is renamed to `keepAs`. */
+/**
+ * Assigns `name` to a staged or visible database. The database that previously had that name is renamed to
+ * `keepAs`.
+ */
 export interface RollbackBody {
   readonly kind: "rollback";
   readonly wallMs: Milliseconds;
@@ -164,7 +170,7 @@ export interface PagesBodyOptions {
   readonly entryBytesMax: number;
 }
 
-/** Encodes the frames of a transaction, or of several coalesced ones, in as few entries as possible. */
+/** Encodes the frames of one transaction, or of several coalesced transactions, in as few entries as possible. */
 export function encodePages(frames: readonly Frame[], options: PagesBodyOptions): Uint8Array[] {
   assert(frames.length > 0, "An entry without pages");
   const frameBytes = FRAME_HEADER_BYTES + options.pageSize;

@@ -9,7 +9,7 @@ export const Field = { index: 0, pageCount: 1, pageNumber: 2, position: 3, check
 export const FIELDS = 5;
 
 /**
- * Maximum number of versions per chunk. A chunk is sent as one update and takes its consumer a few
+ * Maximum number of versions per chunk. A chunk is sent as one update, which a consumer can apply in a few
  * milliseconds.
  */
 const CHUNK_VERSIONS_MAX = 4_096;
@@ -29,23 +29,23 @@ export interface PageVersions {
 export class Feed {
   /** The stored versions. All chunks except the last are full. */
   #chunks: Float64Array[] = [];
-  /** Versions are numbered sequentially. This is the number of the first version in the first chunk. */
+  /** The sequence number of the first version in the first chunk. Versions are numbered consecutively. */
   #first = 0;
   #begin = 0;
   #publishedEnd = 0;
   #end = 0;
 
-  /** The number of the first version that is not checkpointed. */
+  /** The sequence number of the first version that is not checkpointed. */
   get begin(): number {
     return this.#begin;
   }
 
-  /** Number of the next version to be published. */
+  /** The sequence number of the next version to be published. */
   get publishedEnd(): number {
     return this.#publishedEnd;
   }
 
-  /** The number of the next version to be appended. */
+  /** The sequence number of the next version to be appended. */
   get end(): number {
     return this.#end;
   }
@@ -131,8 +131,8 @@ export class Feed {
   }
 
   /**
-   * Returns the last entry at or before `index` and the number of versions through it, or undefined if all
-   * are checkpointed.
+   * Returns the index of the last change at or before `index`, and the number of page versions from the
+   * checkpoint through that change. Returns undefined if all changes through `index` are checkpointed.
    */
   lastChange(index: LogIndex): { readonly index: LogIndex; readonly versionCount: number } | undefined {
     const end = this.#endOf(index);
@@ -147,8 +147,8 @@ export class Feed {
   }
 
   /**
-   * Whether the file's copy of the page is superseded by a newer version or by the database shrinking. It
-   * scans all versions, so use it sparingly.
+   * Whether the file's copy of the page is obsolete, because there is a newer version or the database has
+   * shrunk. This method scans all versions, so use it sparingly.
    */
   replaces(pageNumber: PageNumber): boolean {
     for (let number = this.#begin; number < this.#end; number++) {
@@ -158,7 +158,7 @@ export class Feed {
     return false;
   }
 
-  /** Returns the number of the first version after entry `index`. */
+  /** Returns the sequence number of the first version after entry `index`. */
   #endOf(index: LogIndex): number {
     let low = this.#begin;
     let high = this.#end;
@@ -193,7 +193,10 @@ export interface DatabaseFile {
 /** The changes that a feed consumer must apply before it reads the database. */
 export interface FeedUpdate {
   readonly databaseId: DatabaseId;
-  /** Set in the first update and after each checkpoint. It supersedes all versions through its index. */
+  /**
+   * The current `.db` file. Set in the first update and after each checkpoint. The file supersedes all page
+   * versions through `file.index`.
+   */
   readonly file?: DatabaseFile;
   /** The new page versions, in log order. */
   readonly versions: Float64Array;
@@ -201,7 +204,10 @@ export interface FeedUpdate {
   readonly keepFrom: LogIndex;
 }
 
-/** A consumer's position in a feed. Readers follow it to the published index, and the writer to the tip. */
+/**
+ * A consumer's position in a feed. Readers follow the feed up to the published index, and the writer follows
+ * it to the tip.
+ */
 export class FeedCursor {
   readonly #database: Database;
   readonly #reads: "published" | "tip";

@@ -12,7 +12,8 @@ export interface FileShape {
 export function fileShapeOf({ database, index, namedAt }: View): FileShape {
   const pageCount = database.pageCountAt(index);
   return {
-    // An upload becomes visible after its pages are written.
+    // An uploaded database receives its name after its pages are written, so `namedAt` may be the later
+    // index.
     index: Math.max(index, namedAt),
     pageCount: Math.max(1, pageCount),
     isEmpty: pageCount === 0,

@@ -5,9 +5,9 @@ import { LIMITS } from "../base/limits.ts";
 const STEP_MS_MIN = 10;
 
 /**
- * Maps wall clock times to log indexes, using a bounded number of samples. An entry's time is the latest
- * leader timestamp up to that entry. It therefore never decreases, even if leaders' clocks differ, and all
- * nodes with the same log agree on it.
+ * Maps wall clock times to log indexes, using a bounded number of samples. An entry's time is defined as the
+ * highest leader timestamp in the log up to that entry. Times therefore never decrease, even if leaders'
+ * clocks differ, and all nodes with the same log agree on them.
  */
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
@@ -79,9 +79,9 @@ export class HistoryTimes {
   }
 
   /**
-   * Returns the index range to search for the last entry whose time is at most `wallMs`. Entry `from`
-   * qualifies, and no entry after `to` does. Without `to`, the range extends to the published index. Returns
-   * undefined if `wallMs` precedes all samples.
+   * Returns the range of indexes that contains the last entry written at or before `wallMs`. Entry `from` was
+   * written by that time, and all entries after `to` were written later. If `to` is absent, the range extends
+   * to the published index. Returns undefined if `wallMs` precedes all samples.
    */
   around(wallMs: Milliseconds): { readonly from: LogIndex; readonly to: LogIndex | undefined } | undefined {
     const at = countWhere(this.#times, (each) => each <= wallMs);
@@ -105,7 +105,8 @@ export class HistoryTimes {
 
   #thinOut(): void {
     this.#stepMs *= 2;
-    // Each sample that is kept takes over the end time of the next sample, which is discarded.
+    // Every second sample is discarded, so each remaining sample takes the end time of its discarded
+    // successor.
     this.#endTimes.forEach((endMs, i, all) => all[i] = all[i + 1] ?? endMs);
     for (const list of [this.#indexes, this.#times, this.#endTimes]) {
       const kept = list.filter((_, i) => i % 2 === 0);

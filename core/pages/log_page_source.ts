@@ -20,7 +20,7 @@ export class LogPageSource {
   readonly #onCorruption: (corruption: PageCorruption) => void;
   #file: DiskFile | undefined;
   #sums: PageSumReader | undefined;
-  /** The index to read at. Views set it, and the writer leaves it at the tip. */
+  /** The index to read at. Readers set it to their view's index, and the writer leaves it at the tip. */
   at: LogIndex = Infinity;
 
   /** @param onCorruption called for each corrupt page before `readPage` throws */

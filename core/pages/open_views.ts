@@ -3,7 +3,10 @@ import { NodeError } from "../base/errors.ts";
 import type { LogIndex, LogPosition } from "../base/ids.ts";
 import type { Database, LogHold, View } from "./database.ts";
 
-/** The open views of one database, grouped by index. Each holds the log until it is closed or expires. */
+/**
+ * The open views of one database, grouped by index. Until a view is closed or expires, the part of the log
+ * that it needs cannot be compacted.
+ */
 export class OpenViews {
   readonly #byIndex = new Map<LogIndex, Set<OpenView>>();
 
@@ -27,7 +30,7 @@ export class OpenViews {
     return view;
   }
 
-  /** Expires the matching views and returns their number. */
+  /** Expires the matching views and returns how many there were. */
   expire(isInTheWay: (view: View & LogHold) => boolean): number {
     const expired = [...this.#byIndex.values()].flatMap((views) => [...views]).filter(isInTheWay);
     for (const view of expired) {

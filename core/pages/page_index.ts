@@ -9,15 +9,18 @@ export interface PageVersion {
 }
 
 /**
- * A special position for a page that reads as zeros, because the database shrank to exclude the page and the
- * page has not been written since.
+ * A special position for a page that reads as zeros. This happens when the database shrank past the page and
+ * the page has not been written since.
  */
 export const ZERO_PAGE = -1;
 const ZEROS: PageVersion = { position: ZERO_PAGE, checksum: 0 };
 
 /** Each version is stored as three numbers: index, position and checksum. */
 const VERSION_LENGTH = 3;
-/** The number of pages to examine for each added version. This removes checkpointed pages incrementally. */
+/**
+ * The number of pages to examine for cleanup each time a version is added, so that checkpointed pages are
+ * removed incrementally.
+ */
 const CLEANED_PER_VERSION = 2;
 
 /**
@@ -30,10 +33,10 @@ export class PageIndex {
   /** Flattened (index, page count) pairs in index order. Never empty. */
   #sizes: number[];
   /**
-   * Flattened (index, page count) pairs for the entries that shrank the database. SQLite does not write a
-   * page that is allocated and freed in one transaction. If such a page is beyond an earlier end of the
-   * database, it must read as zeros on every node, whether or not a checkpoint truncated the file in between
-   * (promise 4).
+   * Flattened (index, page count) pairs for the entries that shrank the database. They are needed because a
+   * database can grow again without writing every page: SQLite does not write a page that is allocated and
+   * freed in one transaction. If such a page was cut off earlier, it must read as zeros on every node,
+   * whether or not a checkpoint truncated the file in between (promise 4).
    */
   #shrinks: number[] = [];
   /** The checkpoint index. Versions at or before this index are ignored, because the `.db` file has them. */

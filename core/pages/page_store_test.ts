@@ -191,7 +191,8 @@ Deno.test("PageStore.dropFrom() restores an incomplete transaction that only a n
   bench.store.publish(bench.append(parts[1]!));
   strictEqual(bench.store.find("a")?.pageCount, 2);
   strictEqual(bench.store.snapshotIndex, bench.index);
-  // An entry for another database follows this part, so its transaction was abandoned.
+  // This part of a transaction is followed by an entry for another database, so the transaction was
+  // abandoned.
   bench.append(parts[0]!);
   bench.store.publish(bench.create("b"));
   strictEqual(bench.store.snapshotIndex, bench.index);

@@ -1,6 +1,6 @@
 /**
- * `db/NAME.sum` holds the CRC-32 of each page of `db/NAME.db`. Checkpoints write both files, and every read
- * of the `.db` file is verified against it. README.md has the byte layout.
+ * `db/NAME.sum` holds the CRC-32 of each page of `db/NAME.db`. Checkpoints write both files, and every page
+ * read from the `.db` file is verified against its checksum. README.md has the byte layout.
  */
 import type { PageNumber } from "../base/ids.ts";
 import type { Disk, DiskFile } from "../base/ports.ts";
@@ -20,8 +20,8 @@ const CRC_OFFSET = 12;
 const BLOCK_SUMS = 1_024;
 const BLOCK_BYTES = BLOCK_SUMS * SUM_BYTES;
 /**
- * Maximum blocks cached per reader, which is 256 KiB for 256 MiB of pages. An executor has one reader per
- * open database.
+ * Maximum number of blocks cached per reader. A full cache uses 256 KiB and covers 256 MiB of pages. An
+ * executor has one reader per open database.
  */
 const BLOCKS_KEPT_MAX = 64;
 
@@ -44,9 +44,8 @@ export function encodeSumsHeader(pageSize: number): Uint8Array {
 }
 
 /**
- * Returns the page size from the header. Page reads do not use the header, so its corruption is harmless and
+ * Returns the page size from the header. A corrupt header is harmless, because page reads do not use it and
  * the next checkpoint rewrites it.
- *
  * @throws Error if the header is corrupt or from a newer version
  */
 export function decodeSumsHeader(bytes: Uint8Array): number {
@@ -99,8 +98,8 @@ export class PageSumReader {
   }
 
   /**
-   * Returns a block buffer. A full cache reuses its oldest buffer, because allocating one costs as much as
-   * reading it.
+   * Returns a buffer for one block. If the cache is full, its oldest buffer is reused, because allocating a
+   * buffer costs as much as reading the block.
    */
   #takeSpace(): Uint8Array<ArrayBuffer> {
     const [oldest] = this.#blocks;

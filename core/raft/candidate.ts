@@ -29,7 +29,8 @@ export function startCampaign(state: RaftState, campaign: Campaign): void {
   state.candidacy = { campaign, term, votes: new Map() };
   if (preVote) {
     state.role = "pre_candidate";
-    // A pre-vote is not binding, so it need not be persisted. The real vote is counted in `onVotePersisted`.
+    // A pre-vote is not binding, so the candidate counts its own immediately, without persisting it. Its real
+    // vote is counted in `onVotePersisted`.
     state.candidacy.votes.set(state.id, true);
   } else {
     state.role = "candidate";
@@ -78,13 +79,13 @@ export function askAgain(state: RaftState): void {
 export function onVoteReply(state: RaftState, message: VoteReply): void {
   const candidacy = state.candidacy;
   if (candidacy === undefined || message.preVote !== (candidacy.campaign === "pre_vote")) return;
-  // A grant carries the requested term, whereas a rejected pre-vote carries the voter's term.
+  // A granted pre-vote carries the requested term, whereas a rejected one carries the voter's own term.
   if (message.granted && message.term !== candidacy.term) return;
   if (!candidacy.votes.has(message.from)) candidacy.votes.set(message.from, message.granted);
   countVotes(state);
 }
 
-/** Counts the candidate's own vote once it is durable, as for any other voter. */
+/** Counts the candidate's own vote, which like any other vote must be durable first. */
 export function onVotePersisted(state: RaftState): void {
   const { candidacy, durability } = state;
   if (candidacy === undefined || candidacy.campaign === "pre_vote") return;

@@ -15,7 +15,8 @@ export function admit(state: RaftState, message: Message): boolean {
 function admitNewer(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     case "vote":
-      // A lease promise applies even to a leadership transfer, because the lease holder relies on it.
+      // A lease promise blocks the vote even during a leadership transfer, because the lease holder relies on
+      // the promise.
       if (state.promise.isBinding || (!message.transfer && hadRecentLeaderContact(state))) return false;
       // A pre-vote never raises the term.
       if (!message.preVote) state.becomeFollower(message.term, 0);
@@ -50,9 +51,9 @@ function handleOlder(state: RaftState, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      // This node has a higher term but no leader. Its response makes the old leader step down, so that one
-      // election reunites the cluster. Otherwise pre-vote would prevent this node from either winning or
-      // rejoining.
+      // This node has a higher term but no leader. Respond so that the old leader steps down and a single
+      // election reunites the cluster. Otherwise this node could neither rejoin nor, because of pre-vote, win
+      // an election.
       outbox.sendAfterSync({
         kind: "append_reply",
         from: id,
@@ -99,7 +100,7 @@ export function onVote(state: RaftState, message: VoteMessage): void {
     kind: "vote_reply",
     from: state.id,
     to: message.from,
-    // A grant must carry the requested term, or the candidate would discard it as stale.
+    // A granted vote must carry the requested term, or the candidate would discard it as stale.
     term: granted ? message.term : state.term,
     preVote: message.preVote,
     granted,

@@ -64,8 +64,8 @@ function checkPrevious(state: RaftState, message: AppendMessage): "matches" | "r
 }
 
 /**
- * Returns the position in `entries` of the first missing or conflicting entry, or their count if there is
- * none.
+ * Returns the position in `entries` of the first missing or conflicting entry, or `entries.length` if there
+ * is none.
  */
 function firstNewEntry(state: RaftState, message: AppendMessage): number | "fork" {
   const { log } = state;
@@ -175,8 +175,8 @@ export function onSnapshot(state: RaftState, message: SnapshotMessage): void {
       reportFork(state, "hash_differs", message.from, snapshot.index, snapshot.term, snapshot.hash);
       return;
     }
-    // The log already contains the snapshot's entries. Keep it, because later entries may have been
-    // acknowledged.
+    // The log already contains the snapshot's entries. Keep the log, because this node may have acknowledged
+    // later entries.
     state.commitTo(snapshot.index);
     return acknowledge(state, message.from, snapshot.index);
   }
@@ -185,7 +185,10 @@ export function onSnapshot(state: RaftState, message: SnapshotMessage): void {
   state.outbox.event("snapshot_wanted", { index: snapshot.index, lastIndex: state.log.lastIndex });
 }
 
-/** Called after the driver has durably installed the databases and restarted the log after `metadata`. */
+/**
+ * Called after the driver has durably installed the databases and restarted the log at the snapshot described
+ * by `metadata`.
+ */
 export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata): void {
   state.installing = undefined;
   if (metadata.index > state.commitIndex) {

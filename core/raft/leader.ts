@@ -46,18 +46,18 @@ export class Leader {
   #handOverWaits = false;
   /** Whether a read was served under the lease since the last output. */
   #renewalWanted = false;
-  /** Whether the lease was at least half expired at the last lease read. */
+  /** Whether at least half of the lease had elapsed the last time that a read was served under it. */
   #mayBeDue = false;
   /** Index of the empty entry that began the term. */
   readonly #termStart: LogIndex;
-  /** The term of the last entry before this leader's first. */
+  /** The term of the entry that precedes this leader's first entry. */
   readonly termBefore: Term;
   transferTarget: NodeId = 0;
   #transferElapsed = 0;
   #heartbeatElapsed = 0;
   #quorumElapsed = 0;
   #heartbeatDue = true;
-  /** The followers to contact for a new read round, if the round does not go to all of them. */
+  /** The followers to contact for a new read round, if the round uses only a subset of the followers. */
   #asked = NO_FOLLOWERS;
   #standsDown = false;
 
@@ -224,7 +224,7 @@ export class Leader {
     if (leftMs === 0) return undefined;
     this.#state.leaseReadCount++;
     this.#renewalWanted = true;
-    // With this flag, most reads avoid a second clock lookup.
+    // Remember whether a renewal may be due, so that most reads do not have to check the clock a second time.
     this.#mayBeDue = leftMs <= this.#lease.lastsMs / 2;
     return commitIndex;
   }
@@ -269,7 +269,8 @@ export class Leader {
       }
       if (follower.state === "spare") continue;
       replicate(state, follower);
-      // Stop replicating only now, so that a new spare still receives the entry that changed its role.
+      // Stop replicating to a new spare only at this point, so that it still receives the entry that changed
+      // its role.
       if (isSpare(state.membership, follower.id)) follower.becomeSpare();
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
@@ -279,8 +280,8 @@ export class Leader {
   }
 
   /**
-   * Serves pending reads immediately under a lease. Otherwise it starts a read round, which also requests a
-   * new lease.
+   * Serves pending reads immediately if this node holds a lease. Otherwise starts a read round, which also
+   * requests a new lease.
    */
   #serveReads(): void {
     const { commitIndex } = this.#state;
@@ -301,7 +302,7 @@ export class Leader {
     this.#confirmReads();
   }
 
-  /** Returns a minimal quorum of the followers that responded to the most recent rounds. */
+  /** Returns just enough followers to form a quorum, preferring those that responded to the most recent rounds. */
   #quickestQuorum(): ReadonlySet<NodeId> {
     const { membership, id } = this.#state;
     const quickest = [...this.#progress.values()].sort((a, b) => b.readRound - a.readRound);
@@ -363,10 +364,10 @@ export class Leader {
   }
 
   /**
-   * Recomputes the lease from the promises of a quorum of the current membership, even if those promises were
-   * made under an earlier membership. The leader always counts toward the quorum, because it steps down
-   * before it votes for another node. A leader that is not a voter gets no lease, because an election could
-   * succeed without it.
+   * Recomputes the lease, which requires promises from a quorum of the current membership. Promises made
+   * under an earlier membership still count. The leader always counts toward the quorum, because it steps
+   * down before it votes for another node. A leader that is not a voter gets no lease, because an election
+   * could succeed without that leader.
    */
   #countPromises(): void {
     const { membership, id: self } = this.#state;

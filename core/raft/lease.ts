@@ -6,27 +6,29 @@ import type { Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 
 export interface LeaseOptions {
-  /** The lease duration that a leader requests. With 0, this node neither requests leases nor makes promises. */
+  /** The lease duration that a leader requests. If 0, this node neither requests leases nor makes promises. */
   readonly ms: Milliseconds;
   /**
    * A monotonic clock. The clocks of different nodes may have any offset, but their rates must be within 10%
    * of each other.
    */
   readonly nowMs: () => Milliseconds;
-  /** Whether this node may have made a promise before it restarted, which it must still honor. */
+  /** Whether this node may have made a promise before it restarted. Such a promise must still be honored. */
   readonly mayHavePromised: boolean;
 }
 
 /**
- * The fraction of the promised time that a leader uses, in case its clock runs slower than its followers'
- * clocks.
+ * The fraction of the promised time that a leader uses. The rest is a safety margin, in case the leader's
+ * clock runs slower than its followers' clocks.
  */
 const SHARE = 0.9;
 
 /**
- * The leader's side of a lease. An attempt is a read round whose heartbeats request promises. If a quorum
- * grants them, the lease is measured from the start of the round, which is earlier than any of those
- * promises. Attempts are at least half a lease apart. This is often enough to renew a lease in time, and it
+ * The leader's side of a lease. To obtain a lease, the leader makes an attempt: a read round whose heartbeats
+ * request promises. If a quorum responds with promises, the lease is measured from the start of the round,
+ * which precedes all of those promises.
+ *
+ * Attempts are at least half a lease duration apart. That is frequent enough to renew a lease in time, and it
  * limits the cost of failed attempts.
  */
 export class Lease {
@@ -39,7 +41,10 @@ export class Lease {
   #untilMs: Milliseconds = -Infinity;
   /** Whether a leadership transfer is in progress. */
   #isSuspended = false;
-  /** Whether a follower was told to campaign despite its promise. No lease is valid for the rest of the term. */
+  /**
+   * Whether a follower was told to campaign despite its promise. If so, no lease is valid for the rest of the
+   * term.
+   */
   #isGivenUp = false;
 
   constructor(options: LeaseOptions | undefined) {
@@ -128,7 +133,7 @@ function lastsMs({ ms }: LeaseOptions): Milliseconds {
   return ms * SHARE;
 }
 
-/** The follower's side of a lease: a promise neither to vote nor to campaign until it expires. */
+/** The follower's side of a lease: a promise not to vote or campaign for a limited time. */
 export class LeasePromise {
   readonly #options: LeaseOptions | undefined;
   /** The expiry of any promise that this node may have made before it restarted. */
@@ -154,7 +159,10 @@ export class LeasePromise {
     return Math.max(0, Math.max(this.#untilMs, this.#earlierUntilMs) - this.#options.nowMs());
   }
 
-  /** Makes a promise to a leader, which may be a new one, and returns its duration from now. */
+  /**
+   * Makes a promise to `leader`, which may differ from the previous recipient. Returns how long the promise
+   * lasts from now.
+   */
   make(leader: NodeId, askedMs: Milliseconds): Milliseconds {
     const options = this.#options;
     if (options === undefined || options.ms === 0 || askedMs === 0) return 0;
@@ -166,8 +174,8 @@ export class LeasePromise {
   }
 
   /**
-   * The time until this promise has expired on all followers that made it, regardless of which follower
-   * received the request first. It is 0 if this node's promise has already expired.
+   * The time until the promises of all followers have expired, even if other followers received the lease
+   * request later than this node. Returns 0 if this node's own promise has already expired.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.isBinding ? Math.max(this.leftMs, this.#ms) : 0;

@@ -55,7 +55,7 @@ class LeaseFixture extends RaftFixture {
     ) => [readRound, leaseMs]);
   }
 
-  /** Receives a heartbeat from node 2 as its follower. */
+  /** Makes this node, as a follower, receive a heartbeat from node 2. */
   accept(leaseMs: number, readRound = 1): void {
     const { term } = this.status;
     this.receive({ kind: "heartbeat", from: 2, to: 1, term, commitIndex: 1, readRound, leaseMs });
@@ -109,7 +109,7 @@ Deno.test("Lease: reads renew it with one round before it expires, and an idle l
   bench.read(4);
   deepStrictEqual(bench.asked(), [[2, LEASE_MS]]);
   deepStrictEqual(bench.reads.map(({ context }) => context), [2, 3, 4]);
-  // Regular heartbeats repeat the request until it is granted, in case the first one was lost.
+  // Regular heartbeats repeat the lease request until it is granted, in case the first request was lost.
   bench.tick();
   deepStrictEqual(bench.asked(), [[2, LEASE_MS]]);
   bench.pass(10);
@@ -206,7 +206,7 @@ Deno.test("Lease: a leadership transfer suspends it and waits for the promises t
   bench.raft.transferLeadership(2);
   bench.node.run();
   strictEqual(bench.raft.readNow(), undefined);
-  // Reads now use rounds, which request no lease.
+  // Reads now use read rounds, and those rounds do not request a lease.
   bench.read(2);
   deepStrictEqual(bench.asked(), [[2, 0]]);
   bench.pass(LEASE_MS / 0.9 - 11);
@@ -320,7 +320,8 @@ Deno.test("LeasePromise: a restarted node waits out any promise that it may have
   strictEqual(bench.vote(), undefined);
   strictEqual(bench.status.term, 3);
   bench.accept(0);
-  // This could come from a stale leader, and the node does not know which leader it made a promise to.
+  // This message could come from a stale leader, and the node does not know which leader received its
+  // promise.
   bench.receive({ kind: "timeout_now", from: 2, to: 1, term: 3 });
   bench.tick(30);
   strictEqual(bench.status.role, "follower");

@@ -104,8 +104,8 @@ export class LogTail {
   }
 
   /**
-   * Returns the highest index up to `index` whose term is at most `term`. Terms never decrease, so it uses
-   * binary search.
+   * Returns the highest index up to `index` whose term is at most `term`. Binary search works because terms
+   * never decrease.
    */
   lastIndexWithTermAtMost(index: LogIndex, term: Term): LogIndex {
     const floor = this.firstIndex - 1;

@@ -24,7 +24,10 @@ export interface MemberTraits {
   readonly weight?: Unsigned64;
   /** Members that are likely to fail together share a failure domain. Defaults to 0. */
   readonly failureDomain?: Unsigned64;
-  /** The name on the member's peer certificate, absent until it presents one. Once set, it never changes. */
+  /**
+   * The name on the member's peer certificate. It is absent until the member presents a certificate, and
+   * never changes afterward.
+   */
   readonly certificateName?: string;
 }
 
@@ -64,7 +67,10 @@ export interface Membership {
   readonly removedCertificates?: readonly string[];
 }
 
-/** The membership of a node that has not yet received one from its cluster. Such a node never campaigns. */
+/**
+ * The placeholder for a node that has not yet received a membership from its cluster. Such a node never
+ * campaigns.
+ */
 export const EMPTY_MEMBERSHIP: Membership = {
   voters: [],
   votersOutgoing: [],
@@ -199,7 +205,10 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   return checkMembership(membership, format);
 }
 
-/** Returns the membership that preceded a log entry. Snapshots have none. */
+/**
+ * Decodes the previous membership that is stored in a membership entry. Snapshots do not store a previous
+ * membership.
+ */
 export function decodePreviousMembership(bytes: Uint8Array): Membership | undefined {
   const { previous, format } = parse(bytes);
   return previous === undefined ? undefined : checkMembership(previous, format);

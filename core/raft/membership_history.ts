@@ -18,11 +18,12 @@ interface Era {
 }
 
 /**
- * Tracks recent memberships. A membership takes effect when it is appended, so truncating it must restore the
- * previous one. The history holds the latest committed membership and all uncommitted ones.
+ * Tracks recent memberships. A membership takes effect when its entry is appended, so truncating that entry
+ * must restore the previous membership. The history holds the latest committed membership and all uncommitted
+ * ones.
  *
- * At startup, only the latest membership is known. The uncommitted tail of the log is searched lazily and
- * rarely: on a truncation, or for a snapshot before the tail commits.
+ * At startup, only the latest membership is known. The uncommitted tail of the log is searched for the others
+ * only when they are needed: on a truncation, or for a snapshot taken before the tail commits.
  */
 export class MembershipHistory {
   readonly #log: LogReader;

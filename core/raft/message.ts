@@ -20,7 +20,7 @@ export interface Entry {
   readonly type: EntryType;
   /**
    * The unsigned 32-bit running hash of this entry and all earlier ones. If two logs have different hashes
-   * for the same index and term, one is corrupt, which is called a fork (promise 4).
+   * for the same index and term, one of the logs is corrupt. Such a mismatch is called a fork (promise 4).
    */
   readonly hash: number;
   readonly data: Uint8Array;
@@ -45,14 +45,14 @@ export interface AppendMessage extends MessageBase {
 export interface AppendReply extends MessageBase {
   readonly kind: "append_reply";
   /**
-   * If accepted, the last durable index that matches the leader's log. If rejected, the request's
-   * `previousIndex`.
+   * If the append was accepted, the last durable index that matches the leader's log. If it was rejected, the
+   * request's `previousIndex`.
    */
   readonly index: LogIndex;
   readonly rejected: boolean;
   /**
-   * If rejected, the last index at which the logs may match, and the follower's term there. This lets the
-   * leader skip whole terms.
+   * If the append was rejected, the last index at which the logs may match, and the follower's term at that
+   * index. This hint lets the leader skip whole terms.
    */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
@@ -60,7 +60,7 @@ export interface AppendReply extends MessageBase {
 
 export interface HeartbeatMessage extends MessageBase {
   readonly kind: "heartbeat";
-  /** The commit index, capped at what the follower is known to have. */
+  /** The commit index, capped at the last entry that the follower is known to have. */
   readonly commitIndex: LogIndex;
   /** The leader's latest read round, or 0 if there is none. See read_index.ts. */
   readonly readRound: number;
@@ -115,7 +115,7 @@ export interface ReadIndexReply extends MessageBase {
   readonly kind: "read_index_reply";
   readonly context: number;
   readonly index: LogIndex;
-  /** Whether the sender is not the leader or cannot serve the read. The follower should retry. */
+  /** True if the sender is not the leader or cannot serve the read. In that case, the follower should retry. */
   readonly rejected: boolean;
 }
 

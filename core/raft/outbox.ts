@@ -28,7 +28,10 @@ export class Outbox {
     this.#sendAfterSync.push(message);
   }
 
-  /** Queues an acknowledgment. Acknowledgments are cumulative, so it replaces a preceding unsent one. */
+  /**
+   * Queues an acknowledgment. Acknowledgments are cumulative, so the new one replaces a preceding one that
+   * has not been sent yet.
+   */
   acknowledge(reply: AppendReply): void {
     const last = this.#sendAfterSync.at(-1);
     const covers = last !== undefined && last.kind === "append_reply" && !last.rejected &&

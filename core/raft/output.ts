@@ -9,7 +9,7 @@ export interface HardState {
   readonly vote: NodeId;
 }
 
-/** The core's synchronous read access to the log that the driver stores. */
+/** Gives the Raft core synchronous read access to the log, which the driver stores. */
 export interface LogReader {
   /** Returns the index of the first retained entry, or `lastIndex + 1` if the log is empty. */
   firstIndex(): LogIndex;
@@ -26,7 +26,10 @@ export interface Fork {
   readonly reason:
     /** The same index and term have different running hashes, so one of the logs is corrupt. */
     | "hash_differs"
-    /** An entry's hash does not follow from the previous entry's. It was corrupted on the sender or in transit. */
+    /**
+     * An entry's hash does not follow from the previous entry's hash. The entry was corrupted on the sender
+     * or in transit.
+     */
     | "chain_broken"
     /** The leader's entry conflicts with one that this node knows to be committed. */
     | "committed_entry_differs"
@@ -48,8 +51,8 @@ export interface ReadState {
   /** The read can be served once this index is published. */
   readonly index: LogIndex;
   /**
-   * Whether the request failed, for example because the leader changed or is unknown. The read must be
-   * retried or fail.
+   * Whether the request failed, for example because the leader changed or is unknown. The driver must then
+   * retry the read or return an error.
    */
   readonly rejected: boolean;
 }
@@ -70,7 +73,10 @@ export interface Output {
   readonly sequence: number;
   /** Set only if the term or vote changed. */
   readonly hardState: HardState | undefined;
-  /** Consecutive entries. If the first one's index is already in the log, the log is truncated from there. */
+  /**
+   * Consecutive entries. If the first entry's index is already in the log, the log is truncated from that
+   * index.
+   */
   readonly entries: readonly Entry[];
   readonly sendNow: readonly Message[];
   /**

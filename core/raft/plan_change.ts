@@ -16,8 +16,8 @@ import {
 const REMOVED_CERTIFICATES_MAX = 1_000;
 
 /**
- * The roles that can be assigned directly. A member becomes a voter only through `promote`, as a learner that
- * has caught up.
+ * The roles that can be assigned directly. A member can become a voter only through `promote`, after it has
+ * caught up as a learner.
  */
 export type AssignableRole = Exclude<MemberRole, "voter">;
 
@@ -37,8 +37,8 @@ export type MembershipChange =
   | { readonly kind: "assign"; readonly id: NodeId; readonly role: AssignableRole }
   | { readonly kind: "remove"; readonly id: NodeId }
   /**
-   * Changes a member's addresses. `gone` is another member that previously used the new address. It is
-   * assigned this member's old address until it announces its own.
+   * Changes a member's addresses. If another member previously used the new address, `gone` is that member's
+   * ID. The two members then swap addresses, until the `gone` member announces its real address.
    */
   | MemberAddresses & {
     readonly kind: "set_addresses";
@@ -128,8 +128,8 @@ class Draft {
       }
       case "set_traits": {
         const { id, kind: _, ...traits } = change;
-        // The certificate name is immutable. Otherwise a member could evade the ban on that name after its
-        // removal.
+        // The certificate name is immutable. Removing a member bans its certificate name, and the member
+        // could otherwise evade that ban.
         const { certificateName = traits.certificateName } = member;
         if (this.#isCertificateTaken(certificateName, id)) return "certificate_taken";
         const all = { ...member, ...traits, ...(certificateName === undefined ? {} : { certificateName }) };

@@ -24,8 +24,8 @@ export class Progress {
   /** In the `probe` state, whether an append is awaiting its response. */
   probeOut = false;
   /**
-   * In the `replicate` state, whether to send an empty append because a heartbeat response arrived while
-   * acknowledgments are missing.
+   * In the `replicate` state, whether to send an empty append. This is set when a heartbeat response arrives
+   * while appends are still unacknowledged.
    */
   askDue = false;
   /** In the `snapshot` state, the index of the announced snapshot. */
@@ -35,7 +35,7 @@ export class Progress {
   recentActive = true;
   /** The tick of the follower's last response. Initially, the tick at which the leader began tracking it. */
   lastContactTick: number;
-  /** The number of responses to this leader. */
+  /** The number of responses that this leader has received from the follower. */
   responseCount = 0;
   /** The latest read round that the follower confirmed. */
   readRound = 0;
@@ -129,8 +129,7 @@ export class Progress {
   }
 
   /**
-   * Records that the follower rejected the append that follows `rejectedIndex`.
-   *
+   * Records that the follower rejected an append whose previous index was `rejectedIndex`.
    * @param retryIndex the index at which the logs may match, according to the follower's hint
    * @returns false if the rejection is stale
    */

@@ -35,8 +35,8 @@ export function quorumValue(electorate: Electorate, valueOf: (id: NodeId) => num
 }
 
 /**
- * Returns the voters from the shortest prefix of `candidates` that forms a quorum with `self`, or all of them
- * if no prefix does.
+ * Takes voters from `candidates`, in order, until they form a quorum together with `self`. Returns those
+ * voters, or all voters in `candidates` if no quorum is reached.
  */
 export function quorumWith(electorate: Electorate, self: NodeId, candidates: readonly NodeId[]): Set<NodeId> {
   const chosen = new Set<NodeId>();

@@ -21,8 +21,8 @@ export interface ProgressStatus {
   readonly match: LogIndex;
   readonly next: LogIndex;
   /**
-   * A lower bound on the ticks since the follower last responded. A low value does not prove that it is
-   * reachable, because a new leader starts at 0.
+   * A lower bound on the ticks since the follower last responded. A low value does not prove that the
+   * follower is reachable, because a new leader starts counting from 0.
    */
   readonly ticksSinceContact: number;
   /** The number of responses in this term. */
@@ -81,8 +81,8 @@ export class Raft {
   }
 
   /**
-   * On the leader, the term of the last entry before the current term. No leader between that term and the
-   * current one has committed anything.
+   * On the leader, the term of the entry that precedes the current term's first entry. Leaders of the terms
+   * in between, if there were any, committed nothing.
    */
   get termBefore(): Term {
     return this.#state.leading?.termBefore ?? this.lastTerm;
@@ -153,9 +153,9 @@ export class Raft {
   }
 
   /**
-   * Appends consecutive entries on the leader, either all or none, and returns the last one's index and term.
-   * They are committed once `commitIndex` reaches that index, provided that the entry there still has that
-   * term.
+   * Appends consecutive entries on the leader, either all of them or none. Returns the last entry's index and
+   * term. The entries are committed once `commitIndex` reaches the returned index, provided that the entry at
+   * that index still has the returned term.
    */
   propose(
     ...data: readonly Uint8Array[]
@@ -219,7 +219,7 @@ export class Raft {
 
   /**
    * Starts a pre-vote immediately. The driver calls this if it knows that the leader is down, or if this node
-   * is the only voter. Other nodes grant the pre-vote only if they have also lost the leader.
+   * is the only voter. Other nodes grant the pre-vote only if they have also lost contact with the leader.
    */
   campaign(): void {
     if (this.#mayCampaign) startCampaign(this.#state, "pre_vote");
@@ -248,22 +248,22 @@ export class Raft {
     this.#state.leading?.unreachable(id);
   }
 
-  /** Reports the outcome of a snapshot transfer to the leader. */
+  /** Tells this node, as the leader, whether a snapshot transfer to a follower succeeded. */
   snapshotReported(id: NodeId, isInstalled: boolean): void {
     this.#state.leading?.snapshotReported(id, isInstalled);
   }
 
   /**
-   * Returns the latest committed membership, encoded. The result is also valid for compacting the log at any
-   * earlier index, because the remaining log contains the later membership entries, and each includes the
-   * preceding membership.
+   * Returns the latest committed membership, encoded. The result can also be used when compacting the log at
+   * an earlier index. In that case the later membership entries remain in the log, and each of them records
+   * the membership that preceded it.
    */
   committedMembership(): Uint8Array {
     const { memberships, commitIndex } = this.#state;
     return encodeMembership(memberships.at(commitIndex));
   }
 
-  /** Reports that the driver installed the snapshot that an output requested. */
+  /** Reports that the driver has installed the snapshot requested in `Output.snapshot`. */
   snapshotInstalled(snapshot: SnapshotMetadata): void {
     onSnapshotInstalled(this.#state, snapshot);
   }

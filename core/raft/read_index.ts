@@ -22,21 +22,21 @@ interface Round {
 const ROUNDS_IN_FLIGHT_MAX = 4;
 
 /**
- * With fewer pending reads than this, a round contacts all followers, because that minimizes latency and
+ * If fewer reads than this are pending, a round contacts all followers, because that minimizes latency and
  * costs little.
  */
 const READS_WORTH_FEW_QUESTIONS = 4;
 
 /**
- * Maximum number of pending reads per node. Reaching it means that a quorum has long been unreachable, so
- * further reads are rejected.
+ * Maximum number of pending reads per node. Further reads are rejected. The limit is reached only if a quorum
+ * has been unreachable for a long time.
  */
 const READS_WAITING_MAX = 65_536;
 
 /**
- * The leader's side of read index requests. Heartbeats carry a round number, and a follower that echoes it
- * confirms that it had no newer leader when the round began. New reads wait for the next round instead of
- * joining one in progress, so a delayed response can never confirm a later read.
+ * The leader's side of read index requests. Heartbeats carry a round number. By echoing the number, a
+ * follower confirms that it had no newer leader when the round began. New reads wait for the next round
+ * instead of joining a round in progress, so a delayed response can never confirm a later read.
  */
 export class ReadRounds {
   #gathering: WaitingRead[] = [];
@@ -69,7 +69,7 @@ export class ReadRounds {
     return this.#readCount >= READS_WORTH_FEW_QUESTIONS;
   }
 
-  /** Serves the queued reads without a round, and returns their number. */
+  /** Serves the queued reads without a round, and returns how many were served. */
   respondToGathered(respond: (read: WaitingRead) => void): number {
     const reads = this.#gathering;
     this.#gathering = [];
@@ -78,7 +78,10 @@ export class ReadRounds {
     return reads.length;
   }
 
-  /** Starts a round with the queued reads, if any. Once it is confirmed, they can be served at `index`. */
+  /**
+   * Starts a round for the queued reads, if there are any. Once the round is confirmed, the reads can be
+   * served at `index`.
+   */
   begin(index: LogIndex): void {
     this.newest++;
     this.#rounds.push({ round: this.newest, index, reads: this.#gathering });

@@ -179,8 +179,8 @@ const to = (bench: RaftFixture) =>
   bench.sent("heartbeat").map((heartbeat) => [heartbeat.to, heartbeat.readRound]);
 
 /**
- * Returns a leader with up-to-date followers 2 and 3. It has just sent a round for many reads to only one of
- * them.
+ * Returns a leader with up-to-date followers 2 and 3. Because many reads are pending, the leader has just
+ * sent a read round to only one follower.
  */
 function askedOne(): { bench: RaftFixture; asked: number; other: number } {
   const bench = new RaftFixture();

@@ -6,8 +6,8 @@ import type { Progress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
 
 /**
- * Sends a follower as much as its window allows. It runs once per output, so proposals from one turn share a
- * message.
+ * Sends a follower as many entries as its flow control window allows. This runs once per output, so proposals
+ * from the same event loop turn share a message.
  */
 export function replicate(state: RaftState, follower: Progress): void {
   if (follower.next - 1 < state.log.firstIndex - 1) return announceSnapshot(state, follower);
@@ -33,7 +33,7 @@ export function isCommitNews(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }
 
-/** Sends a heartbeat. Its commit index is capped at what the follower is known to have. */
+/** Sends a heartbeat. Its commit index is capped at the last entry that the follower is known to have. */
 export function sendHeartbeat(
   state: RaftState,
   follower: Progress,
@@ -76,8 +76,8 @@ function sendAppend(state: RaftState, follower: Progress, entries: readonly Entr
 }
 
 /**
- * Announces a snapshot, but only to a responsive follower, to avoid wasted work. After a failed transfer, it
- * waits for a heartbeat response.
+ * Announces a snapshot, but only to a responsive follower, to avoid wasted work. After a failed snapshot
+ * transfer, the leader waits for a heartbeat response before announcing another.
  */
 function announceSnapshot(state: RaftState, follower: Progress): void {
   if (!follower.recentActive || follower.probeOut) return;

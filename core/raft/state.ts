@@ -47,7 +47,7 @@ export class RaftState {
   /** The current leader, or 0 if unknown. */
   leaderId: NodeId = 0;
   commitIndex: LogIndex;
-  /** Leader state. It is recreated for each election win, so that none of it outlives its term. */
+  /** Leader state. It is recreated for each election win, so that nothing carries over from an earlier term. */
   leading: Leader | undefined;
   candidacy: Candidacy | undefined;
   /** The snapshot that the driver is fetching or installing, if any. */
@@ -76,8 +76,8 @@ export class RaftState {
     this.vote = start.hardState.vote;
     this.durability = new Durability(lastIndex, this.term, this.vote);
     if (lastTerm > this.term) {
-      // The node crashed after the entries became durable but before their term did. It cannot have sent a
-      // vote in that term.
+      // The node crashed after the entries became durable but before the new term was saved. The node
+      // therefore cannot have sent a vote in that term.
       this.term = lastTerm;
       this.vote = 0;
     }
@@ -106,7 +106,7 @@ export class RaftState {
     return memberships.latestIndex > commitIndex && isVoter(memberships.at(commitIndex), id);
   }
 
-  /** Whether a sync has been pending for an election timeout, which disqualifies this node as leader. */
+  /** Whether a sync has been pending for as long as an election timeout. If so, this node cannot be the leader. */
   get diskStalled(): boolean {
     return this.durability.waitingTicks(this.tickCount) >= this.options.electionTicks;
   }

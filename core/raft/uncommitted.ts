@@ -1,8 +1,8 @@
 import type { LogIndex } from "../base/ids.ts";
 
 /**
- * Tracks the size of this term's uncommitted proposals, so that the log of a leader without a quorum stays
- * bounded.
+ * Tracks the size of this term's uncommitted proposals, so that the log cannot grow without limit while the
+ * leader lacks a quorum.
  */
 export class Uncommitted {
   readonly #bytesMax: number;
@@ -16,7 +16,10 @@ export class Uncommitted {
     this.#bytesMax = bytesMax;
   }
 
-  /** If nothing is pending, a proposal of any size is accepted. Otherwise a large one could never succeed. */
+  /**
+   * If nothing is pending, a proposal of any size is accepted. Without this exception, a proposal larger than
+   * the limit could never succeed.
+   */
   accepts(size: number): boolean {
     return this.bytes === 0 || this.bytes + size <= this.#bytesMax;
   }

@@ -58,8 +58,8 @@ export class CompiledStatement {
   }
 
   /**
-   * Detects VACUUM by the fact that it never calls the authorizer. The SQL is checked too, because `DROP
-   * TABLE IF EXISTS` on a missing table does not call the authorizer either.
+   * Whether the statement is VACUUM, which is recognizable because it never calls the authorizer. The SQL is
+   * checked too, because `DROP TABLE IF EXISTS` on a missing table does not call the authorizer either.
    */
   get isVacuum(): boolean {
     return !this.isReadOnly && !this.facts.hasAccess && BEGINS_WITH_VACUUM.test(this.#sql);

@@ -1,9 +1,7 @@
 /**
  * The interface between walraft and a SQLite build. Higher layers use SQLite only through these types, and
  * `wasm/` implements them for two builds. `tests/contracts/sql_engine_contract.ts` specifies the required
- * behavior.
- *
- * Each engine instance holds one connection, so the death of an instance affects only one database.
+ * behavior. Each engine instance holds one connection, so a crashed instance affects only one database.
  */
 import type { Clock, Random } from "../base/ports.ts";
 import type { SqlValue } from "./values.ts";
@@ -95,8 +93,8 @@ export class SqliteError extends Error {
 export type EngineFileKind = "database" | "wal" | "journal" | "temporary";
 
 /**
- * Returned by a file's `read` instead of a byte count. SQLite gets an I/O error, but the connection remains
- * usable.
+ * A file's `read` method returns this instead of a byte count to reject the read. SQLite gets an I/O error,
+ * but the connection remains usable.
  */
 export const READ_REJECTED = -1;
 
@@ -186,13 +184,13 @@ export interface AddedFunction {
   /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
   /**
-   * If true, the function receives an extra first argument: the number of rows for which this statement has
-   * already called it. The count is maintained only if the first SQL argument is a constant.
+   * If true, the function receives an extra first argument: the number of earlier calls from the same
+   * statement, which is one per row. The count is maintained only if the first SQL argument is a constant.
    */
   readonly countsRows?: boolean;
   /**
-   * An exception becomes the statement's error. SQLite cannot interrupt the function while it runs.
-   *
+   * Computes the function's result. If this throws, the exception becomes the statement's error. SQLite
+   * cannot interrupt the function while it runs.
    * @param shouldStop slow functions must poll this every few milliseconds and throw when it returns true
    */
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
@@ -257,7 +255,7 @@ export interface EngineConnection {
   close(): void;
 }
 
-/** The table column behind a result column, even if it is read through a view. */
+/** The table column that a result column comes from, either directly or through a view. */
 export interface ColumnOrigin {
   readonly table: string;
   readonly column: string;

@@ -4,7 +4,7 @@ import { isUtf16, sqliteVersionOf } from "../pages/database_header.ts";
 
 /**
  * Supplies database pages to a connection. Calls are synchronous and run on the connection's thread. If a
- * method throws, the calling session ends.
+ * method throws, the session that called it becomes unusable.
  */
 export interface PageSource {
   /** A power of two from 512 to 65,536. */
@@ -35,7 +35,7 @@ export function sqliteVersionIn(source: PageSource): number | undefined {
 
 /** A page source that can be moved to a different Raft log index. */
 export interface ViewSource extends PageSource {
-  /** The Raft log index at which `pageCount` and `readPage` read. */
+  /** The Raft log index whose state `pageCount` and `readPage` return. */
   at: LogIndex;
 }
 

@@ -36,7 +36,7 @@ function bindByName(statement: EngineStatement, parameters: { readonly [name: st
   for (let index = 0; index < statement.parameterCount; index += 1) {
     const name = statement.parameterName(index);
     if (name === "" || name.startsWith("?")) {
-      // `?5` on its own leaves parameters 1 to 4 unnamed and unused.
+      // A statement that uses only `?5` still has parameters 1 to 4, which are unnamed and unused.
       throw mismatch(`parameter ${index + 1} has no name, but the values were given by name`);
     }
     const key = given.has(name) ? name : name.slice(1);

@@ -7,7 +7,10 @@ import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/supp
  * overflow.
  */
 const POISON = `SELECT 1${"+1".repeat(20_000)}`;
-/** Disables the limit in `expression_depth.ts`. Only wa-sqlite then crashes; sqlite-wasm has its own limit. */
+/**
+ * Disables the limit in `expression_depth.ts`. Without that limit, wa-sqlite crashes. sqlite-wasm does not,
+ * because it has its own limit.
+ */
 const UNCHECKED = { expressionDepthMax: Infinity };
 
 Deno.test("an overly deep expression is rejected before compilation, and the error names the limit", async () => {

@@ -134,8 +134,8 @@ export class ReaderSession {
   };
 
   /**
-   * Call this after each successful run. If the statement can run inline, returns the cookie of the schema
-   * that it was checked against. Each statement is reported only once.
+   * Call this after each successful run. If the statement can run inline, returns the schema cookie for which
+   * that result is valid. Each statement is reported only once.
    * @throws NodeError as `query` does
    */
   findInline(sql: string): number | undefined {

@@ -13,7 +13,10 @@ export interface SessionLimits {
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;
   readonly idempotencyAnswerBytesMax: number;
-  /** Infinity disables the check, leaving only the stack size as a limit. See expression_depth.ts. */
+  /**
+   * The maximum expression depth. If this is Infinity, the check is disabled and only the stack size limits
+   * the depth. See expression_depth.ts.
+   */
   readonly expressionDepthMax: number;
   readonly cachedStatementCountMax: number;
   /** The maximum database size for which computed indexes are rebuilt up front. See `outdated_indexes.ts`. */

@@ -56,8 +56,8 @@ function patternTooLong(details: ErrorDetails): NodeError {
 
 /**
  * Whether SQLite failed because it treated a double-quoted string in a trigger or view as a column name. Such
- * errors have no offset. Errors in the statement itself have one, except in a RETURNING clause, which SQLite
- * implements as a trigger.
+ * errors have no SQL offset. Errors in the statement itself do have an offset, except in a RETURNING clause,
+ * which SQLite implements as a trigger.
  */
 export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   if (!(error instanceof SqliteError) || error.sqlOffset !== undefined) return false;

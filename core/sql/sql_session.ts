@@ -105,7 +105,7 @@ export class SqlSession {
   }
 
   /**
-   * Whether the session is closed or an unexpected exception has left the instance's memory untrustworthy
+   * Whether the session is closed, or an unexpected exception may have corrupted the instance's memory
    * (promise 7).
    */
   get isDead(): boolean {
@@ -188,8 +188,8 @@ export class SqlSession {
 
   /**
    * SQLite accepts double-quoted string literals by default, so imported schemas may contain them. In a
-   * query, however, they would hide misspelled names. They are therefore allowed in triggers and views, but
-   * not in the client's own SQL.
+   * query, however, a misspelled name would silently become a string. Such literals are therefore allowed in
+   * triggers and views, but not in the client's own SQL.
    */
   #prepare(sql: string, isShort: boolean): PreparedText {
     this.#acceptQuotedTexts(false);
@@ -211,8 +211,8 @@ export class SqlSession {
       } catch (error) {
         const name = functions === undefined ? undefined : missingFunction(error);
         const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
-        // Added functions accept any number of arguments, so SQLite cannot report the same function as
-        // missing twice.
+        // This loop terminates: an added function accepts any number of arguments, so SQLite never reports it
+        // as missing again.
         if (added === undefined) throw error;
         this.connection.addFunction(name!, added, () => this.shouldStop());
       }
@@ -251,7 +251,7 @@ export class SqlSession {
   }
 
   /**
-   * Call this after each successful run. Returns true only on the second run, which happens once per
+   * Call this after each successful run. Returns true only on a statement's second run, so at most once per
    * statement and schema version.
    */
   isUsedAgain(sql: string): boolean {
@@ -259,7 +259,7 @@ export class SqlSession {
     return compiled !== undefined && !compiled.facts.changesSchema && ++compiled.runs === 2;
   }
 
-  /** Discards cached statements, whose recorded facts may be stale after a schema change. */
+  /** Discards cached statements, because their recorded `StatementFacts` may be stale after a schema change. */
   forgetStatements(): void {
     this.#cache.clear();
   }

@@ -23,8 +23,8 @@ const UTF8 = new TextEncoder();
  */
 export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
   if (!isCall(sql)) return session.use(sql, (compiled) => describe(compiled, compiled.isReadOnly, target));
-  // A CALL has the parameters of its argument. It is reported as a write, because only its module knows
-  // whether it is read-only.
+  // The parameters of a CALL are the parameters in its argument. A CALL is reported as a write, because only
+  // the module knows whether the procedure is read-only.
   const argument = parseCall(sql)?.argument ?? "()";
   const row = `SELECT ${/^\(\s*\)$/.test(argument) ? "NULL" : argument} AS result, NULL AS printed`;
   return session.use(row, (compiled) => describe(compiled, false, target));

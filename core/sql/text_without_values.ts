@@ -7,8 +7,8 @@ const SHOWN_LENGTH_MAX = 200;
 const READ_LENGTH_MAX = 4_000;
 
 /**
- * Matches comments, literals, and tokens that may contain digits or quotes but are not literals: parameters,
- * quoted names and words.
+ * Matches comments and literals. Also matches parameters, quoted names and words, which may contain digits or
+ * quotes but must not be mistaken for literals.
  */
 const PARTS = new RegExp(
   [
@@ -21,8 +21,8 @@ const PARTS = new RegExp(
 );
 
 /**
- * Returns the start of a statement for operators and logs. Literals are replaced with `?` because they may be
- * sensitive.
+ * Returns the start of a statement, to be shown to administrators and in logs. Literals are replaced with `?`
+ * because they may be sensitive.
  */
 export function textWithoutValues(sql: string): string {
   const read = sql.slice(0, READ_LENGTH_MAX);

@@ -27,7 +27,7 @@ export interface ClientState {
   readonly checksForeignKeys?: boolean;
   /**
    * The values of `last_insert_rowid()` and `changes()`. They default to 0, because older nodes omit them
-   * when forwarding.
+   * when forwarding a request.
    */
   readonly lastInsertRowid?: number | bigint;
   readonly changes?: number | bigint;
@@ -47,8 +47,9 @@ export type ResultFormat = string;
 export type RowShape = "arrays" | "objects";
 
 /**
- * A response that was encoded where its SQL ran, so that the main thread only has to copy it. In the API
- * formats, the bytes are keys and values without the enclosing map, so that more fields can be appended.
+ * A response that was encoded on the thread that ran its SQL, so that the main thread only has to copy it. In
+ * the API formats, the bytes are keys and values without the enclosing map, so that more fields can be
+ * appended.
  */
 export interface EncodedFields {
   readonly format: ResultFormat;

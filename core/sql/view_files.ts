@@ -45,8 +45,8 @@ export class ViewFiles implements EngineFileSystem {
   }
 
   /**
-   * Polled before each page read, because one operation may read millions of pages. If it returns true,
-   * SQLite gets an I/O error.
+   * Sets a callback that is polled before each page read, because one operation may read millions of pages.
+   * If the callback returns true, SQLite gets an I/O error.
    */
   set shouldStop(shouldStop: () => boolean) {
     this.#database.shouldStop = shouldStop;

@@ -53,8 +53,8 @@ class Cursor {
 export function compareTable(from: TableSide, to: TableSide, task: TableTask): ComparedTable {
   const shapes = [from.shape, to.shape].filter((shape) => shape !== undefined);
   const matching = matchRows(shapes, from.database.isUtf16 || to.database.isUtf16);
-  // Resume with OFFSET, which works for any kind of key. Skipping a row is many times faster than comparing
-  // it.
+  // Resume with OFFSET, which works for any kind of key. This is cheap enough, because skipping a row is many
+  // times faster than comparing it.
   const read = <T>({ database, shape }: TableSide, passed: number, use: (cursor: Cursor) => T): T =>
     database.read(
       `${matching.select(shape)} LIMIT -1 OFFSET ${passed}`,

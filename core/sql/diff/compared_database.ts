@@ -14,7 +14,7 @@ export interface ComparisonOptions {
   readonly random: Random;
   readonly cancel: CancelFlag;
   readonly limits?: Partial<SessionLimits>;
-  /** The deadline, in terms of `clock.nowMs()`. */
+  /** The deadline, as a `clock.nowMs()` value. */
   readonly deadlineMs: Milliseconds;
 }
 
@@ -47,7 +47,7 @@ export interface TableShape {
   readonly columns: readonly string[];
   /** Empty if the table declares no primary key. */
   readonly key: readonly KeyColumn[];
-  /** Whether the key may contain NULL, which SQLite allows in any number of rows. */
+  /** Whether the key may contain NULL. SQLite allows any number of rows with such a key. */
   readonly keyMayBeNull: boolean;
 }
 
@@ -163,8 +163,7 @@ export class ComparedDatabase {
   }
 
   /**
-   * Runs a query with a client's permissions, which exclude some system tables.
-   *
+   * Runs a query with a client's permissions, so some system tables are inaccessible.
    * @throws NodeError
    */
   read<T>(sql: string, use: (row: EngineStatement, next: NextRow) => T): T {

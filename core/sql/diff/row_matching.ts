@@ -42,7 +42,7 @@ export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): Row
   const columns = isByRowid ? [rowidName!, ...declared] : declared;
   const names = columns.map(folded);
   const terms = key?.map(({ name, ...term }) => ({ ...term, column: names.indexOf(folded(name)) })) ??
-    // 1 and 1.0 sort as equal, so the values are followed by their types as tiebreakers.
+    // 1 and 1.0 sort as equal, so sort by the values first and then by their types.
     [...names, ...names].map((_, column) => ascending(column));
   const order = hasUtf16 ? terms.flatMap(inUtf8Order) : terms;
   const hasTies = key !== undefined && shapes.some(({ keyMayBeNull }) => keyMayBeNull);
@@ -72,8 +72,8 @@ function columnsOf(shapes: readonly TableShape[]): string[] {
 }
 
 /**
- * Returns undefined if the sides have no common key, or if the key needs the rowid but every rowid alias is
- * already the name of a column.
+ * Returns undefined if the sides have no common key. Also returns undefined if the key needs the rowid but
+ * the rowid is inaccessible, because all of its aliases are used as column names.
  */
 function commonKey(
   shapes: readonly TableShape[],

@@ -79,7 +79,10 @@ const SEPARATORS: ReadonlySet<string> = new Set([
 /** One nesting level, opened by a parenthesis or CASE. */
 class Level {
   isCase = false;
-  /** For each precedence, the longest operator run in the expression so far, and the current run. */
+  /**
+   * For each precedence, the length of the longest operator run in the expression so far, and the length of
+   * the current run.
+   */
   readonly #longest = new Uint32Array(STRENGTHS);
   readonly #running = new Uint32Array(STRENGTHS);
   #operandDepth = 0;
@@ -203,8 +206,8 @@ function noteWord(levels: Levels, word: string, previousWord: string): void {
 }
 
 /**
- * Returns the end position of the token at `position`. The result is negated for whitespace, comments,
- * literals and quoted names.
+ * Returns the end position of the token at `position`. The position is returned as a negative number for
+ * whitespace, comments, literals and quoted names.
  */
 function endOfToken(sql: string, position: number, code: number): number {
   if (isLetter(code) || isDigit(code)) {

@@ -1,14 +1,14 @@
 import type { SqlSession } from "../sql_session.ts";
 
 /**
- * SQL and programs that exceed these lengths never run inline, because they take milliseconds to compile and
- * every session must compile them.
+ * Statements whose SQL or compiled program exceeds these lengths never run inline, because they take
+ * milliseconds to compile and every session must compile them.
  */
 const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
 /**
- * The maximum number of schema objects. A session loads the schema when it opens and after each schema
- * change, at about 100 objects per millisecond.
+ * The maximum number of schema objects in a database whose statements may run inline. A session loads the
+ * schema when it opens and after each schema change, at about 100 objects per millisecond.
  */
 const SCHEMA_SIZE_MAX = 500;
 

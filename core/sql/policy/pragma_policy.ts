@@ -1,6 +1,6 @@
 /**
- * Defines which PRAGMAs are allowed. This is an allowlist because any SQLite release may add a PRAGMA that
- * modifies files or the state of a connection that many clients share.
+ * Defines which PRAGMAs are allowed. An allowlist is used because any SQLite release may add a PRAGMA that
+ * modifies files, or that changes the state of a connection shared by many clients.
  */
 
 /** PRAGMAs that are read-only with or without an argument. */
@@ -26,7 +26,10 @@ const REPORTING: ReadonlySet<string> = new Set([
   "table_xinfo",
 ]);
 
-/** PRAGMAs that are read-only without an argument, but would change the connection or file format with one. */
+/**
+ * PRAGMAs that are read-only without an argument. With an argument, they would change the connection or the
+ * file format.
+ */
 const REPORTING_WITHOUT_ARGUMENT: ReadonlySet<string> = new Set([
   "analysis_limit",
   "auto_vacuum",

@@ -219,8 +219,8 @@ export class StatementPolicy {
 /**
  * Whether a user's trigger is accessing a system table. A foreign key action can fire such a trigger during
  * an internal statement, and the trigger must still obey the policy.
- *
- * @param inner the trigger's name, or a reserved name if the access comes from part of the internal statement
+ * @param inner the trigger's name. It is a reserved name if the access comes from the internal statement
+ * itself.
  */
 function isUserTriggerAccess(action: number, table: string, inner: string): boolean {
   if (inner === "" || !NAMES_FIRST.has(action) || !isReservedName(table) || isReservedName(inner)) {

@@ -19,7 +19,10 @@ export class AsyncWork {
   readonly #stopTracking: () => void;
   /** Scratch storage for converting a raw QuickJS value into a handle. */
   readonly #slot: QuickJSHandle;
-  /** Unhandled rejections by raw value. The handle keeps the promise alive so that its address is not reused. */
+  /**
+   * Rejected promises that have no handler, keyed by raw QuickJS value. The handle keeps each promise alive
+   * so that its address is not reused.
+   */
   readonly #unhandled = new Map<bigint, QuickJSHandle>();
   readonly #awaited: QuickJSHandle[] = [];
 
@@ -30,8 +33,8 @@ export class AsyncWork {
   constructor(context: QuickJSContext, instance: QuickJsInstance, onRejection: () => void) {
     this.#context = context;
     const { runtime } = context;
-    // If memory grows during a job, the library loses track of the job's context. Without this override, it
-    // would create a new context and leak it.
+    // If memory grows during a promise job, the QuickJS bindings lose track of the job's context. Without
+    // this override, they would create a new context and leak it.
     runtime.newContext = () => context;
     this.#slot = context.newNumber(0);
     const address = (runtime as unknown as { rt: { value: number } }).rt.value;

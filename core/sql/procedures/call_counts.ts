@@ -6,7 +6,7 @@ export interface CallTotals {
   callMs: number;
   addedJobs: number;
   takenJobs: number;
-  /** The total time between jobs becoming due and being taken. */
+  /** The total time that jobs waited to be taken after they became due. */
   jobWaitMs: number;
   doneJobs: number;
   /** Counts failed attempts, whether the worker reported the failure or its lease expired. */

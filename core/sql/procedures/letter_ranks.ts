@@ -4,8 +4,8 @@
 export const ASCII_ORDER = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
 /**
- * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, unlike in
- * Thai, a letter's sort position does not depend on the preceding character.
+ * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, a
+ * letter's sort position does not depend on the preceding character, as it does in Thai.
  */
 const BLOCKS = [[0xc0, 0x24f], [0x370, 0x6ff], [0x1e00, 0x1eff], [0x3041, 0x30ff], [0x4e00, 0x9fff]] as const;
 /** The rank increment, which is small enough that all letters fit between two consecutive ASCII ranks. */
@@ -32,8 +32,8 @@ function rankLetters(): Map<string, number> {
   let [previous, rank] = [" ", 0];
   for (const letter of [...ASCII_ORDER, ...letters].sort(compare)) {
     if (compare(previous, letter) !== 0) {
-      // Skip letters that sort as two letters, the first of which is `previous`. The test works because
-      // U+FFFF sorts after every other character.
+      // Skip any letter that sorts like `previous` followed by a second letter. The test works because U+FFFF
+      // sorts after every other character.
       if (compare(`${previous}\uffff`, letter) > 0) continue;
       previous = letter;
       rank = ASCII_ORDER.includes(letter) ? ASCII_ORDER.indexOf(letter) : rank + STEP;

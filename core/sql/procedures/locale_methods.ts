@@ -5,11 +5,14 @@ import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 /** Defaults that do not depend on the node's environment. */
 const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
 /**
- * The maximum JSON length of locales and options. The limit is needed because ICU cannot be interrupted while
- * it parses them. Realistic values are far shorter.
+ * The maximum length of the locales and options, as JSON. The limit is needed because ICU cannot be
+ * interrupted while it parses them. Realistic values are far shorter.
  */
 const SETTINGS_LENGTH_MAX = 2_048;
-/** Creating a formatter costs about as much as using it 50 times, and a module uses only a few. */
+/**
+ * The number of formatters to cache. Creating a formatter costs about as much as using it 50 times, and a
+ * module needs only a few.
+ */
 const FORMATTERS_MAX = 64;
 
 /**
@@ -127,7 +130,10 @@ function createFormatter(method: string, locales: string[], options: Options): F
 const DATE_FIELDS = ["weekday", "year", "month", "day", "dateStyle"];
 const TIME_FIELDS = ["dayPeriod", "hour", "minute", "second", "fractionalSecondDigits", "timeStyle"];
 
-/** Each of the three `Date` methods shows its own default fields unless the options select some (ECMA-402). */
+/**
+ * Adds the default date or time fields for the given `Date` method, unless the options already select fields
+ * (ECMA-402).
+ */
 function withDateDefaults(method: string, options: Options): Options {
   const [hasDate, hasTime] = [method !== "time", method !== "date"];
   const excluded = !hasDate ? "dateStyle" : !hasTime ? "timeStyle" : undefined;

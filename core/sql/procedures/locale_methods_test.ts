@@ -62,7 +62,7 @@ Deno.test("date methods choose the same fields as Deno's", async () => {
         let expected = "TypeError";
         try {
           expected = new Date(1e12)[method](locale, { ...options, timeZone: "UTC" });
-        } catch { /* This method does not accept the style. */ }
+        } catch { /* This method does not accept the given `dateStyle` or `timeStyle`. */ }
         const code = `new Date(1e12).${method}("${locale}", ${JSON.stringify(options)})`;
         assert.equal(evaluate(code), expected, code);
       }

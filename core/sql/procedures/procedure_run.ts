@@ -59,7 +59,10 @@ export const RESPONSE_LIMITS = {
 const UTF8 = new TextDecoder();
 /** The number of recent statement errors kept so that a procedure can rethrow them unchanged. */
 const ERRORS_KEPT = 64;
-/** Matches errors about globals that are deliberately missing because procedures must not wait. */
+/**
+ * Matches errors about undefined globals such as `fetch`. These globals are deliberately missing, because
+ * procedures must not wait for I/O or timers.
+ */
 const MISSING = /^'?(fetch|WebSocket|XMLHttpRequest|setTimeout|setInterval|setImmediate)'? is not defined$/;
 
 /** Tracks the statements, time limit, printed output and outcome of one procedure call or module load. */
@@ -108,7 +111,7 @@ export class ProcedureRun implements ScriptHost {
     return new NodeError("procedure_failed", text, details);
   }
 
-  /** @throws NodeError, SqliteError, or the error with which a statement killed the session */
+  /** @throws NodeError or SqliteError. If a statement killed the session, throws that statement's error. */
   guard<T>(run: () => T): T {
     try {
       const result = run();
@@ -199,8 +202,8 @@ export class ProcedureRun implements ScriptHost {
 /** The statement that implements the `crypto` global for stored modules. */
 const RANDOM_BYTES = "SELECT hex(randomblob(?)) AS hex";
 /**
- * The Web Crypto limit for `getRandomValues`. It is enforced because the statement runs without a deadline
- * while a module loads.
+ * The Web Crypto size limit for `getRandomValues`. The limit is enforced because, while a module loads, the
+ * `RANDOM_BYTES` statement runs without a deadline.
  */
 const RANDOM_BYTES_MAX = 65_536;
 

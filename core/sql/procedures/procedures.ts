@@ -23,7 +23,7 @@ import { SELECT_SHARED_MODULES, SharedCode, type SharedModule } from "./shared_c
 /** The services that a session provides to the procedures it runs. */
 export interface ProcedureContext {
   readonly run: RunStatement;
-  /** Runs a batch inside the open transaction. Absent in contexts whose procedures never need it. */
+  /** Runs a batch inside the open transaction. Absent if the context's procedures never run batches. */
   readonly runBatch?: (statements: readonly Statement[], target: ResponseTarget) => EncodedFields;
   /** Called before a system table is written. If absent, only read-only procedures may run. */
   readonly onWrite?: OnSystemTableWrite;
@@ -31,7 +31,7 @@ export interface ProcedureContext {
   readonly reading?: ProcedureContext;
 }
 
-/** State shared by all sessions of an executor. If a part is omitted, each session creates its own. */
+/** State shared by all sessions of an executor. If an option is omitted, each session creates its own instance. */
 export interface ProcedureOptions {
   readonly clock: Clock;
   /** The JavaScript engine. If absent, user procedures are unavailable. */
@@ -119,7 +119,10 @@ export class Procedures {
     this.#fence = new WriteFence();
   }
 
-  /** Called before each statement that writes. @throws NodeError if the transaction ended a job that it does not hold */
+  /**
+   * Called before each statement that writes.
+   * @throws NodeError if the transaction tried to finish a job whose lease the caller no longer holds
+   */
   beforeWrite(): void {
     this.#fence.beforeWrite();
   }
@@ -166,8 +169,8 @@ export class Procedures {
   }
 
   /**
-   * Returns the shared code deployed since the last call. The cluster must store this code before the writes
-   * that reference it.
+   * Returns the shared code that was deployed since this method was last called. The cluster must store this
+   * code before the writes that reference it.
    */
   takeDeployed(): readonly SharedModule[] {
     const deployed = this.#deployed;
@@ -252,7 +255,7 @@ export class Procedures {
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
     const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
-    // Modules deployed by older versions throw if a cached value contains a malformed tag.
+    // Escape malformed tags in cached values, because modules deployed by older versions would throw on them.
     const escapes = this.#modules.isRunning && call.module === "cache";
     return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
   }

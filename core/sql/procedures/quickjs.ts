@@ -89,7 +89,7 @@ const BUILD = {
  */
 export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"] {
   let wasmModule: WebAssembly.Module | undefined;
-  /** The open memories, with the most recently used last. */
+  /** The open WebAssembly memories, least recently used first. */
   const open = new Set<Memory>();
   return async () => {
     wasmModule ??= compile();
@@ -204,8 +204,8 @@ class QuickJsScript implements Script {
   #installLocaleMethods(context: QuickJSContext): void {
     using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
     using run = context.newFunction("intl", (settings, values) => {
-      // Check the time limit here. QuickJS checks it only every few thousand calls, and that many locale
-      // calls can take seconds.
+      // Check the time limit here, because QuickJS checks it only once every few thousand calls. A few
+      // thousand calls to locale methods can take seconds.
       if (this.#shouldStop()) throw new Error("interrupted");
       return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
     });
@@ -272,8 +272,9 @@ class QuickJsScript implements Script {
   }
 
   /**
-   * An async function turns an interrupt into a rejected promise, so its caller would keep running. Throwing
-   * through WebAssembly does stop the script, but leaves the instance unusable.
+   * Aborts the script if it should stop. A normal interrupt is not enough, because an async function turns it
+   * into a rejected promise and the function's caller keeps running. Throwing through WebAssembly does stop
+   * the script, but leaves the instance unusable.
    */
   #abortIfStopped(): void {
     if (!this.#wasStopped) return;

@@ -26,7 +26,8 @@ export function compileQuickJs(wasm: Uint8Array): WebAssembly.Module {
     const [length, start] = readLeb128(wasm, at + 1);
     const body = wasm.subarray(start, start + length);
     if (id === TABLE_SECTION) {
-      // One table: element type, limit flags, minimum size. The maximum size is dropped.
+      // Declare one table with its element type, limit flags and minimum size. Omit the maximum size, so that
+      // the table can grow.
       parts.push(section(id, [1, FUNCTION_REFERENCE, 0, ...leb128(readLeb128(body, 3)[0])]));
     } else if (id === EXPORT_SECTION) {
       const [count, first] = readLeb128(body, 0);

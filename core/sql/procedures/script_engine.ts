@@ -30,7 +30,10 @@ export interface ScriptMemory {
 }
 
 export interface Script {
-  /** A script closes itself when a failed call leaves asynchronous work behind. Load it again for the next call. */
+  /**
+   * Whether the script has closed itself, which it does when a failed call leaves asynchronous work behind.
+   * If so, load the script again for the next call.
+   */
   readonly isClosed: boolean;
   /**
    * Calls `walraft(name, input)`, runs the promise jobs that the call queued, and returns the call's output.

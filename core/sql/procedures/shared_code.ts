@@ -12,7 +12,7 @@ export interface SharedModule {
   readonly packed: Uint8Array;
 }
 
-/** The byte that precedes a hash stored in place of the code. Compressed code never starts with it. */
+/** The marker byte that shows that a hash follows instead of code. Compressed code never starts with this byte. */
 const MARK = 0xff;
 const HASH_BYTES = 32;
 /** Selects the modules that reference shared code. The modules table must exist. */
@@ -21,8 +21,8 @@ export const SELECT_SHARED_MODULES = `SELECT id, name, lower(hex(substr(code, 2)
 /** Selects the hashes of all referenced shared code, as a JSON array. */
 export const SELECT_SHARED = `SELECT json_group_array(DISTINCT hash) FROM (${SELECT_SHARED_MODULES})`;
 /**
- * The number of trial results to cache, and the maximum length of each. A result includes the module's
- * migrations.
+ * The number of trial run results to cache, and the maximum length of each result. A result includes the
+ * module's migrations.
  */
 const TRIED_MAX = 64;
 const TRIED_LENGTH_MAX = 256 * 1024;
@@ -35,7 +35,7 @@ export class SharedCode {
   /** Compressed code by hash, least recently used first. */
   readonly #known = new Map<string, Uint8Array>();
   #bytes = 0;
-  /** The facts that each module reported in its trial run, by code hash. */
+  /** The description that each module reported in its trial run, keyed by code hash. */
   readonly #facts = new RecentMap<string, string>(TRIED_MAX);
 
   /**
@@ -86,8 +86,8 @@ export class SharedCode {
   }
 
   /**
-   * Runs the code in a trial unless a successful result is cached. @param run performs the trial and returns
-   * the module's facts
+   * Performs a trial run of the code, unless a successful result is cached.
+   * @param run performs the trial run and returns the module's description
    */
   tried(code: string, run: () => string): string {
     const hash = hashOf(code);
@@ -104,8 +104,8 @@ function hashOf(code: string): string {
 }
 
 /**
- * If the cluster has the code, the node supplies it and retries the statement. Otherwise this error reaches
- * the user.
+ * Builds the error for code that this executor lacks. If the cluster has the code, the node supplies it and
+ * retries the statement. Otherwise the error reaches the user.
  */
 function lacking(hash: string, module: string): NodeError {
   const message = `Cannot run the module ${module}: this cluster does not have its code; deploy it again`;

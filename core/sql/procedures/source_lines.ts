@@ -15,7 +15,8 @@ export function sourceLines(map: string): (stack: string) => string {
   try {
     trace = new TraceMap(map as SourceMapInput);
   } catch {
-    // The map was never validated. An unmapped stack is more useful than a second error.
+    // The source map may be invalid, because it was never validated. An unmapped stack trace is more useful
+    // than a second error.
     return (stack) => stack;
   }
   return (stack) => {

@@ -15,9 +15,9 @@ export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
   WHERE type = 'table' AND substr(name, 1, ${PREFIX.length}) = '${PREFIX}' AND name <> '${PREFIX}idempotency'`;
 
 /**
- * Finds objects that are named after or attached to a system table but differ from walraft's definition. An
- * uploaded file could contain such an object, for example a trigger that alters what a procedure stores.
- * System tables from newer versions are accepted and ignored.
+ * Finds objects that have a system table's name, or are attached to a system table, but differ from walraft's
+ * definition. An uploaded file could contain such an object, for example a trigger that alters the data that
+ * a procedure stores. System tables from newer versions are accepted and ignored.
  */
 export const INVALID_SYSTEM_TABLES = {
   sql: `SELECT name FROM sqlite_schema

@@ -2,7 +2,10 @@ import type { ResultColumn, ResultWriter } from "./result_writer.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 import type { EncodedFields, RowShape } from "../values.ts";
 
-/** Rows use the keys `columns`, `types` and `rows`. An outcome uses `changes` and `last_insert_rowid`. */
+/**
+ * The number of keys in each part of a response. Rows use `columns`, `types` and `rows`. A write's outcome
+ * uses `changes` and `last_insert_rowid`.
+ */
 const KEYS_OF_ROWS = 3;
 const KEYS_OF_OUTCOME = 2;
 
@@ -166,7 +169,7 @@ export class ApiResultWriter implements ResultWriter {
     return encoded;
   }
 
-  /** Borrows the main encoder, saving and restoring its contents. */
+  /** Encodes the column metadata with the main encoder, whose contents are saved first and restored afterward. */
   #encodeColumns(columns: readonly ResultColumn[]): EncodedColumns {
     const encoder = this.#encoder;
     const given = columns.map(({ name }) => name);

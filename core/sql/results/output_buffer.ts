@@ -38,8 +38,8 @@ export class OutputBuffer {
   }
 
   /**
-   * Appends the string if it is ASCII, and returns whether it was. For short strings this is faster than
-   * TextEncoder.
+   * Appends the string only if it is ASCII, and returns true if it was appended. For short strings this is
+   * faster than TextEncoder.
    */
   tryAscii(text: string): boolean {
     this.reserve(text.length);

@@ -2,8 +2,8 @@ import type { EncodedFields, TableChanges } from "../values.ts";
 import { encoderOf, writeFields } from "./plain_fields.ts";
 
 /**
- * Adds `would_change` to a response in an API format, such as `json` or `procedure_json`. Other formats
- * cannot carry it.
+ * Adds the `would_change` field to a response in an API format, such as `json` or `procedure_json`. Other
+ * formats have no place for this field.
  */
 export function withTableChanges(
   fields: EncodedFields,

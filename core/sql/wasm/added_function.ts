@@ -8,8 +8,8 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const WORD_BYTES = 4;
 
 /**
- * Adapts a function on JavaScript values to SQLite's pointer-based interface. An exception becomes the
- * statement's error.
+ * Wraps a function that takes and returns JavaScript values in SQLite's pointer-based interface. An exception
+ * becomes the statement's error.
  */
 export function addedFunction(
   module: SqliteModule,

@@ -74,8 +74,8 @@ function pairs(
 }
 
 /**
- * Pair k uses type 2k for its C side, type 2k + 1 for its JavaScript side, import k, and function `all.length
- * + k`.
+ * Generates the adapter module. For function pair k, the C side has type index 2k and the JavaScript side has
+ * type index 2k + 1. The pair's import has index k, and its wrapper is function `all.length + k`.
  */
 function assemble(all: readonly FunctionPair[]): Bytes {
   const highType = 2 * all.length;

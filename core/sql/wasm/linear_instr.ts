@@ -3,15 +3,16 @@ import { findBytes } from "./find_bytes.ts";
 import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
 
 /**
- * The maximum number of comparisons for the naive search. Within this limit, it is the faster algorithm and
- * takes at most 0.1 ms.
+ * The maximum number of comparisons for the naive search. Within this limit, the naive search is faster than
+ * the linear-time one and takes at most 0.1 ms.
  */
 const COMPARISONS_MAX = 65_536;
 
 /**
  * A linear-time replacement for the built-in `instr`, which compares the whole pattern at each position. With
  * the built-in version, a search for 15 MB of zeros in a 30 MB value could take a day, in one operation that
- * cannot be interrupted. The results must be identical, because indexes may store them.
+ * cannot be interrupted. The two versions must return identical results, because indexes may store those
+ * results.
  */
 export function linearInstr(module: SqliteModule): SqlFunction {
   const run = (context: number, _count: number, values: number): void => {

@@ -9,8 +9,8 @@
 import { assert } from "../../base/assert.ts";
 
 /**
- * When V8's stack overflowed, the C stack was never observed to exceed 1 MiB. Eight times that size leaves a
- * margin for code with smaller V8 frames. Untouched pages use no memory.
+ * In measurements, the C stack had never grown beyond 1 MiB by the time V8's stack overflowed. Allocating
+ * eight times as much leaves a margin for code with smaller V8 frames. Untouched pages use no memory.
  */
 export const STACK_BYTES = 8 * 1024 * 1024;
 const STACK_ALIGNMENT = 16;

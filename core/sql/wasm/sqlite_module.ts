@@ -5,7 +5,10 @@
 
 /** The memory and C API of a SQLite WebAssembly instance (https://sqlite.org/c3ref/funclist.html). */
 export interface SqliteModule {
-  /** The heap views are replaced whenever the memory grows, so never hold one across a call. */
+  /**
+   * The heap views are replaced whenever the memory grows, so never keep a reference to a view across a call
+   * into SQLite.
+   */
   readonly HEAPU8: Uint8Array;
   readonly HEAP32: Int32Array;
   UTF8ToString(pointer: number): string;

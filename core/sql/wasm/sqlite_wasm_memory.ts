@@ -1,9 +1,12 @@
 const PAGE_BYTES = 65_536;
-/** The module's minimum size, which the package's own loader also starts with. Untouched pages cost nothing. */
+/**
+ * The module's minimum memory size, which is also the initial size in the package's own loader. Untouched
+ * pages cost nothing.
+ */
 const INITIAL_PAGES = 128;
 /**
- * Each growth replaces every typed array view, so the memory grows by more than was requested in order to
- * grow less often.
+ * Growing the memory replaces every typed array view. To make that rare, the memory grows by more than was
+ * requested.
  */
 const GROWTH_FACTOR = 1.2;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });

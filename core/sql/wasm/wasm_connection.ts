@@ -34,7 +34,10 @@ export class WasmConnection implements EngineConnection {
   /** Three words of memory for output parameters. */
   readonly #scratch: number;
   #authorizerFailure: unknown = undefined;
-  /** The value that `changes()` returns while the total change count still equals `total`. */
+  /**
+   * An override for `changes()`. It applies as long as the connection's total change count still equals
+   * `total`.
+   */
   #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
 
   constructor(instance: SqliteInstance, bridge: VfsBridge, db: number) {

@@ -10,7 +10,7 @@ const OPEN_READ_WRITE_CREATE = 2 | 4;
 const OPEN_URI = 0x40;
 /**
  * Readers use `nolock`, because the file is private and each lock would call into JavaScript. The writer
- * cannot, because WAL mode does not allow `nolock`.
+ * cannot use `nolock`, because WAL mode does not allow it.
  */
 const FILE_NAME = { read_only: "file:main.db?nolock=1", read_write: "file:main.db" } as const;
 const TEXT = new TextEncoder();

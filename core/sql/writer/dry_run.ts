@@ -10,8 +10,8 @@ const UTF8 = new TextDecoder();
 const SCHEMA = "SELECT type || ' ' || name, name, coalesce(sql, '') FROM sqlite_schema";
 const SCHEMA_TABLE = "sqlite_schema";
 /**
- * Tables whose reported changes are ignored. SQLite reports only some schema changes, under the name
- * sqlite_master, so the schema is compared separately.
+ * Tables whose reported changes are ignored. SQLite reports schema changes as changes to sqlite_master, but
+ * misses some of them, so the schema is compared separately.
  */
 const IGNORED_TABLES: ReadonlySet<string> = new Set([
   "sqlite_master",

@@ -88,7 +88,8 @@ export class ForeignKeyCheck {
       const names = [table, ...this.#formerNames.get(table) ?? []];
       const more = count -
         names.reduce((most, name) => Math.max(most, this.#before.get(keyOf(name, values))?.count ?? 0), 0);
-      // This is a schema problem rather than a row problem: the referenced columns have no key.
+      // The problem is in the schema, not in the rows: the referenced columns are not a primary or unique
+      // key.
       if (more > 0 && changed !== undefined && values.startsWith(MISMATCH)) {
         throw new SqliteError(ResultCode.error, values, undefined);
       }

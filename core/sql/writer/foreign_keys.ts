@@ -16,8 +16,8 @@ export class ForeignKeys {
   readonly #session: SqlSession;
   #areOn = true;
   /**
-   * The check for the current batch, which starts when foreign keys are turned off. Undefined if the client
-   * opted out.
+   * The check for the current batch. The check starts when foreign keys are turned off. This is undefined if
+   * the client opted out of the check.
    */
   #check: ForeignKeyCheck | undefined;
 
@@ -62,7 +62,7 @@ export class ForeignKeys {
 
   /**
    * Runs part of a transaction with foreign keys off.
-   * @param work its argument is true if foreign keys were on before
+   * @param work receives true if foreign keys were on before this call
    */
   without(work: (areOn: boolean) => void): void {
     const areOn = this.#areOn;

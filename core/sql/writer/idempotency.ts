@@ -21,7 +21,10 @@ const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 
 export class IdempotencyStore {
   readonly #session: SqlSession;
   readonly #clock: Clock;
-  /** The existing key tables. There are two if nodes of old and new versions have alternated as leader. */
+  /**
+   * The existing key tables. There can be two if nodes running old and new versions have taken turns as
+   * leader.
+   */
   #tables: readonly KeyTable[] = [];
   #writes = 0;
   /** The newest key's timestamp, and the monotonic clock reading at that time. */
@@ -64,8 +67,8 @@ export class IdempotencyStore {
 
   /**
    * Must be called inside the write's transaction.
-   * @param tableName the table name that all nodes support. If some nodes could not be queried, it is
-   * undefined and the table keeps its current name.
+   * @param tableName the table name that all nodes support, or undefined if some nodes could not be queried.
+   * If undefined, the table keeps its current name.
    */
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
@@ -92,9 +95,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Deletes expired keys. A forward clock jump is indistinguishable from an idle period, so any gap between
-   * keys counts as at most one hour. A key's age is therefore measured only in hours during which other keys
-   * were written.
+   * Deletes expired keys. A forward clock jump must not expire keys early, but it is indistinguishable from
+   * an idle period. Any gap between two keys therefore counts as at most one hour, so a key ages only while
+   * other keys are being written.
    */
   #removeOld(table: string, nowMs: number): void {
     const newestMs =
@@ -121,8 +124,8 @@ export class IdempotencyStore {
   }
 
   /**
-   * The result is cached, because user statements cannot drop a key table. Only a rollback can undo its
-   * creation; see `forget`.
+   * Finds the existing key tables. The result is cached, because user statements cannot drop a key table. A
+   * table disappears only if its creation is rolled back; see `forget`.
    */
   #findTables(): readonly KeyTable[] {
     if (this.#tables.length > 0) return this.#tables;

@@ -72,8 +72,9 @@ const namesKeyTable = (column: string): string =>
   `${column} COLLATE NOCASE IN ('${plain.name}', '${plain.index.name}', '${hidden.name}')`;
 
 /**
- * Finds objects that are named after or attached to a key table but were not created by walraft. An uploaded
- * file could contain such an object, for example a trigger that lets a write run twice with the same key.
+ * Finds objects that have a key table's name, or are attached to a key table, but were not created by
+ * walraft. An uploaded file could contain such an object, for example a trigger that lets a write run twice
+ * with the same key.
  */
 export const INVALID_KEY_TABLES = {
   sql: `SELECT name FROM sqlite_schema WHERE (${namesKeyTable("name")} OR ${

@@ -1,7 +1,7 @@
 /**
  * Different SQLite builds or versions may evaluate the same expression differently, for example JSON with
- * real numbers, or LIKE on blobs. An index on such an expression then appears corrupt to the other build,
- * which cannot find the entry for a row that it needs to change.
+ * real numbers, or LIKE on blobs. If one build creates an index on such an expression, another build may not
+ * find the index entry for a row that it needs to change. The index then appears corrupt.
  */
 import { NodeError } from "../../base/errors.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";

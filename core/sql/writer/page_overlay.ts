@@ -5,7 +5,7 @@ export type BatchNumber = number;
 
 interface OverlayPage {
   readonly bytes: Uint8Array;
-  /** This page can be read from the page source only after this batch has reached it. */
+  /** The batch that the page source must have received before it can serve this page. */
   readonly batch: BatchNumber;
 }
 

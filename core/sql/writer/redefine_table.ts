@@ -113,8 +113,8 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
 
 /**
  * Changes only the table's SQL in `sqlite_schema`.
- * @returns false if that would change existing values. This can happen because rows written before an ADD
- * COLUMN take the column's current default when they are read.
+ * @returns false if the new SQL would change existing values. This can happen because a row written before an
+ * ADD COLUMN stores no value for that column, so SQLite returns the column's current default.
  */
 function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): boolean {
   const changed = old.columns.filter(({ defaultText }, index) =>
@@ -231,7 +231,7 @@ function lastSequence(session: SqlSession, table: string): number | bigint | und
   return session.examine(sql, [table], (row) => row.columnInteger(0))[0];
 }
 
-/** @param last omit this for a table without AUTOINCREMENT */
+/** @param last the last AUTOINCREMENT value, or undefined for a table without AUTOINCREMENT */
 function setLastSequence(session: SqlSession, table: string, last?: number | bigint): void {
   const run = (sql: string, values: SqlParameters): void =>
     void session.examine(sql, values, () => undefined);

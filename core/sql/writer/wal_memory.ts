@@ -30,7 +30,7 @@ export class WalMemory implements EngineFile {
   #chunks: Uint8Array[] = [];
   #size = 0;
   /**
-   * The end of the latest transaction whose commit frame was written, and the database size recorded in that
+   * The number of frames up to and including the latest commit frame, and the database size recorded in that
    * frame.
    */
   #writtenFrames = 0;
@@ -38,7 +38,7 @@ export class WalMemory implements EngineFile {
   #committedFrames = 0;
   #deliveredFrames = 0;
   #pageCount: number;
-  /** The smallest database size since pages were last delivered. */
+  /** The smallest size that the database has had since the last call to `takePages`. */
   #pageCountMin: number;
   #commits = 0;
 
@@ -47,8 +47,8 @@ export class WalMemory implements EngineFile {
   /** The database quota. A commit is rejected if it would grow the database beyond this size. */
   pageCountMax = Infinity;
   /**
-   * If true, every commit frame is rejected. Writing that frame is a transaction's last step, so any other
-   * failure still occurs first.
+   * If true, every commit frame is rejected, which implements dry runs. Writing the commit frame is a
+   * transaction's last step, so any other error in the transaction is still detected.
    */
   isDry = false;
   /** Whether a commit frame was rejected because of `isDry`. The code that sets `isDry` resets this. */
@@ -192,9 +192,9 @@ export class WalMemory implements EngineFile {
   }
 
   /**
-   * The database can grow past a page without writing it, as with the lock-byte page at 1 GiB. An older
-   * version of that page may exist from before the database shrank. All nodes must see the same bytes
-   * (promise 4), so such pages are delivered as zeros.
+   * The database can grow past a page without writing that page, as with the lock-byte page at 1 GiB. An
+   * older version of the page may exist from before the database shrank. All nodes must see the same bytes
+   * (promise 4), so such pages are returned filled with zeros.
    */
   #addPagesWithoutFrame(newest: Map<PageNumber, Uint8Array>): void {
     if (this.#committedFrames === this.#deliveredFrames) return;

@@ -98,8 +98,8 @@ export class WriteRunner {
   }
 
   /**
-   * Runs the request normally, except that the WAL rejects the commit frame. Every possible failure therefore
-   * surfaces, and no changes remain, regardless of how the request ends.
+   * Runs the request normally, except that the WAL rejects the commit frame. The dry run thus detects every
+   * error that a real run would, but never leaves any changes behind.
    */
   #runDry(job: WriteJob): Response {
     const { commits } = this.#wal;
@@ -146,7 +146,7 @@ export class WriteRunner {
     connection.setChanges(client?.changes ?? 0);
   }
 
-  /** Opens an interactive transaction. `run` must not be called until it ends. */
+  /** Opens an interactive transaction. `run` must not be called until the transaction ends. */
   begin(client: ClientState | undefined): void {
     this.#forgetOutdated();
     this.#wal.onlyDeletes = true;
@@ -246,8 +246,8 @@ export class WriteRunner {
   }
 
   /**
-   * Allows a statement to be undone after it has made its changes, for example if its result is too large or
-   * it used a reserved name.
+   * Runs a statement in a savepoint, so that it can be undone afterward, for example if its result is too
+   * large or it used a reserved name.
    */
   #inSavepoint<T>(compiled: CompiledStatement | undefined, work: () => T): T {
     const { connection } = this.#session;
@@ -405,13 +405,14 @@ export class WriteRunner {
       // PRAGMA incremental_vacuum returns a row with no columns for each page that it frees.
       while (hasRow) hasRow = engine.step();
     }
-    // SQLite does not pass a renamed table's new name to the authorizer.
+    // Check for reserved names here, because SQLite does not pass a renamed table's new name to the
+    // authorizer.
     const taken = reserved === undefined ? undefined : newReservedName(this.#session, reserved);
     if (taken !== undefined) throw rejected(`the name ${taken} belongs to walraft`);
-    // Virtual tables and VACUUM insert rows internally.
+    // Restore the last rowid, because virtual tables and VACUUM insert rows internally.
     if (compiled.facts.changesSchema || compiled.isVacuum) connection.setLastInsertRowid(rowidBefore);
-    // SQLite updates the count only for INSERT, UPDATE and DELETE. After other statements it still holds the
-    // previous value.
+    // SQLite updates the change count only for INSERT, UPDATE and DELETE. After other statements, the count
+    // keeps its previous value.
     const isCounted = !compiled.facts.changesSchema && connection.totalChanges() !== totalBefore;
     const changes = isCounted ? connection.changes() : 0;
     if (!compiled.isReadOnly && !compiled.facts.changesSchema) connection.setChanges(changes);
@@ -451,7 +452,8 @@ export class WriteRunner {
     response[0] = MSGPACK_FIXED_MAP | count;
     response.set(bytes, 1);
     if (response.length > DELETE_RESPONSE_BYTES_MAX) this.#wal.onlyDeletes = false;
-    // Read-only requests are not stored, because rerunning them is harmless and returns fresher data.
+    // Responses to read-only requests are not stored, because rerunning such a request is harmless and
+    // returns fresher data.
     if (!this.#isReadOnly) this.#keys.add(key, hash, response, job.keyTable);
     return response;
   }

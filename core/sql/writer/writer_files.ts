@@ -55,8 +55,8 @@ export class WriterFiles implements EngineFileSystem {
   }
 
   /**
-   * Polled before each page read. If it returns true, SQLite gets an I/O error and rolls back, which may
-   * require more reads.
+   * Sets a callback that is polled before each page read. If the callback returns true, SQLite gets an I/O
+   * error and rolls back. The rollback may need to read more pages.
    */
   set shouldStop(shouldStop: () => boolean) {
     this.#database.shouldStop = shouldStop;
@@ -83,7 +83,7 @@ class WriterDatabaseFile implements EngineFile {
   readonly #wal: WalMemory;
   readonly #scratch: Uint8Array;
   #pageCount: number;
-  /** The synthesized page 1 of a new database, until it is delivered. */
+  /** The generated page 1 of a new database. It is kept until `takePages` has returned it. */
   #firstPage: Uint8Array | undefined;
   #lastBatch: BatchNumber = 0;
   shouldStop: () => boolean = () => false;

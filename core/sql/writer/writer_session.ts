@@ -31,15 +31,18 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
-   * Whether the session also checks before each page read if the request must be stopped and rolled back.
-   * Such a session never rebuilds indexes written by another SQLite build. If any need rebuilding, it returns
-   * an empty batch so that another session runs the requests.
+   * If true, the session also checks for a timeout or cancellation before each page read, and then rolls the
+   * request back. Such a session never rebuilds indexes written by another SQLite build. If any indexes need
+   * rebuilding, it returns an empty batch so that another session runs the requests.
    */
   readonly stopsAtPages?: boolean;
 }
 
 export interface WriteJob {
-  /** `execute` has one statement. `batch` has any number, which run in one transaction. */
+  /**
+   * An `execute` request has one statement. A `batch` request has any number of statements, which run in one
+   * transaction.
+   */
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
@@ -68,7 +71,7 @@ export type WriteResult =
     readonly ok: true;
     readonly fields: EncodedFields;
     /**
-     * Whether the idempotency key had been used before, so that this is the original response and nothing was
+     * Whether the idempotency key had been used before. If so, this is the original response and nothing was
      * written.
      */
     readonly replayed: boolean;
@@ -78,7 +81,7 @@ export type WriteResult =
   | { readonly ok: false; readonly error: ErrorRecord };
 
 export interface WriteBatch {
-  /** One result per request, in order. There are fewer if the batch ended early. */
+  /** One result per request, in order. If the batch ended early, the remaining requests have no result. */
   readonly results: readonly WriteResult[];
   /**
    * The newest version of each changed page, sorted by page number. The bytes point into session memory, so
@@ -112,8 +115,8 @@ export class WriterSession {
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
   /**
-   * The SQLite version that last wrote the database. It becomes undefined once the indexes are known to match
-   * this build, or if they will not be rebuilt up front.
+   * The SQLite version that last wrote the database. This is reset to undefined once the indexes are known to
+   * match this build, or if they will not be rebuilt up front.
    */
   #foreignVersion: number | undefined;
 
@@ -250,8 +253,8 @@ export class WriterSession {
 
   /**
    * Rebuilds outdated indexes before the first batch or inside the first transaction. If the rebuild fails,
-   * it is deferred until a write fails on such an index. If the failure killed the session, the caller
-   * reports that.
+   * it is not retried until a write fails because of an outdated index. If the failed rebuild killed the
+   * session, the caller reports the error.
    * @returns false if the rebuild failed
    */
   #reindexIfOutdated(): boolean {
@@ -266,8 +269,8 @@ export class WriterSession {
   }
 
   /**
-   * Whether indexes still need rebuilding. If so, this session must not write: that would record the current
-   * version in page 1, and later sessions would skip the rebuild.
+   * Whether indexes still need rebuilding. If so, this session must not write, because a write would record
+   * the current SQLite version in page 1, and later sessions would then skip the rebuild.
    */
   #leavesIndexes(): boolean {
     const version = this.#foreignVersion;
@@ -285,8 +288,8 @@ export class WriterSession {
     this.#checkpointWhenLarge();
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
-    // Rebuild inside the transaction, so that a rollback also undoes the rebuild. Otherwise its changes would
-    // be missing from the Raft log.
+    // Rebuild inside the transaction, so that a rollback also undoes the rebuild. Otherwise a rollback would
+    // leave rebuilt pages that never reach the Raft log.
     if (this.#reindexIfOutdated()) return;
     this.#foreignVersion = undefined;
     this.rollBackTransaction();
@@ -374,8 +377,8 @@ export class WriterSession {
   isShort(sql: string): boolean {
     if (!this.#session.isUsedAgain(sql)) return false;
     return this.#session.guard(() => {
-      // Check with foreign keys on, because they can add operations and another client may run the statement
-      // with them on.
+      // Check the statement with foreign keys on, because enforcement can add operations and another client
+      // may run the same statement with foreign keys on.
       this.#runner.foreignKeys.enforce(true);
       return isShortText(this.#session, sql);
     });
@@ -401,7 +404,8 @@ export class WriterSession {
         try {
           this.#session.connection.checkpointTruncate();
         } catch (error) {
-          // With no readers and no disk, only a bug can make the checkpoint fail.
+          // The connection has no readers and does not use the disk, so only a bug can make the checkpoint
+          // fail.
           throw error instanceof SqliteError ? new Error(`Checkpoint failed: ${error.message}`) : error;
         }
       });

@@ -41,7 +41,10 @@ export interface SystemTables {
   run(sql: string, ...values: readonly SqlParameter[]): number;
   /** Creates the table if it does not exist. */
   open(table: SystemTable): void;
-  /** Drops the table if it is empty, so that the previous release can open the database again. */
+  /**
+   * Drops the table if it is empty, so that the database can be opened again after a downgrade to the
+   * previous release.
+   */
   close(table: SystemTable): void;
   /** Makes the leader reread the system tables after this transaction commits. */
   notifyLeader(): void;
@@ -74,16 +77,15 @@ export interface SystemTable {
 /** The services, other than table access, that are needed to store a module. */
 export interface ModuleHost {
   /**
-   * Loads a module's code in a trial run and asks it to describe itself.
-   *
+   * Loads a module's code in a trial run and asks the module to describe itself.
    * @param map the source map, used for line numbers in errors
-   * @returns the module's facts, as JSON
+   * @returns the module's description (`ModuleFacts`), as JSON
    * @throws NodeError if the module fails to load on this node
    */
   inspect(name: string, code: string, map: string | null): string;
   /**
-   * Converts code to the form stored in the modules table, which is just a hash if the code is shared between
-   * databases.
+   * Converts code to the form that is stored in the modules table. If the code is shared between databases,
+   * that form is just a hash.
    */
   pack(code: string, module: string): Uint8Array;
   /** @throws NodeError */

@@ -35,8 +35,8 @@ const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
 export const HELD_JOB: readonly string[] = ["id", "lease"];
 /**
- * The remaining job fields that `jobs.take` and `jobs.list` return. They are accepted as input so that
- * callers can pass a returned job back unchanged.
+ * The other job fields that `jobs.take` and `jobs.list` return. They are accepted as input so that callers
+ * can pass a returned job back unchanged.
  */
 const RETURNED = [
   "name",
@@ -133,7 +133,7 @@ function toNewJob(tables: SystemTables, fields: Fields): NewJob {
 function timeOf(tables: SystemTables, fields: Fields, field: string): number {
   const value = fields[field];
   if (typeof value !== "string") return numberOf(fields, field, tables.nowMs, 0, TIME_MAX);
-  // SQLite would read February 31 as a day in March.
+  // Check the date as well, because SQLite would interpret February 31 as a day in March.
   const read = `SELECT CAST(round(1000 * unixepoch(?1, 'subsec')) AS INTEGER) AS ms
     WHERE date(substr(?1, 1, 10), '+0 days') = substr(?1, 1, 10)`;
   const ms = ZONED_TIME.test(value) ? tables.all(read, value)[0]?.ms : null;

@@ -55,7 +55,7 @@ interface ScopeQueries {
   readonly due: string;
   /** Counts due jobs. Takes the same parameters as `due`. */
   readonly ready: string;
-  /** Selects the jobs taken by one call. Parameters: value, priority, now, latest lease expiry, lease. */
+  /** Selects the jobs that one call took. Parameters: value, priority, now, latest lease expiry, lease. */
   readonly taken: string;
   /** Finds the earliest `due_ms`. Parameters: value, priority. */
   readonly next: string;
@@ -82,8 +82,8 @@ const OF_TOPIC = queriesOf("topic = ?1", 2);
 const OF_NAME = queriesOf("name = ?1", 3);
 
 /**
- * The queries use `LIMIT +?` because SQLite plans with the value of a plain `LIMIT ?`, and so would recompile
- * on every run.
+ * The queries use `LIMIT +?` instead of `LIMIT ?`. SQLite uses the value of a plain parameter for query
+ * planning, and would therefore recompile the query on every run.
  */
 function queriesOf(fits: string, index: number): ScopeQueries {
   const ofScope = `FROM ${TABLE} AS job INDEXED BY sqlite_autoindex_${TABLE}_${index} WHERE ${fits}`;

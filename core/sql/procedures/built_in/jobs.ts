@@ -36,8 +36,8 @@ const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
 const LOST_WORKER = "Its worker was lost: the lease expired before the job was finished or extended";
 /**
- * Ends a run. The job is next due at the time passed as a parameter or, if a replacement was added during the
- * run, at the replacement's due time, whichever is later.
+ * Ends a run of a job. The job is next due at the time given by the SQL parameter. If a replacement job was
+ * added during the run and is due later than that, the replacement's due time is used instead.
  */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
@@ -189,8 +189,8 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
   const givenLease = fields.lease === undefined ? undefined : numberOf(fields, "lease", undefined, 1);
-  // Only the typed client sends `again`. Older versions of that client throw on a malformed tag, which would
-  // crash the worker.
+  // Escape malformed tags for the typed client, which is the only client that sends `again`. Older versions
+  // of that client throw on a malformed tag, which would crash the worker.
   const escapes = fields.again !== undefined;
   if (flagOf(fields, "again") && givenLease !== undefined) {
     const jobs = takenBefore(tables, scopes, givenLease, leaseMs);
@@ -266,7 +266,7 @@ function takenBefore(
   lease: number,
   leaseMs: number,
 ): unknown[] {
-  // Allow for a new leader whose clock is behind.
+  // Add a margin, in case a new leader's clock is behind the previous leader's.
   const untilMs = tables.nowMs + 2 * leaseMs;
   const jobs = scopes.flatMap((scope) =>
     [...prioritiesOf(tables, scope)].flatMap((priority) =>

@@ -5,7 +5,7 @@ import type { ModuleTimers } from "./timers.ts";
 
 /** A module's description of itself. Optional fields may be absent in modules built by other versions. */
 export interface ModuleFacts {
-  /** The version of the interface between the module and the node. */
+  /** The version of the interface between the module and the node, called the contract. */
   readonly contract: number;
   readonly procedures: readonly string[];
   /** The read-only procedures, which any node can run. */
@@ -14,7 +14,7 @@ export interface ModuleFacts {
   readonly migrations?: readonly ModuleMigration[];
 }
 
-/** The newest contract that this version supports. */
+/** The newest contract version that this release supports. */
 const CONTRACT = 1;
 
 /** @throws NodeError when this version cannot run the module */
@@ -66,7 +66,10 @@ interface Facts {
   readonly [name: string]: unknown;
 }
 
-/** The facts stored in the modules table. They are untrusted, because the file may have been edited by hand. */
+/**
+ * The module description stored in the modules table. It is untrusted, because the file may have been edited
+ * by hand.
+ */
 export interface StoredFacts {
   readonly procedures: readonly string[];
   readonly reads: readonly string[];

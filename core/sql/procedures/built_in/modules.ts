@@ -7,8 +7,8 @@ import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.t
 import { setTimers } from "./timers.ts";
 
 /**
- * The modules deployed to a database. This is a rowid table because a key lookup in a WITHOUT ROWID table
- * would read all the code.
+ * The modules deployed to a database. This is a rowid table because, in a WITHOUT ROWID table, a key lookup
+ * would also read the modules' code.
  */
 export const MODULE_TABLE: SystemTable = {
   name: "sqlite_walraft_modules",
@@ -101,8 +101,8 @@ function describe({ facts, ...module }: OwnRow): object {
 }
 
 /**
- * Returns the stored facts if this exact module is already deployed, so that the trial run and the write can
- * be skipped.
+ * Returns the stored description if this exact module is already deployed, so that the trial run and the
+ * write can be skipped.
  */
 function findSame(
   tables: SystemTables,

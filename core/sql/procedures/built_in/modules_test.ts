@@ -82,7 +82,7 @@ Deno.test("a second module gets its own migration list, and a renamed module kee
   const texts = (table: string) => database.rows(`SELECT sql FROM ${table} ORDER BY number`);
   assert.deepEqual(await texts("applied_migration"), [[ITEM], [COLOUR]]);
   assert.equal((await texts("applied_migration_bank")).length, 2);
-  // The module keeps its own list even after the other modules are removed.
+  // The module keeps its own migration list even after the other modules are removed.
   for (const name of ["shop", "renamed"]) call(database, "remove", { name });
   const changed = errorOf(() => deploy(bank("CREATE TABLE other(id)")));
   assert.match(changed.message, /migration 1 was applied on .* with different SQL, "CREATE TABLE account/);

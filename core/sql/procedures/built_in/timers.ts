@@ -45,8 +45,8 @@ interface TimerRun {
 
 export const TIMERS: BuiltInModule = {
   /**
-   * Consumes one scheduled run. If this call is in the same transaction as the CALL of the timer's procedure,
-   * that procedure runs exactly once per scheduled run, despite retries and leader changes.
+   * Marks one scheduled run as done. If this call is in the same transaction as the CALL of the timer's
+   * procedure, that procedure runs exactly once per scheduled run, despite retries and leader changes.
    */
   fire: {
     run(tables, input) {

@@ -1,9 +1,9 @@
 import type { NodeError } from "../../../base/errors.ts";
 
 /**
- * Prevents a worker that no longer holds its job from committing the job's work. A call that ends such a job
- * is harmless on its own, because it may be a retry. The call becomes an error if the same transaction makes
- * any other write, before or after it. Each instance covers one transaction.
+ * Prevents a worker from committing a job's work after it has lost its lease on the job. A call that finishes
+ * such a job is harmless on its own, because the call may be a retry. It becomes an error if the same
+ * transaction makes any other write, whether before or after the call. Each instance covers one transaction.
  */
 export class WriteFence {
   #hasWritten = false;

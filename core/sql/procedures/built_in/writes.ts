@@ -2,7 +2,10 @@ import { NodeError } from "../../../base/errors.ts";
 import type { BuiltInModule } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
-/** The idempotency table may exist under either or both of two names (see `writer/key_table.ts`). */
+/**
+ * The idempotency table has two possible names, and a database may have a table under each (see
+ * `writer/key_table.ts`).
+ */
 const KEY_TABLES = `SELECT name FROM sqlite_schema
   WHERE type = 'table' AND name IN ('sqlite_walraft_idempotency', 'walraft_idempotency')`;
 

@@ -41,7 +41,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /**
    * The timeout for a single attempt, in milliseconds. Defaults to the call's remaining time. The client
-   * detects unresponsive nodes without this option.
+   * detects unresponsive nodes even if this option is not set.
    */
   readonly attemptTimeoutMs?: number;
   /** The maximum number of attempts per call. Default: 16. The timeout is usually reached first. */
@@ -168,9 +168,9 @@ export class Client {
   }
 
   /**
-   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip databases kept by a
-   * rollback, which contain copies of the original database's jobs. Use this method to select databases for a
-   * worker, so that it does not run those copies.
+   * Lists the databases that match names or patterns such as `customer-*`. Patterns do not match the copies
+   * that a rollback keeps. Use this method to select databases for a worker, because those copies contain
+   * duplicates of the original database's jobs, which the worker should not run.
    */
   async databasesMatching(
     patterns: string | readonly string[],
@@ -212,11 +212,10 @@ export class Client {
   }
 
   /**
-   * Migrates many databases, several at a time, and continues after failures. Rejects with an AggregateError
-   * that lists the databases that failed. Call it again to finish the remaining work.
-   *
-   * @param databases names, or patterns such as `customer-*`. A named database is created if it is missing.
-   * Patterns skip databases kept by a rollback.
+   * Migrates many databases, several at a time, and continues after failures. If any database fails, rejects
+   * with an AggregateError that lists the failures. Call this method again to finish the remaining work.
+   * @param databases names, or patterns such as `customer-*`. A database given by name is created if it is
+   * missing. Patterns do not match the copies that a rollback keeps.
    */
   async migrateAll(
     databases: string | readonly string[],
@@ -247,7 +246,8 @@ export class Client {
     const cluster = newestView(first, responses);
     const trouble = findTrouble(cluster, responses, this.#topology.urls.join());
     if (cluster.leaderId !== undefined) return { cluster, trouble };
-    // Without a leader, listing databases fails with an error that explains why there is none.
+    // To learn why there is no leader, try to list the databases. The call fails with an error that gives the
+    // reason.
     const address = cluster.members.find(({ id }) => id === cluster.nodeId)?.httpAddress;
     const asked = address === undefined ? this : this.#only(address);
     const text = await asked.databases({ ...own, limit: 1 }).then(
@@ -278,8 +278,9 @@ export class Client {
   }
 
   /**
-   * Changes a node's role, weight or failure domain. A promotion to `voter` resolves once the node has caught
-   * up and can vote. If it fails with `commit_unknown`, the promotion still completes later.
+   * Changes a node's role, weight or failure domain. When promoting a node to `voter`, the call resolves once
+   * the node has caught up and can vote. If the call fails with `commit_unknown`, the promotion still
+   * completes later.
    */
   async changeMember(id: number, change: MemberChange, options: CallOptions = {}): Promise<void> {
     checkOptions("changeMember", change);
@@ -301,8 +302,8 @@ export class Client {
   /**
    * Makes the cluster resume writing to its configured archive if that archive has the given fingerprint.
    * This is the last step of `walraft restore --all`. With `{ force: true }`, the cluster reclaims its
-   * archive from a copy of the cluster or a later owner, like `walraft take-archive`. In the result,
-   * `archive` is the name of the cluster's archive, if it has one.
+   * archive even if a copy of the cluster or another cluster has taken it over, as `walraft take-archive`
+   * does. In the result, `archive` is the name of the cluster's archive, if it has one.
    */
   async takeOverArchive(
     fingerprint: string | { readonly force: true },

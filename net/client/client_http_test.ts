@@ -36,7 +36,7 @@ Deno.test("the server decodes every parameter type that the client sends", async
       1,
       2n ** 60n,
       -1.5,
-      // A REAL with an integer value needs a tag.
+      // A REAL that has an integer value is tagged, so that it is not mistaken for an INTEGER.
       { real: 1e300 },
       Infinity,
       "a\0b",

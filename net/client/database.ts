@@ -66,8 +66,8 @@ import { runTransaction, type Transaction } from "./transactions/transaction.ts"
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
 
 /**
- * The contents of a `.db` file. Browsers stream a `Blob`, such as a file that the user picked, from disk. A
- * stream can be sent only once; to allow retries, pass a function that returns a new stream.
+ * The contents of a `.db` file. In a browser, a `Blob` such as a file that the user picked is streamed from
+ * disk. A stream can be sent only once; to allow retries, pass a function that returns a new stream.
  */
 export type RestoreSource =
   | Uint8Array
@@ -75,7 +75,7 @@ export type RestoreSource =
   | ReadableStream<Uint8Array>
   | (() => ReadableStream<Uint8Array>);
 
-/** The client options that apply to calls on its databases. */
+/** The client options that serve as defaults for database calls. */
 export interface DatabaseDefaults {
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
@@ -226,7 +226,7 @@ export class Database {
         const { rows, columns, types, index, timeMs } = await this.query<Row>(text, params, options);
         return { rows, columns, types, index, timeMs, changes: 0, lastInsertRowid: 0, replayed: false };
       } catch (error) {
-        // A WITH, PRAGMA or CALL statement may turn out to write. In that case, send it again as a write.
+        // A WITH, PRAGMA or CALL statement may turn out to be a write. In that case, resend it as a write.
         if (isPast || !isWalraftError(error, "read_only")) throw error;
       }
     }
@@ -241,7 +241,7 @@ export class Database {
     const { foreignKeys = "on" } = options;
     const body = {
       statements: toStatementList(statements),
-      // Omit the default, because older nodes reject this field.
+      // Omit this field when it has its default value, because older nodes reject it.
       ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
     };
     const response = await this.#write("batch", body, options);
@@ -280,11 +280,10 @@ export class Database {
   /**
    * Applies pending migrations in order, each in its own transaction, and returns how many it applied. It is
    * safe to call at every startup: each migration is applied exactly once, even if programs start
-   * concurrently or crash partway. Only append to the list, because a migration whose text changed after it
-   * was applied is rejected. `timeoutMs` applies to each migration.
-   *
-   * To rebuild a table that foreign keys refer to, start the migration with `PRAGMA foreign_keys = OFF`, as
-   * drizzle-kit and Prisma do.
+   * concurrently or crash partway. Add new migrations only at the end of the list, and do not edit existing
+   * ones: the call fails if the text of an applied migration has changed. `timeoutMs` applies to each
+   * migration. To rebuild a table that foreign keys refer to, start the migration with `PRAGMA foreign_keys =
+   * OFF`, as drizzle-kit and Prisma do.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
     checkOptions("migrate", options);
@@ -373,8 +372,9 @@ export class Database {
   }
 
   /**
-   * Streams a consistent copy of the database as a `.db` file. The request starts on the first read, and
-   * canceling the stream ends it. `timeoutMs` limits the wait for the first byte and between chunks.
+   * Streams a consistent copy of the database as a `.db` file. The request is sent when the stream is first
+   * read, and canceling the stream aborts the request. `timeoutMs` limits the wait for the first byte and for
+   * each later chunk.
    */
   backup(options: BackupOptions = {}): ReadableStream<Uint8Array> {
     const timeoutMs = options.timeoutMs ?? TRANSFER_MS_DEFAULT;
@@ -420,9 +420,9 @@ export class Database {
   }
 
   /**
-   * Brings one node's `.db` file up to date. Nodes also do this automatically. It runs on the leader, or on a
-   * specific node if the client has one URL and `discover: false`. A `full` checkpoint fails with `timeout`
-   * if older queries are still running when the timeout expires.
+   * Brings one node's `.db` file up to date. Nodes also do this automatically. The checkpoint runs on the
+   * leader; to run it on another node, use a client that has only that node's URL and `discover: false`. A
+   * `full` checkpoint fails with `timeout` if older queries are still running when the timeout expires.
    */
   async checkpoint(options: CheckpointOptions = {}): Promise<CheckpointResult> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -442,14 +442,18 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /** Lists running and waiting statements and transactions on all nodes, oldest first, with their blockers. */
+  /**
+   * Lists the statements and transactions that are running or waiting on any node, oldest first. For those
+   * that are blocked, it also reports what is blocking them.
+   */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
 
   /**
-   * Cancels a statement or transaction listed by `activity()`, on whichever node it runs. A transaction is
-   * rolled back. Its client receives a `cancelled` error and does not retry.
+   * Cancels a statement or transaction listed by `activity()`, on whichever node it is running. A canceled
+   * transaction is rolled back. The client that started the work receives a `cancelled` error and does not
+   * retry.
    */
   async cancel(id: string, options: CallOptions = {}): Promise<CancelOutcome> {
     const response = await this.#ask("DELETE", `${this.#path}/activity/${encodeURIComponent(id)}`, options);
@@ -470,14 +474,12 @@ export class Database {
   }
 
   /**
-   * Atomically creates or replaces the database from a SQLite file, after the node has validated it. In
-   * browsers, pass a Blob or Uint8Array, because they can upload streams only over HTTP/2.
-   *
-   * Set `ifUnchangedSince` to the `index` of an earlier result to fail with `database_exists` if the database
-   * has changed since then. With 0, the call fails if the database exists at all.
-   *
-   * Set `undone` to mark the database as kept by a rollback, so that its timers are paused and patterns skip
-   * it.
+   * Atomically creates or replaces the database from a SQLite file, after the node has validated the file. In
+   * browsers, pass a Blob or Uint8Array, because browsers can upload streams only over HTTP/2. If
+   * `ifUnchangedSince` is the `index` of an earlier result, the call fails with `database_exists` if the
+   * database has changed since then. If it is 0, the call fails if the database exists at all. Set `undone`
+   * to mark the database as a copy kept by a rollback, so that its timers are paused and wildcard patterns do
+   * not match it.
    */
   async restore(
     source: RestoreSource,
@@ -503,8 +505,9 @@ export class Database {
   }
 
   /**
-   * Atomically restores this database to a point in time (optionally `from` another database), using the Raft log
-   * and the archive: `db.restoreAsOf("2026-12-20T10:00:00Z", { replace: true })`.
+   * Atomically restores this database to a point in time, using the Raft log and the archive:
+   * `db.restoreAsOf("2026-12-20T10:00:00Z", { replace: true })`. Set `from` to restore from another
+   * database's history.
    */
   async restoreAsOf(asOf: AsOf, options: RestoreAsOfOptions = {}): Promise<RestoreAsOfResult> {
     checkOptions("restoreAsOf", options);
@@ -557,7 +560,10 @@ export class Database {
     });
   }
 
-  /** Compares with another database or an earlier time: `test.diff({ from: "shop" })`, `db.diff({ fromAsOf })`. */
+  /**
+   * Compares this database with another database or with its own earlier state: `test.diff({ from: "shop"
+   * })`, `db.diff({ fromAsOf })`.
+   */
   async diff(options: DiffOptions): Promise<Diff> {
     checkOptions("diff", options);
     return await diff(this.#runner, this.#path, options);
@@ -571,8 +577,8 @@ export class Database {
 
   /**
    * Lists the times at which the database changed, oldest first. Recent changes are listed individually and
-   * older ones are grouped, for about 300 entries in total. Any of these times can be read with `asOf` or
-   * restored.
+   * older ones are grouped, for about 300 entries in total. You can pass any of these times as `asOf` to read
+   * or restore that state.
    */
   async history(options: HistoryOptions = {}): Promise<PastChange[]> {
     checkOptions("history", options);

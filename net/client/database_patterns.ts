@@ -1,8 +1,8 @@
 import type { DatabaseInfo } from "./cluster/cluster_types.ts";
 
-/** Describes what wildcard patterns did not select. */
+/** Reports the databases that wildcard patterns skipped and the patterns that matched nothing. */
 export interface PatternReport {
-  /** Databases that match a pattern but were skipped because they were kept by a rollback. */
+  /** Databases that match a pattern but were skipped because they are copies kept by a rollback. */
   readonly undone: readonly string[];
   /** Patterns that selected no database. */
   readonly unmatched: readonly string[];
@@ -17,8 +17,8 @@ export interface PatternMatch extends PatternReport {
 const SETTINGS_DATABASE = "_walraft";
 
 /**
- * Selects databases by name or pattern. The settings database and databases kept by a rollback match only
- * their exact name.
+ * Selects databases by name or pattern. Patterns never select the settings database or the copies kept by a
+ * rollback, which must be given by their exact names.
  */
 export function matchDatabases(
   databases: readonly DatabaseInfo[],

@@ -1,4 +1,4 @@
-/** Tests `Database` methods that make several calls, against native SQLite behind the HTTP API. */
+/** Tests the `Database` methods that send several requests. The HTTP API is backed by native SQLite. */
 import assert from "node:assert/strict";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { connect } from "./client.ts";

@@ -14,7 +14,10 @@ import {
 } from "./values/diff.ts";
 import { WalraftError } from "./walraft_error.ts";
 
-/** The default timeout is long because both sides are read in full and may first be fetched from the archive. */
+/**
+ * The default timeout is long because the node reads both databases in full, and may first have to fetch them
+ * from the archive.
+ */
 const DIFF_MS_DEFAULT = 600_000;
 
 export async function diff(runner: CallRunner, path: string, options: DiffOptions): Promise<Diff> {

@@ -4,7 +4,10 @@ import { keywordOf } from "../common/sql_text.ts";
 const ROWID = String.raw`last_insert_rowid\s*\(\s*\)`;
 const CHANGES = String.raw`changes\s*\(\s*\)`;
 const HAS_CALL = new RegExp(String.raw`\b(?:${ROWID}|${CHANGES})`, "i");
-/** Also matches strings, quoted names and comments, so that calls inside them are skipped. */
+/**
+ * Matches calls to `last_insert_rowid()` and `changes()`. It also matches strings, quoted names and comments,
+ * so that text inside them is not mistaken for a call.
+ */
 const TOKENS = new RegExp(
   String.raw`'[^']*'|"[^"]*"|\`[^\`]*\`|\[[^\]]*\]|--[^\n]*|/\*[^]*?\*/|\b(?:(${ROWID})|(${CHANGES}))`,
   "gi",
@@ -56,7 +59,10 @@ export class LastWrite {
     });
   }
 
-  /** Undoes the rewrite in a column name, which SQLite derives from the expression. */
+  /**
+   * Restores the original name of a result column. SQLite names a column after its expression, so rewriting
+   * the expression changes the name.
+   */
   static columnOf(name: string): string {
     return name.replace(INSTEAD, (_, rowid?: string, changes?: string) => rowid ?? changes ?? "");
   }

@@ -19,8 +19,8 @@ export type Migration = MigrationStatement | readonly MigrationStatement[];
 
 interface Step {
   /**
-   * Parses the migration lazily, so that a script that was already applied is never rejected by a stricter
-   * parser.
+   * Returns the migration's statements. Parsing is deferred so that a newer, stricter parser never rejects a
+   * script that was already applied.
    */
   readonly statements: () => readonly MigrationStatement[];
   /** The migration's full text, as stored in `applied_migration`. */

@@ -1,6 +1,6 @@
 /**
- * Selects the statements of a migration that must run. Scripts written for other migration tools often contain a second section
- * that undoes the first, and their own BEGIN and COMMIT.
+ * Selects the statements of a migration that must run. Scripts written for other migration tools often have
+ * their own BEGIN and COMMIT, and a "down" section that undoes the migration.
  */
 import { keywordOf, type OpenPart, StatementScanner, statementsOf } from "../common/sql_text.ts";
 import type { SqlStatement } from "./values/row_types.ts";
@@ -19,8 +19,8 @@ export class MigrationScriptError extends Error {
 type Marker = "up" | "down" | "undo";
 
 /**
- * The kind of section marker seen so far. Migration tools ignore plain headings, so headings carry less
- * weight in a script that has a tool's markers.
+ * The kind of section marker seen so far. If a script has a migration tool's markers, plain headings are less
+ * likely to start a section, because such tools ignore them.
  */
 type Style = "none" | "headings" | "tool";
 
@@ -43,13 +43,19 @@ const HEADINGS: readonly (readonly [RegExp, Marker])[] = [
     "undo",
   ],
 ];
-/** `-- Down: drop the table`, `-- Down (rollback)` and `-- Down migration for users` are headings only in a script that has an up marker. */
+/**
+ * Matches the extra text in comments such as `-- Down: drop the table`, `-- Down (rollback)` and `-- Down
+ * migration for users`. Such comments count as headings only if the script has an up marker.
+ */
 const ANNOTATED_HEADING = /\s*(?:[:(]| - ).*$|(?<=^(?:up|down)\s+migration)\s.*$/i;
 
 const COMMENT_LINE = /^(?:--|#)(.*)$|^\/\*(.*)\*\/$/;
 const GOOSE_VARIABLES = /^\+goose\s+envsub\s+on\b/i;
 
-/** Replaces BEGIN and COMMIT, so that statement numbers in errors still match the script. */
+/**
+ * The statement that takes the place of BEGIN and COMMIT, so that statement numbers in errors still match the
+ * script.
+ */
 const PLACEHOLDER = "SELECT NULL";
 
 /**
@@ -103,8 +109,8 @@ function forwardSection(script: string): string[] {
 }
 
 /**
- * Splits a line such as `CREATE TABLE a (id); -- migrate:down` after the semicolon. For a line without a
- * trailing marker, the first part is empty.
+ * Splits a line that ends with a section marker, such as `CREATE TABLE a (id); -- migrate:down`, after the
+ * semicolon. If the line has no trailing marker, the first element of the result is empty.
  */
 function splitTrailingMarker(line: string): readonly [string, string] {
   const end = line.lastIndexOf(";") + 1;
@@ -134,7 +140,7 @@ function headingMarker(comment: string, style: Style): Marker | undefined {
   if (style === "tool") return bare === "up" ? undefined : bare;
   if (annotated === "up") return "up";
   if (style === "none") return bare ?? (/^down\s+migration\b/i.test(title) ? "undo" : undefined);
-  // The npm package sqlite ends the up section at any comment that starts with "down".
+  // The `sqlite` npm package treats any comment that starts with "down" as the end of the up section.
   if (bare !== undefined || annotated === "down") return "down";
   return annotated ?? (/^down\s/i.test(title) ? "undo" : undefined);
 }
@@ -151,7 +157,7 @@ function ambiguousHeading(line: number): MigrationScriptError {
   );
 }
 
-/** Neutralizes BEGIN and COMMIT, since a migration already runs as one transaction. */
+/** Replaces BEGIN and COMMIT with a placeholder, since a migration already runs as one transaction. */
 function withoutTransactionControl(statements: readonly MigrationStatement[]): MigrationStatement[] {
   let isOpen = false;
   const result = statements.map((statement) => {

@@ -19,9 +19,9 @@ export interface PrintOptions {
 }
 
 /**
- * Options for every call made through a module handle. With `level` or `asOf`, only procedures declared with
- * `reads` can be called; they run on any node and use no idempotency key. An explicit `idempotencyKey` is
- * valid for only one call.
+ * Options for every call made through a module handle. If `level` or `asOf` is set, only procedures declared
+ * with `reads` can be called; they run on any node and use no idempotency key. If you set `idempotencyKey`,
+ * use the handle for only one call.
  */
 export interface ModuleCallOptions
   extends
@@ -48,7 +48,7 @@ export function moduleCalls<Deployed>(
   const methods = new Map<string, (input?: unknown) => Promise<unknown>>();
   return new Proxy({}, {
     get(_, name) {
-      // `await` looks up `then` on every object, so it must not be treated as a procedure.
+      // `await` looks up a `then` property on every object, so that name must not be treated as a procedure.
       if (typeof name === "symbol" || name === "then") return undefined;
       const method = methods.get(name) ?? ((input?: unknown) => run(name, input));
       methods.set(name, method);

@@ -43,7 +43,10 @@ export type Json = { readonly [name: string]: unknown };
 export interface Attempt {
   readonly url: string;
   readonly call: Call;
-  /** Whether to resolve as soon as the headers of a successful response arrive. The caller then reads the body. */
+  /**
+   * If true, the call resolves as soon as the headers of a successful response arrive, and the caller reads
+   * the body.
+   */
   readonly wantsStream: boolean;
   readonly timeoutMs: number;
   /** The time remaining for the whole call. */
@@ -133,8 +136,8 @@ function toResponse(attempt: Attempt, response: Response, text: string): Json {
 }
 
 /**
- * The error for a response from a proxy or another program. After a 5xx status, the node may still have run
- * the request.
+ * Creates the error for a response that came from a proxy or another program instead of a node. If the status
+ * is 5xx, the node may still have run the request.
  */
 function invalidResponse({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
   const rejected = status >= 400 && status < 500;
@@ -203,8 +206,8 @@ function handshakeRejection(error: unknown): string | undefined {
   const { cause = error } = error as { readonly cause?: unknown };
   const { message = "", code = "" } = cause as { readonly message?: string; readonly code?: string };
   if (/CERT|UNABLE_TO_VERIFY|WRONG_VERSION_NUMBER/.test(code)) return message;
-  // Deno has no error codes, so match the message. The message also contains the URL, but no URL can match
-  // this pattern.
+  // Deno's errors have no codes, so match the message. The request URL also appears in the message, but it
+  // cannot cause a false match.
   return /client error \(Connect\): ((invalid peer certificate|received corrupt message).*)/.exec(message)
     ?.[1];
 }

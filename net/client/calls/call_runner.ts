@@ -23,8 +23,8 @@ export interface CallRunnerOptions {
 /** The minimum interval between discovery requests while no leader is known. */
 const DISCOVERY_PAUSE_MS = 1_000;
 /**
- * How often a known leader is rechecked. A former leader forwards requests, so the client would not otherwise
- * notice a transfer.
+ * How often the client checks that the known leader is still the leader. A former leader forwards requests,
+ * so the client would not otherwise notice a leadership transfer.
  */
 const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
@@ -196,8 +196,8 @@ export class CallRunner {
   }
 
   /**
-   * Looks up the leader if it is unknown or due for a recheck. This only saves a hop, since any node accepts
-   * any call.
+   * Looks up the leader if it is unknown or due for a recheck. Any node accepts any call, so knowing the
+   * leader only saves a network hop.
    */
   async #maybeDiscover(progress: Progress): Promise<void> {
     const { signal } = progress;
@@ -253,7 +253,10 @@ function olderNode(url: string, { details: { field } }: WalraftError, { method, 
   return `Cannot use ${what}: ${url} runs an older version of walraft that does not support it; upgrade that node`;
 }
 
-/** Returns the last error, adjusted if any earlier attempt may have committed. */
+/**
+ * Builds the error that the caller receives. It is the last attempt's error, with `mayHaveCommitted` set if
+ * any attempt may have committed.
+ */
 function finalError(error: WalraftError, progress: Progress, message: string): WalraftError {
   const mayHaveCommitted = error.mayHaveCommitted || progress.mayHaveCommitted;
   const attempts = progress.attempts > 1 ? ` (after ${progress.attempts} attempts)` : "";

@@ -25,7 +25,7 @@ interface Scene extends AsyncDisposable {
   client(options?: ClientOptions, urls?: readonly string[]): Client;
 }
 
-/** Starts three nodes that reject every request until a test scripts them. */
+/** Starts three nodes that reject every request until a test gives them responses to send. */
 function scene(): Scene {
   const nodes = [new ScriptedNode(), new ScriptedNode(), new ScriptedNode()] as const;
   const runtime = new ManualRuntime();
@@ -298,8 +298,8 @@ Deno.test("a call keeps waiting for a slow statement on a live node", async () =
     const probed = a.next("/livez");
     s.runtime.advance(1_000);
     await probed;
-    // Wait until the probe's response is processed, which replaces its 3,000 ms timeout with a 1,000 ms
-    // delay.
+    // Wait until the client has processed the probe's response. It then cancels the 3,000 ms probe timeout
+    // and schedules the next probe in 1,000 ms.
     while (!s.runtime.dueInMs.includes(1_000)) await new Promise((resolve) => setTimeout(resolve));
   }
   done.resolve(answer(READ));

@@ -22,8 +22,8 @@ export class KnownCluster {
   }
 
   /**
-   * Throws a WalraftError if a response is from another cluster. This catches concurrent calls sent before
-   * the ID was known.
+   * Throws a WalraftError if a response is from another cluster. The client must check this too, because
+   * requests sent before the cluster ID was known could not include it.
    */
   check(url: string, response: Response): void {
     const id = response.headers.get(HEADER) ?? this.#id;

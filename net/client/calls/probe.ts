@@ -1,7 +1,10 @@
 /** Detects a node that died while a request was in flight, for example because its machine lost power. */
 import type { Runtime } from "./runtime.ts";
 
-/** A node is probed after this long without a response. Running SQL never delays the response to a probe. */
+/**
+ * How long a request waits for a response before the client probes the node. A node responds to probes
+ * promptly even while it is running SQL.
+ */
 const PROBE_AFTER_MS = 1_000;
 /**
  * The probe timeout. A healthy node responds within milliseconds, and an overloaded one within a second or
@@ -16,7 +19,7 @@ export interface ProbeOptions {
   /** Checks whether another node reports a different leader. Set only if the request was sent to the leader. */
   readonly isReplaced: ((signal: AbortSignal) => Promise<boolean>) | undefined;
   readonly onDead: () => void;
-  /** The delay before and between probes. Long polls set a longer one. */
+  /** The delay before the first probe and between probes. Long polls use a longer delay than other requests. */
   readonly patienceMs?: number | undefined;
 }
 
@@ -28,8 +31,8 @@ interface Probe {
 
 /**
  * Polls `/livez` while requests are in flight. A node is considered dead if it responds to neither the probe
- * nor any other request, or as soon as another node reports a new leader. A client's requests share one probe
- * per node, because a thousand probes would keep a busy node from responding to any.
+ * nor any other request, or as soon as another node reports a new leader. All requests to a node share one
+ * probe, because a busy node that received a thousand probes might not respond to any of them in time.
  */
 export class Probes {
   readonly #runtime: Runtime;

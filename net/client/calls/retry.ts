@@ -16,8 +16,8 @@ export interface FailedAttempt {
 
 export interface RetryState {
   /**
-   * Whether a retry is safe after an unknown outcome, as for reads, writes with an idempotency key and
-   * idempotent calls.
+   * Whether it is safe to retry the call when its outcome is unknown. True for reads, for writes that have an
+   * idempotency key, and for idempotent calls.
    */
   readonly repeatable: boolean;
   /** The number of attempts so far, including the failed one. */
@@ -55,7 +55,7 @@ export function isNodeSpecific(code: string): boolean {
   return NODE_SPECIFIC_CODES.has(code);
 }
 
-/** Whether the node is healthy despite the error, so that other requests can still use it. */
+/** Whether a node that returned this error is still healthy, so that other requests can keep using it. */
 export function isHealthy(code: string): boolean {
   return code === "not_leader" || code === "view_expired";
 }
@@ -67,9 +67,9 @@ interface NodeFailure {
 }
 
 /**
- * Whether the error shows that the node lacks a route or field. The client sends only valid routes and
- * fields, so such a node must be running an older version. During an upgrade, another node may accept the
- * request.
+ * Whether the error shows that the node does not recognize a route or field. The client sends only valid
+ * routes and fields, so such a node must be running an older version. During an upgrade, another node may
+ * accept the request.
  */
 export function isOfOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";

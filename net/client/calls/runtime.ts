@@ -8,15 +8,15 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 export interface Runtime {
   readonly fetch: Fetch;
   /**
-   * The page's origin when running in a browser. Browsers hide why a request failed, so the client then
-   * checks for CORS rejections.
+   * The page's origin when running in a browser. If it is set, the client checks whether a failed request was
+   * rejected by CORS, because browsers do not report the reason.
    */
   readonly pageOrigin?: string | undefined;
   /** Returns monotonic time in milliseconds. */
   nowMs(): number;
   /**
-   * Starts a one-shot timer and returns a function that cancels it. Timers never outlive their call, so they
-   * do not block exit.
+   * Starts a one-shot timer and returns a function that cancels it. A timer never outlives the call that
+   * started it, so it does not keep the process from exiting.
    */
   startTimer(ms: number, callback: () => void): () => void;
   /** Waits for `ms`. Resolves early, without an error, if the signal aborts. */
@@ -26,7 +26,7 @@ export interface Runtime {
   newIdempotencyKey(): string;
 }
 
-/** Returns a random key. Browsers lack `randomUUID` on pages served over plain HTTP. */
+/** Returns a random key. It cannot rely on `randomUUID`, which browsers omit on pages served over plain HTTP. */
 function newKey(): string {
   if (typeof crypto.randomUUID === "function") return crypto.randomUUID();
   const bytes = crypto.getRandomValues(new Uint8Array(16));

@@ -1,7 +1,7 @@
 /** Tracks the known nodes and the leader, and decides which node to try next. The caller supplies the time. */
 import { invalidArgument } from "../walraft_error.ts";
 
-/** Addresses beyond this many are ignored. A typical cluster has 3 to 9 nodes. */
+/** The maximum number of nodes to track. Further addresses are ignored. A typical cluster has 3 to 9 nodes. */
 const NODES_MAX = 64;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
@@ -44,8 +44,8 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
 }
 
 /**
- * Converts an address reported by a node to a URL. Returns undefined if it is invalid or would downgrade from
- * HTTPS and expose the token.
+ * Converts an address reported by a node to a URL. Returns undefined if the address is invalid, or if using
+ * it would switch from HTTPS to HTTP and so expose the token.
  */
 function toHintedUrl(address: string, from: string): string | undefined {
   try {
@@ -76,8 +76,9 @@ export class Topology {
   }
 
   /**
-   * Returns all nodes in order of preference. `leader` puts the leader first. `any` rotates the first node on
-   * each call to spread reads. Nodes that failed recently come last, ordered by when their backoff ends.
+   * Returns all nodes in order of preference. If `purpose` is `leader`, the leader comes first. If it is
+   * `any`, each call starts with a different node, which spreads out reads. Nodes that failed recently come
+   * last, ordered by when their backoff ends.
    */
   order(purpose: "leader" | "any", nowMs: number): string[] {
     const start = purpose === "any" ? this.#rotation++ % this.#nodes.length : 0;
@@ -96,7 +97,7 @@ export class Topology {
     return this.#nodes.some((node) => node.url === url && node.retryAtMs > nowMs);
   }
 
-  /** Clears a node's backoff because it responded, even if with an error. */
+  /** Clears a node's backoff after it responds. An error response counts too. */
   onResponse(url: string): void {
     for (const node of this.#nodes) {
       if (node.url !== url) continue;
@@ -119,8 +120,8 @@ export class Topology {
   }
 
   /**
-   * Records `address` as the leader, as reported by the node `from`. If there is no usable address, records
-   * only that `from` is not the leader. Returns whether the hint names a new leader.
+   * Records that the node `from` reported `address` as the leader. If the address is missing or unusable,
+   * records only that `from` is not the leader. Returns whether the report names a new leader.
    */
   onLeaderHint(from: string, address: string | undefined): boolean {
     const url = address === undefined ? undefined : toHintedUrl(address, from);

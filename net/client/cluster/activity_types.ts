@@ -7,7 +7,7 @@ export interface ActivityEntry {
   readonly kind: "query" | "write" | "transaction";
   /** `idle` means that a transaction holds the write lock and is waiting for its client. */
   readonly state: "running" | "idle" | "waits_for_executor" | "waits_for_writer" | "waits_for_majority";
-  /** If this entry is waiting for the write lock, the ID of the entry that holds it. */
+  /** If this entry is waiting for the write lock, the ID of the entry that holds the lock. */
   readonly waitsFor: string | undefined;
   /** The ID of the client's token. Undefined for the initial admin token and when authentication is off. */
   readonly tokenId: string | undefined;
@@ -16,8 +16,8 @@ export interface ActivityEntry {
   /** Milliseconds spent in the current state. */
   readonly stateMs: number;
   /**
-   * The start of the statement, with values replaced by `?`. For an idle transaction, this is its last
-   * statement.
+   * The first part of the statement's text, with values replaced by `?`. For an idle transaction, this is its
+   * last statement.
    */
   readonly sql: string;
 }

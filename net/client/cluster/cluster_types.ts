@@ -14,9 +14,12 @@ export interface DatabaseInfo {
   readonly checkpointIndex: number;
   /** The log index at which the database was uploaded or restored. Absent if it was created empty. */
   readonly uploadedIndex?: number | undefined;
-  /** True if the database was kept by a rollback. Its timers are paused, and patterns skip it. */
+  /**
+   * True if the database is a copy that a rollback kept. Its timers are paused, and wildcard patterns do not
+   * match it.
+   */
   readonly undone?: true | undefined;
-  /** The oldest log index that the responding node can read with `asOf`, if it reports one. */
+  /** The oldest log index that the responding node can read with `asOf`. Absent if the node does not report it. */
   readonly historyIndex?: number | undefined;
   readonly historyTime?: Date | undefined;
 }
@@ -45,7 +48,7 @@ export interface MemberInfo {
 /** A statement that is quarantined on all nodes because it crashed executors. */
 export interface RefusedStatement {
   readonly database: string;
-  /** The start of the statement, with values replaced by `?`. */
+  /** The first part of the statement's text, with values replaced by `?`. */
   readonly sql: string;
   readonly endedExecutors: number;
   /** Milliseconds until the statement may run again. */
@@ -69,8 +72,8 @@ export interface ClusterInfo {
   /** An upper bound on the staleness of the responding node's data. Undefined if unknown. */
   readonly ageMs: number | undefined;
   /**
-   * How long the responding node retains history. With 0, it has only the history that has not been compacted
-   * yet.
+   * How long the responding node retains history. If this is 0, history is available only until it is
+   * compacted.
    */
   readonly retainMs?: number | undefined;
   /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
@@ -82,15 +85,15 @@ export interface ClusterInfo {
 
 export interface ArchiveInfo {
   readonly url: string;
-  /** The archive's lag. Every change older than this has been archived. */
+  /** How far the archive lags behind, in milliseconds. Every change older than this has been archived. */
   readonly behindMs: number;
-  /** The number of databases that are being archived or waiting to be. */
+  /** The number of databases that are being archived or are waiting to be archived. */
   readonly waitingDatabases: number;
   /** The interval configured with `--archive-every`. */
   readonly everyMs: number;
   /**
-   * The actual interval for a busy database. It exceeds `everyMs` if `--archive-requests` or the store limits
-   * the request rate.
+   * The interval at which a busy database is actually archived. It is longer than `everyMs` if the request
+   * rate is limited, either by `--archive-requests` or by the object store.
    */
   readonly intervalMs: number;
   /** The start time of the last successful verification. */

@@ -22,13 +22,16 @@ export interface Health {
 export const ASK_MS_MAX = 3_000;
 
 /**
- * A node counts as unreachable after this long without contact. Even a busy leader sends many heartbeats per
- * second.
+ * A node counts as unreachable after this long without contact. The threshold is generous, since even a busy
+ * leader sends many heartbeats per second.
  */
 const UNRESPONSIVE_MS = 3_000;
-/** A node counts as lagging if its data is older than this. Its own readiness check uses the same threshold. */
+/** A node counts as lagging if its data is older than this. The node's readiness check uses the same threshold. */
 const AGE_MS_MAX = 5_000;
-/** The number of entries that may be in flight to a healthy node under heavy write load. */
+/**
+ * The largest lag, in log entries, that counts as healthy. Under heavy write load, this many entries may be
+ * in flight to a node.
+ */
 const LAG_MAX = 1_000;
 
 /** Maps each node's ID to its view of the cluster, or to the error message if the request failed. */
@@ -78,8 +81,8 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
 }
 
 /**
- * Searches every node's view, because a leader that has no archive configured reports nothing about the
- * archive.
+ * Returns the archive's problems. It checks every node's view of the cluster, because a leader that has no
+ * archive configured reports nothing about the archive.
  */
 function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");

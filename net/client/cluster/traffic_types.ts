@@ -42,7 +42,7 @@ export interface Traffic {
   readonly members: readonly MemberTraffic[];
   /** Databases with recent traffic, busiest first. */
   readonly databases: readonly DatabaseTraffic[];
-  /** The IDs of nodes that did not respond in time or are too old to report traffic. */
+  /** The IDs of nodes that did not respond in time or that run a version too old to report traffic. */
   readonly silentMembers: readonly number[];
 }
 

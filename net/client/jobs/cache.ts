@@ -20,8 +20,8 @@ export interface Cache {
 }
 
 /**
- * The interval for reporting which keys were read. The keys are reported in batches because one write costs
- * more than hundreds of reads.
+ * How often the client reports which keys it has read. The keys are sent in batches, because each report is a
+ * write, and one write costs more than hundreds of reads.
  */
 const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;
@@ -38,7 +38,8 @@ export function cacheOf(db: Pick<Database, "execute" | "query">, runtime: Runtim
     reportedMs = runtime.nowMs();
     const keys = [...used];
     used = new Set();
-    // This fails for read-only clients, whose reads then do not affect eviction.
+    // Ignore failures. A read-only client cannot make this call, so its reads do not affect which entries are
+    // evicted.
     write("cache.touch", { keys }).catch(() => {});
   };
   return {

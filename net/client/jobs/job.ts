@@ -13,7 +13,7 @@ export interface TakenJob {
 /** The database calls that workers make. They are idempotent, so they can be retried after a lost response. */
 export interface JobCalls {
   call(procedure: string, input: object, timeoutMs?: number): Promise<unknown>;
-  /** @param done a job to remove first, in the same transaction */
+  /** @param done a completed job to remove in the same transaction, before new jobs are taken */
   take(input: object, timeoutMs: number, done?: HeldJob): Promise<TakenJob[]>;
   /** Runs `work` and removes the job in one transaction. */
   doneWith(work: (tx: Transaction) => Promise<unknown>, job: HeldJob): Promise<void>;
@@ -118,8 +118,8 @@ export class Job<Data = unknown> {
 }
 
 /**
- * Converts a thrown value to text without ever throwing. A handler may throw job data such as `{ "toString":
- * 1 }`, on which `String` fails.
+ * Converts a thrown value to text. This function never throws, even if a handler threw job data that `String`
+ * cannot convert, such as `{ "toString": 1 }`.
  */
 function errorText(error: unknown): string | undefined {
   if (error === undefined) return undefined;

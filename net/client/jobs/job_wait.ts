@@ -9,7 +9,10 @@ const WAIT_MS = 20_000;
 const RESPONSE_MS = 5_000;
 const PATIENCE_MS = 5_000;
 
-/** Returns a function that long-polls any node's local replica for jobs. `path` is the database's URL path. */
+/**
+ * Returns a function that waits for jobs by long polling. Any node can serve the poll from its local replica.
+ * `path` is the database's URL path.
+ */
 export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
   return async (names, signal) => {
     try {

@@ -6,7 +6,10 @@ import type { WaitForJobs } from "./job_wait.ts";
 import { Leases } from "./leases.ts";
 
 export interface JobWorkerOptions {
-  /** Stops the worker after the current job ends. It does not abort the job's own `signal`. */
+  /**
+   * When this signal aborts, the worker stops after its current job ends. The job's own `signal` is not
+   * aborted.
+   */
   readonly signal?: AbortSignal;
   /**
    * The lease duration. If this worker dies, its jobs become available to other workers after this long.
@@ -18,12 +21,15 @@ export interface JobWorkerOptions {
 }
 
 const LEASE_MS = 30_000;
-/** The timeout for one call that takes jobs. The worker keeps retrying while there is no leader. */
+/** The timeout for one `jobs.take` call. The worker keeps retrying while there is no leader. */
 const TAKE_MS_MAX = 10_000;
-/** The timeout for completing a job. It is long because the job runs again if this call fails. */
+/**
+ * The timeout for the call that completes a job. It is long because a failure of that call makes the job run
+ * again.
+ */
 const TIMEOUT_MS = 30_000;
 const TROUBLE_PAUSE_MS = 1_000;
-/** The initial backoff when other workers take the available jobs before this worker can. */
+/** The initial backoff after this worker finds that other workers have already taken the available jobs. */
 const LOST_PAUSE_MS = 10;
 const LOST_PAUSE_MS_MAX = 200;
 
@@ -60,8 +66,8 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Yields jobs one at a time. The loop body must end each job, usually with `done()`. The job counts as
-   * failed if the body throws or does not end it.
+   * Yields jobs one at a time. The loop body must end each job, usually with `done()`. If the body throws or
+   * finishes without ending the job, the job counts as failed.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
     const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
@@ -78,15 +84,16 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Runs `work` on up to `concurrency` jobs at a time until the signal aborts. A job is done if `work`
-   * resolves and fails if it throws. After the signal aborts, a job that throws returns to the queue instead
-   * of failing.
+   * Runs `work` on up to `concurrency` jobs at a time until the signal aborts. A job is marked done if `work`
+   * resolves, and failed if `work` throws. If `work` throws after the signal has aborted, the job returns to
+   * the queue instead.
    */
   async each(
     work: (job: Job<Data>) => unknown,
     options: { readonly concurrency?: number } = {},
   ): Promise<void> {
-    // Accept the worker's own options too, because a program may pass the same object here and to `db.jobs`.
+    // Also accept the options that the worker was created with, because a program may pass the same object to
+    // `db.jobs` and to `each`.
     const shared = Object.entries(this.#options).filter(([name, value]) =>
       Reflect.get(Object(options), name) === value
     );

@@ -28,7 +28,10 @@ export interface JobInfo {
   readonly name: string;
   readonly state: JobState;
   readonly priority: number;
-  /** When the job is due or, if it is running, when its lease expires. Undefined if it has failed permanently. */
+  /**
+   * The time at which the job is due or, for a running job, the time at which its lease expires. Undefined if
+   * the job has failed permanently.
+   */
   readonly due: Date | undefined;
   /** The number of times that the job has been taken. */
   readonly attempt: number;
@@ -51,9 +54,8 @@ export interface JobAdder {
 export interface Jobs extends JobAdder {
   /**
    * Returns a worker that takes matching jobs and waits for new ones.
-   *
-   * @param names a job name, a first-word pattern such as `mail.*`, `*`, or an array of these in order of
-   * priority
+   * @param names a job name, a pattern that matches the first word of a name (such as `mail.*`), or `*` for
+   * all jobs. It can also be an array of these, in order of priority.
    */
   <Data = unknown>(names: string | readonly string[], options?: JobWorkerOptions): JobWorker<Data>;
   /** Lists up to 1,000 jobs in ID order, without their data. */
@@ -135,7 +137,10 @@ function adder(call: (procedure: string, input: object) => Promise<unknown>): Jo
   return add;
 }
 
-/** Converts a selection to a filter. A job object from `list`, `show` or a worker selects that job by its ID. */
+/**
+ * Converts the `which` argument to a filter. If it is a job object from `list`, `show` or a worker, the
+ * filter selects that job by its ID.
+ */
 function toSelection(which: number | object): object {
   if (typeof which !== "object") return { id: which };
   return "id" in which && "name" in which ? { id: which.id } : which;

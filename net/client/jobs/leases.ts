@@ -1,7 +1,10 @@
 import type { Runtime } from "../calls/runtime.ts";
 import type { Job, JobCalls } from "./job.ts";
 
-/** The fraction of a lease after which it is renewed. This leaves time to retry a failed renewal. */
+/**
+ * A lease is renewed once this fraction of its duration has passed, which leaves time to retry a failed
+ * renewal.
+ */
 const EXTENDED_AFTER = 1 / 3;
 
 /** Renews the leases on all of a worker's jobs with a single call. */
@@ -9,7 +12,7 @@ export class Leases {
   readonly #calls: JobCalls;
   readonly #runtime: Runtime;
   readonly #leaseMs: number;
-  /** Maps each job to the time until which its lease is known to hold. */
+  /** Maps each job to the time until which its lease is known to be valid. */
   readonly #jobs = new Map<Job, number>();
   #stopTimer: (() => void) | undefined;
   #isExtending = false;

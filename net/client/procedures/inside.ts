@@ -1,6 +1,6 @@
 /**
- * The variant of `walraft/procedures` that is bundled into a deployed module, plus its interface to the node.
- * `more_facts.ts` is bundled separately.
+ * The version of `walraft/procedures` that is bundled into a deployed module. It also contains the module's
+ * interface to the node. `more_facts.ts` is bundled separately.
  */
 export { procedures, reads } from "./procedures.ts";
 export { sql } from "../values/sql_tag.ts";

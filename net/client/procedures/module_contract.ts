@@ -35,7 +35,7 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
       const procedure = Object.hasOwn(procedures, name) ? procedures[name] : undefined;
       if (procedure === undefined) throw new Error("The module has no such procedure");
       const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
-      // TypeScript rejects this at compile time, but not all modules are type-checked.
+      // TypeScript rejects async procedures at compile time, but not all modules are type-checked.
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
         throw new TypeError("A procedure cannot use async or await");
       }

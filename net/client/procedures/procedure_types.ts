@@ -55,8 +55,8 @@ export interface JobOptions {
   readonly runAt?: Date;
   readonly retries?: number;
   /**
-   * A deduplication key. The new job replaces the data, due time and options of a job with the same name and
-   * key. If that job is running, it runs again at the new time.
+   * A deduplication key. If a job with the same name and key exists, it takes on the new job's data, due time
+   * and options. If that job is running, it runs again at the new due time.
    */
   readonly unique?: string;
 }
@@ -80,7 +80,7 @@ export interface Module<Own extends Procedures = Procedures> {
 }
 
 /**
- * A module wrapped in `default`, which is how Node.js presents it when an ES module imports it from a
+ * A module wrapped in a `default` property. Node.js adds this wrapper when an ES module imports from a
  * CommonJS package.
  */
 export interface ModuleInDefault<Deployed = Module> {

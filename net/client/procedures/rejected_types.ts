@@ -10,8 +10,8 @@ import type { Procedures } from "./procedure_types.ts";
  */
 export type Checked<Own extends Procedures> = {
   readonly [
-    // Mapping to the procedure's own type instead of `unknown` would break type inference for its `db`
-    // parameter.
+    // Supported procedures must map to `unknown`. Mapping them to their own type would break type inference
+    // for the `db` parameter.
     Name in keyof Own
   ]: Own[Name] extends (db: never, ...input: infer Input) => infer Result
     ? [Rejection<Result | Input[0]>] extends [never] ? unknown : Rejection<Result | Input[0]>
@@ -19,8 +19,8 @@ export type Checked<Own extends Procedures> = {
 };
 
 /**
- * An error message if `Value` cannot be represented in JSON extended with bigints and bytes, or `never` if it
- * can.
+ * Evaluates to `never` if `Value` can be represented as JSON, extended with bigints and bytes. Otherwise it
+ * evaluates to an error message.
  */
 type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true ? never
   : Depth["length"] extends 8 ? never

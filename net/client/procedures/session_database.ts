@@ -13,7 +13,7 @@ interface Response {
   readonly rows?: readonly { [column: string]: unknown }[];
 }
 
-/** Builds a procedure's `db` object on the query function that the node provides. */
+/** Creates a procedure's `db` object, which runs statements through the query function that the node provides. */
 export function sessionDatabase(ask: Ask): ProcedureDatabase {
   const run = (text: ProcedureSql<object>, params?: SqlParameters): Response => {
     const { sql, params: values = [] } = typeof text === "string" ? { sql: text, params } : text;

@@ -16,19 +16,25 @@ export const SHAPE = {
   pointOrGroup: 1 << 4,
   /** A number such as `1,234`, where the comma may be a decimal or thousands separator. */
   commaOrGroup: 1 << 5,
-  /** A number grouped with commas, such as `1,234,567`, which implies a decimal point. */
+  /**
+   * A number with commas as thousands separators, such as `1,234,567`. It implies that the decimal separator
+   * is a point.
+   */
   commaGroups: 1 << 6,
-  /** A number grouped with points, such as `1.234.567`, which implies a decimal comma. */
+  /**
+   * A number with points as thousands separators, such as `1.234.567`. It implies that the decimal separator
+   * is a comma.
+   */
   pointGroups: 1 << 7,
   /** Digits grouped with ordinary spaces, such as `1 234`, which may also be a phone number. */
   spaced: 1 << 8,
-  /** A value such as `1e5`, which may be a number or a code. */
+  /** A value such as `1e5`, which may be a number or an identifier. */
   code: 1 << 9,
   /** An unambiguous date such as 2024-01-31, 31.01.2024 or 31 Jan 2024, with an optional time. */
   date: 1 << 10,
-  /** A date whose day must come first, such as 31/01/2024. */
+  /** A date that is valid only if the day comes first, such as 31/01/2024. */
   dayFirst: 1 << 11,
-  /** A date whose month must come first, such as 01/31/2024. */
+  /** A date that is valid only if the month comes first, such as 01/31/2024. */
   monthFirst: 1 << 12,
   /** A date that is valid in either order, such as 01/02/2024. */
   dayOrMonth: 1 << 13,
@@ -89,7 +95,7 @@ export function shapeOf(text: string): number {
 function numberShape(text: string): number {
   if (/^-?\d+$/.test(text)) {
     const digits = text.replace("-", "");
-    // Leading zeros indicate a code rather than a number.
+    // Leading zeros indicate an identifier rather than a number.
     if (digits.startsWith("0")) return SHAPE.text;
     if (text === INT64_MIN) return SHAPE.long;
     if (digits.length < INT64_MAX.length || (digits.length === INT64_MAX.length && digits <= INT64_MAX)) {
@@ -153,7 +159,7 @@ const YEAR_LAST = new RegExp(`^(\\d{1,2})([-/.])(\\d{1,2})\\2(\\d{4}|\\d\\d)${TI
 const NAMED_MIDDLE = new RegExp(`^(\\d{1,2})[-. ]{1,2}${MONTH}[- ,]{1,2}(\\d{4})${TIME}`, "i");
 const NAMED_FIRST = new RegExp(`^${MONTH} (\\d{1,2}),? (\\d{4})${TIME}`, "i");
 
-/** A fast path for ISO dates up to the 28th, which are valid in every month. */
+/** A fast path that matches ISO dates whose day is 28 or less, since those days exist in every month. */
 const SURE_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
 
 /**

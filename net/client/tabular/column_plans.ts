@@ -30,7 +30,7 @@ export interface ColumnSurvey {
   conclude(names: readonly string[], rowCount: number): ColumnsResult;
 }
 
-/** Returns the column that receives the values, if the table exists. */
+/** Returns the table column that receives the values of the named file column, if the table exists. */
 function targetOf(name: string, { target, renamed }: ReadOptions): TargetColumn | undefined {
   return target === undefined ? undefined : findColumn(target, renamed?.get(name) ?? name);
 }

@@ -18,7 +18,7 @@ import { CHOSEN, type ColumnType, type Place, type Question, type ReadOptions } 
 const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 40;
 
-/** Column names that suggest identifiers, for which spelling matters more than numeric value. */
+/** Column names that suggest identifiers. An identifier's exact text matters more than its numeric value. */
 const IDENTIFIER_NAME =
   /(?:^|[^a-z])(?:version|(?:tele)?phone|tel|fax|zip|zipcode|postcode|isbn|sku|ports|ids)(?:$|[ _-]?(?:number|no|code)$)/i;
 
@@ -63,8 +63,8 @@ export class ColumnProfile {
   }
 
   /**
-   * Tracks trailing zeros in fractions. They suggest a version number, unless all fractions have the same
-   * length or the numbers have thousands separators.
+   * Tracks trailing zeros after the decimal separator. A trailing zero suggests a version number, unless all
+   * values have the same number of decimal places or some have thousands separators.
    */
   #noteFraction(text: string, line: number): void {
     if (text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
@@ -86,7 +86,7 @@ export class ColumnProfile {
     return this.#zero !== undefined;
   }
 
-  /** The first cell that is stored with a different spelling when the column holds numbers or dates. */
+  /** Returns the first cell whose text would change if the column were stored as numbers or dates. */
   firstConverted(decimal: "." | ","): Place | undefined {
     return this.#localized ?? (decimal === "," ? this.firstOf(SHAPE.pointOrGroup) : undefined);
   }
@@ -131,13 +131,16 @@ export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
    * with fractions.
    */
   readonly isExisting: boolean;
-  /** Whether `1.234` in this column is a fraction when the file has no other evidence. */
+  /**
+   * Whether to read the point in `1.234` as a decimal point in this column, if nothing else in the file
+   * resolves the ambiguity.
+   */
   readonly assumesPoint?: (position: number) => boolean;
 }
 
 /**
- * Resolves a formatting convention, such as the decimal separator. A column's own values take precedence,
- * then the user's option, then the file's other columns.
+ * Determines a column's formatting convention, such as its decimal separator. Evidence from the column's own
+ * values comes first, then the user's option, then evidence from the file's other columns.
  */
 class Convention<T> {
   readonly #one: number;
@@ -240,7 +243,7 @@ export function decideTypes(
 export const typeOption = (name: string, type: ColumnType): string =>
   /^\w+$/.test(name) ? `--type ${name}=${type}` : `--type '${name.replaceAll("'", "'\\''")}=${type}'`;
 
-/** Reports a column whose values are stored with a different spelling. */
+/** Reports a column whose values are reformatted when they are stored. */
 function conversionNotes(
   profile: ColumnProfile,
   name: string,
@@ -268,9 +271,10 @@ function kindOf(profile: ColumnProfile, options: TypeOptions): ColumnType | "num
   if (!(shapes & ~NUMBERS)) {
     const isMixed = profile.has(POINTS) && profile.has(COMMAS);
     const hasFraction = profile.has(SHAPE.point | SHAPE.comma);
-    // 1e5 is a number in a column with fractions, but a code in a column with 77 and 12e3.
+    // Treat 1e5 as a number if the column also has fractions, but as an identifier if the other values look
+    // like 77 and 12e3.
     const isCode = profile.has(SHAPE.code) && !hasFraction;
-    // Phone numbers are also grouped with ordinary spaces.
+    // Digits separated by ordinary spaces may be a phone number.
     const isSpaced = profile.has(SHAPE.spaced) && !hasFraction;
     const isTooLong = !options.isExisting && profile.has(SHAPE.long) && profile.has(NUMBERS & ~INTEGERS);
     const isAddress = profile.has(SHAPE.address) && !profile.has(COMMAS);

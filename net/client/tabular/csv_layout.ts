@@ -16,7 +16,7 @@ import { convertsNothing, findColumn, namesByPosition, plainName } from "./targe
  */
 const DELIMITERS = ["\t", ";", "|", ","] as const;
 const DELIMITER_NAMES: Readonly<Record<string, string>> = { none: "", tab: "\t" };
-/** Matches a comment, a label or a phrase that is too long for a column name. */
+/** Matches text that looks like a title rather than a column name: a comment, a label or a long phrase. */
 const TITLE_TEXT = /^\s*(?:#|\/\/)|:|\S\s+\S+\s+\S|\S\s+\d/;
 /** The maximum number of title or blank rows above a table. Further rows are treated as data. */
 const TITLE_ROWS_MAX = 20;
@@ -95,8 +95,8 @@ function namesColumns(row: readonly Cell[] | undefined, target: TargetTable | un
 }
 
 /**
- * Decides whether blank rows are loaded. Spreadsheets add them as padding, but in a single-column file or an
- * export they represent NULLs.
+ * Decides whether blank rows are loaded. Spreadsheets add them as padding, but in a single-column file or a
+ * file written by `export`, they represent NULLs.
  */
 function blankRule(
   names: readonly string[],
@@ -130,8 +130,8 @@ interface Trial {
 }
 
 /**
- * Scores a delimiter by the fraction of rows that have the most common width. A delimiter that splits nothing
- * scores 0.
+ * Scores a delimiter by the fraction of rows that have the most common number of cells. A delimiter that
+ * splits no row scores 0.
  */
 function tryDelimiter(sample: string, isWhole: boolean, dialect: CsvDialect): Trial {
   const scanner = new CsvScanner(dialect);
@@ -164,8 +164,8 @@ function usualWidth(rows: readonly (readonly Cell[])[]): number {
 type Header = Pick<CsvLayout, "skip" | "header" | "names" | "questions" | "notes">;
 
 /**
- * @param above the number of rows that are certainly not part of the table
- * @param guessed the delimiter, unless the user or the file specified it
+ * @param above the number of leading rows that are certainly not part of the table
+ * @param guessed the detected delimiter, or undefined if the user or the file specified one
  */
 function findHeader(
   all: readonly (readonly Cell[])[],
@@ -183,7 +183,8 @@ function findHeader(
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
   const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
-  // R omits the name of the first column, and some other programs omit the name of the last.
+  // The header may have one name too few: R omits the first column's name, and some other programs omit the
+  // last column's name.
   const lacksName = found === true && options.header === undefined &&
     below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
   const isUnclear = found === undefined || lacksName;
@@ -238,7 +239,7 @@ function findStart(
   return { skip };
 }
 
-/** Whether most of a column's values are numbers or dates. A stray `NA` does not make it text. */
+/** Whether most of a column's values are numbers or dates. An occasional `NA` does not make it a text column. */
 function isTypedColumn(rows: readonly (readonly Cell[])[], position: number): boolean {
   const column = rows.map((row) => row[position] ?? null).filter((cell) => shapeOfCell(cell) !== 0);
   return column.filter(isTyped).length > column.length / 2;
@@ -280,8 +281,8 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
 }
 
 /**
- * Whether a row is above the table rather than part of it. Such a row is either a title with few values, or a
- * row of column group labels that has fewer values than the header below it.
+ * Whether a row is above the table rather than part of it. Such a row is either a title, which has few
+ * values, or a row that labels groups of columns and so has fewer values than the header below it.
  */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);
@@ -350,7 +351,7 @@ export function nameColumns(cells: readonly Cell[], width: number): string[] {
   });
 }
 
-/** Reports columns that `nameColumns` numbered because their names repeat. */
+/** Reports the columns that `nameColumns` renamed with a number because their names were duplicates. */
 export function renamingNotes(cells: readonly Cell[], names: readonly string[]): string[] {
   return cells.flatMap((cell, i) => {
     const own = plainName(cell ?? "");

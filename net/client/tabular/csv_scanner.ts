@@ -4,7 +4,10 @@ import { TabularError } from "./tabular_types.ts";
 /** An unquoted empty cell is null, and a quoted one is `""`. */
 export type Cell = string | null;
 
-/** `quoted` has the positions of quoted cells, if the dialect tracks them and the row has any. */
+/**
+ * `quoted` holds the positions of the quoted cells. It is set only if the dialect tracks quotes and the row
+ * has a quoted cell.
+ */
 export type Row = Cell[] & { quoted?: Set<number> };
 
 export interface Rows {

@@ -7,7 +7,10 @@ import { inspectFile } from "./inspect_file.ts";
 import type { ReadOptions } from "./tabular_types.ts";
 import { readTable } from "./target_table.ts";
 
-/** Loads a file into a new table `t` with this definition. Returns column `v` as SQL literals, and the notes. */
+/**
+ * Creates table `t` with this definition and loads a file into it. Returns the import's notes and the values
+ * of column `v` as SQL literals.
+ */
 async function load(definition: string, content: string, options: ReadOptions = {}) {
   await using node = new SqliteNode();
   const database = connect(node.url).database("main");

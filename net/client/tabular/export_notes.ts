@@ -14,7 +14,10 @@ export class ExportNotes {
   readonly #format: ExportFormat;
   readonly #names: readonly string[];
   readonly #options: WriterOptions;
-  /** The table's columns. They are undefined when exporting a query, whose destination is unknown. */
+  /**
+   * The table column for each exported column. The entries are undefined when exporting a query, because the
+   * table that will receive its rows is unknown.
+   */
   readonly #columns: readonly (TargetColumn | undefined)[];
   /** The first note of each kind. */
   readonly #notes = new Map<string, string>();

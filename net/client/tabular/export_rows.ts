@@ -34,7 +34,7 @@ export interface ExportResult {
 
 /** The number of rows per request, which amounts to a few MiB for 1 KiB rows. */
 const PAGE_ROWS = 5_000;
-/** The longest that nodes allow a read-only transaction to run. */
+/** The maximum duration that nodes allow for a read-only transaction. */
 const TRANSACTION_MS_MAX = 600_000;
 
 type Run = (

@@ -78,7 +78,7 @@ export function requireText(bytes: Uint8Array): void {
   const start = toHex(bytes.subarray(0, 16));
   const [, name] = NO_TEXT.find(([first]) => start.startsWith(first)) ?? [];
   if (name !== undefined) throw new TabularError(`it is ${name}`);
-  // Some programs export HTML and call it a workbook.
+  // Some programs export HTML but label it as a spreadsheet.
   const text = new TextDecoder("latin1").decode(bytes.subarray(0, 200));
   if (/^\s*(?:\xef\xbb\xbf)?\s*<(?:!doctype|html|\?xml|table)\b/i.test(text)) {
     throw new TabularError("it is a web page or XML; open it in a spreadsheet and save it as CSV");
@@ -135,9 +135,9 @@ export async function* fileText(
 }
 
 /**
- * Matches signs that text decoded as Windows-1252 really has another encoding: a symbol between two letters,
- * a symbol that never starts a word, or four accented letters in a row. It allows `\u00b4`, often typed as an
- * apostrophe, and `£m`, a common heading for millions.
+ * Detects text that was decoded as Windows-1252 but is really in another encoding. It matches a symbol
+ * between two letters, a word that starts with an unlikely symbol, or four accented letters in a row. It does
+ * not match `\u00b4`, which is often typed as an apostrophe, or `£m`, a common heading for millions.
  */
 const FOREIGN =
   /\p{L}[^\p{L}\p{M}\s\u0020-\u007e\u2019\u2018\u2013\u2014\u00ad\u00b4\u00b7]\p{L}|[¤¥¦¨¬¯¸ˆ˜‰]\p{L}|£[\u00c0-\u00ff]|[\u00c0-\u00ff]{4}|[\u0080-\u009f]/u;

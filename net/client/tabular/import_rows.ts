@@ -18,18 +18,18 @@ import {
 } from "./tabular_types.ts";
 
 /**
- * Limits on the characters of row data per statement and on the statements per request. A request may hold 16
- * MiB, but larger batches were slower in measurements.
+ * The maximum characters of row data per statement, and the maximum statements per request. A request may
+ * hold 16 MiB, but batches larger than these limits were measured to be slower.
  */
 const STATEMENT_CHARACTERS = 1024 * 1024;
 const STATEMENTS_PER_REQUEST = 5;
 
 /**
- * Each statement that copies staged rows into the table covers the rows from this many insert statements. The
- * limit keeps it well within the statement timeout.
+ * Staged rows are copied into the table in slices. A slice holds the rows from this many insert statements,
+ * so that copying it takes much less time than the statement timeout.
  */
 const SLICE_STATEMENTS = 16;
-/** The longest that nodes allow a transaction to run. */
+/** The maximum duration that nodes allow for a transaction. */
 const COPY_MS_MAX = 600_000;
 
 export interface ImportProgress {
@@ -112,8 +112,8 @@ export async function importRows(
 }
 
 /**
- * Inspects the file again, this time with a target table that the first inspection did not take into account.
- * Keeps the names and types that the caller chose.
+ * Inspects the file again, taking the target table into account this time. Keeps the column names and types
+ * that the caller chose.
  */
 function inspectAgain(
   source: FileSource,
@@ -205,7 +205,10 @@ class ImportJob {
   readonly #sliceEnds: number[] = [];
   #insertCount = 0;
   #rowCount = 0;
-  /** Statements that filled the staging table in the same request as the copy, and were rolled back with it. */
+  /**
+   * The statements that fill the staging table, if they were sent in the same request as the copy. A failed
+   * copy rolls them back too, so `findLine` must run them again.
+   */
   #rolledBack: readonly SqlStatement[] = [];
 
   constructor(
@@ -224,7 +227,8 @@ class ImportJob {
     const staging = newStagingName(this.#table);
     this.#staging = quoteName(staging);
     this.#firstName = quoteName(`${staging}_`);
-    // Rows for an existing table end with their line number, for error messages.
+    // When importing into an existing table, each staged row ends with its line number, for use in error
+    // messages.
     const line = target === undefined ? [] : [`value->>${this.#columns.length}`];
     const values = [...this.#columns.map(columnValue), ...line].join(", ");
     this.#insert = `INSERT INTO ${this.#staging} SELECT ${values} FROM jsonb_each(?1)`;
@@ -232,8 +236,8 @@ class ImportJob {
 
   async run(source: FileSource): Promise<Written> {
     const { signal, onProgress } = this.#options;
-    // When importing into an existing table, staging columns are untyped so that values are converted only
-    // once. Their generic names cannot shadow rowid.
+    // When importing into an existing table, the staging columns are untyped so that values are converted
+    // only once. They have generic names so that none of them shadows `rowid`.
     const definitions = this.#target === undefined
       ? this.#columns.map(({ name, type }) => columnDefinition(name, type))
       : [...this.#columns.map((_, i) => `c${i}`), "line"];
@@ -324,7 +328,10 @@ class ImportJob {
     ];
   }
 
-  /** Copies the staged rows after `from`, up to and including `to`, into the table. */
+  /**
+   * Returns the statement that copies staged rows into the table, starting after row `from` and ending with
+   * row `to`.
+   */
   #copying(from: number, to: number): SqlStatement {
     const names = this.#columns.map(({ name }) => quoteName(name)).join(", ");
     const values = this.#columns.map(({ target }, i) =>
@@ -386,8 +393,8 @@ class ImportJob {
   }
 
   /**
-   * Tries to drop the staging table. If that fails, later imports report the table and drop it once it is a
-   * day old.
+   * Tries to drop the staging table. If that fails, later imports report the leftover table, and drop it once
+   * it is a day old.
    */
   async cleanUp(): Promise<void> {
     if (!this.#hasSent) return;

@@ -46,10 +46,10 @@ export interface InspectCall {
 }
 
 /**
- * Detects a file's encoding, delimiter, header and column types, using all rows for the types. If the file is
- * ambiguous, the result has questions; call this again with the corresponding options set.
- *
- * @throws TabularError if the file cannot be read, naming the line
+ * Detects a file's encoding, delimiter, header and column types. The types are inferred from all rows. If the
+ * file is ambiguous, the result contains questions; answer them by calling this function again with the
+ * corresponding options.
+ * @throws TabularError if the file cannot be read. The message gives the line.
  */
 export async function inspectFile(
   source: FileSource,
@@ -186,7 +186,8 @@ class Survey {
       ...this.#askUneven(names.length, options),
     ];
     const { columns, questions, notes, problem } = this.#columns.conclude(names, this.#rows);
-    // Ask layout questions first, since the answers may change the columns and resolve the problem.
+    // Do not report a column problem while layout questions remain, since the answers may change the columns
+    // and resolve the problem.
     if (problem !== undefined && layoutQuestions.length === 0) throw new TabularError(problem);
     // Questions about rows and values make sense only once the start of the table is known.
     const first = found.questions.filter(({ option }) => option === "delimiter" || option === "skip");

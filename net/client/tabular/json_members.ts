@@ -16,7 +16,7 @@ export function endOfString(text: string, from: number): number {
 }
 
 const TOKEN = /["{}[\],:]|[^\s"{}[\],:]+/g;
-/** Python writes these numbers, for which JSON has no notation. */
+/** Non-finite numbers, which Python writes even though they are not valid JSON. */
 const NON_FINITE: ReadonlyMap<string, string> = new Map([
   ["NaN", "null"],
   ["Infinity", "1e999"],
@@ -53,8 +53,8 @@ function validTokens(text: string, line: number): { tokens: string[]; hasNan: bo
 }
 
 /**
- * @param text one object
- * @returns each key with the source of its value, without whitespace
+ * @param text the source text of one JSON object
+ * @returns each key with the source text of its value, without whitespace
  * @throws TabularError if the text is invalid, or a key has two different values
  */
 export function readMembers(text: string, line: number): { members: Map<string, string>; hasNan: boolean } {

@@ -50,11 +50,14 @@ export function rowDepthOf(text: string): RowDepth {
 const SEPARATORS = " \t\r\n,\x1e\ufeff";
 const ROW_SIGNS = /["{}[\]\n]/g;
 
-/** Finds the objects that are rows, and returns their values in the order of `names`. Reports everything else in the file. */
+/**
+ * Finds the objects that represent rows, and returns their values in the order of `names`. Any other content
+ * in the file is reported.
+ */
 export class JsonScanner {
   /** The column names. Each new key is appended. */
   readonly names: string[];
-  /** The keys of the outermost object that contain rows. */
+  /** The outermost object's keys whose values contain rows. */
   readonly keys = new Set<string>();
   readonly #positions = new Map<string, number>();
   readonly #rowDepth: RowDepth;
@@ -71,7 +74,10 @@ export class JsonScanner {
   #stringStart = -1;
   #line = 1;
   #startLine = 1;
-  /** The last string directly inside the outermost object, and the key of its current member. */
+  /**
+   * The most recent string at the top level of the outermost object, and the key of the member that is being
+   * scanned.
+   */
   #lastString = "";
   #key = "";
   readonly #members = new Set<string>();
@@ -144,7 +150,7 @@ export class JsonScanner {
     return at + 1;
   }
 
-  /** Handles one character that belongs to no row and no string. */
+  /** Handles one character that is outside any row or string. */
   #outside(char: string, at: number): void {
     if (char === "\n") {
       this.#line++;

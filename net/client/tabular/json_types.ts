@@ -25,7 +25,7 @@ export class JsonProfile {
   readonly first = new Map<Kind, Place>();
   /** The first number that a REAL cannot hold. */
   rounded: Place | undefined;
-  /** The first string, such as "0049", that a numeric column would store with a different spelling. */
+  /** The first string, such as "0049", whose text would change if it were stored in a numeric column. */
   coerced: Place | undefined;
 
   add(literal: string | null, line: number): void {

@@ -17,7 +17,7 @@ export interface LeftOut {
   keptBlank?: { count: number; readonly line: number };
   /** The lines on which the header is repeated, as in concatenated files. */
   readonly headers: number[];
-  /** The keys of a JSON file that contain arrays of rows. */
+  /** The keys in a JSON file whose values are arrays of rows. */
   keys?: ReadonlySet<string>;
   /** Notes about input that the JSON scanner skipped or converted. */
   notes?: readonly string[];

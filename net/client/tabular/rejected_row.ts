@@ -1,4 +1,4 @@
-/** Finds the line of the row that the table rejected, since SQLite's error names only the constraint. */
+/** Finds the line in the file whose row the table rejected, since SQLite's error names only the constraint. */
 import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
 
 /** The steps that copy staged rows into the table. */
@@ -7,9 +7,9 @@ export interface CopySteps {
   /** The quoted name of the staging table, which has a `line` column. */
   readonly staging: string;
   prepare(defersForeignKeys: boolean): readonly SqlStatement[];
-  /** Copies the rows after `from`, up to and including `to`. */
+  /** Returns the statement that copies staged rows, starting after row `from` and ending with row `to`. */
   copy(from: number, to: number): SqlStatement;
-  /** The last row of each slice that one statement can copy. */
+  /** The number of the last row in each slice. A slice is small enough to copy with one statement. */
   readonly ends: readonly number[];
 }
 
@@ -33,9 +33,9 @@ export function rejectedRowError(error: WalraftError, file: string, line: number
 }
 
 /**
- * Repeats the copy in a transaction that is always rolled back, and bisects the slice that fails. A failed statement
- * changes nothing, so the search copies each row about twice at most.
- *
+ * Runs the copy again in a transaction that is always rolled back, and does a binary search in the slice that
+ * fails. Because a failed statement changes nothing, the search can continue from the last success, so it
+ * copies each row only about twice.
  * @returns undefined if the failure does not recur in the same way
  */
 export async function findRejectedLine(

@@ -86,7 +86,7 @@ export class RowEncoder {
   }
 }
 
-/** Encodes a cell for an existing column in which each cell has its own storage class. */
+/** Encodes a cell for an existing column whose values may have different storage classes. */
 function toMixedLiteral(cell: string, column: ColumnPlan, line: number, isQuoted: boolean): string {
   const kind = column.target?.kind ?? "untyped";
   const found = classifyCell(cell, kind, isQuoted);

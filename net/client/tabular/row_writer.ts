@@ -73,8 +73,8 @@ function csvWriter(
 ): RowWriter {
   const kinds = names.map((name) => definition && findColumn(definition, name)?.kind);
   /**
-   * Quotes mark a value as text in an untyped column. In a single-column file, they keep the value from being
-   * split.
+   * A value is quoted if it is text that an untyped column would otherwise load as another type. In a
+   * single-column file, it is also quoted if it contains a possible delimiter.
    */
   const needsQuotes = (text: string, kind: typeof kinds[number]): boolean =>
     (kind !== undefined && convertsNothing(kind) && looksTyped(text, kind)) ||

@@ -18,8 +18,8 @@ export type FileFormat = "csv" | "json" | "ndjson";
 export type ColumnType = "text" | "integer" | "real" | "date" | "blob" | "any";
 
 /**
- * Options for reading a file. Each one sets something that would otherwise be detected automatically or
- * raised as a question.
+ * Options for reading a file. If an option is omitted, its value is detected automatically or the user is
+ * asked for it.
  */
 export interface ReadOptions {
   readonly format?: FileFormat;
@@ -27,9 +27,12 @@ export interface ReadOptions {
   readonly encoding?: string;
   /** One character, `tab`, or `none` for a file with one column. */
   readonly delimiter?: string;
-  /** The quote character. With `""`, quotes are ordinary characters. */
+  /** The quote character. If it is the empty string, quotes are ordinary characters. */
   readonly quote?: string;
-  /** The character that escapes quotes and itself in quoted cells, such as `\`. By default, quotes are doubled. */
+  /**
+   * The escape character in quoted cells, such as `\`. It can escape a quote or another escape character. By
+   * default, quotes are escaped by doubling them.
+   */
   readonly escape?: string;
   /** Whether the first row contains the column names. */
   readonly header?: boolean;
@@ -49,13 +52,13 @@ export interface ReadOptions {
   readonly blank?: "keep" | "skip";
   /** A string that represents NULL, such as `NA`. */
   readonly nullText?: string;
-  /** The key of the array to load from a JSON file that has several. */
+  /** If a JSON file has several arrays, the key of the array to load. */
   readonly key?: string;
   /** Types that override the inferred ones, keyed by column name. */
   readonly types?: Readonly<Record<string, ColumnType>>;
   /** The existing table that receives the rows. Its columns determine how values are read. */
   readonly target?: TargetTable | undefined;
-  /** Maps file column names to `target` column names where they differ. */
+  /** Maps a file column's name to the name of its `target` column, if the two names differ. */
   readonly renamed?: ReadonlyMap<string, string>;
 }
 
@@ -106,7 +109,10 @@ export interface ColumnPlan {
   readonly dates: "dmy" | "mdy";
   /** The column of an existing table that receives the values. */
   readonly target?: TargetColumn;
-  /** Set when each CSV cell has its own storage class. `numbers` is false if cells that look like numbers stay text. */
+  /**
+   * Set if the storage class is chosen separately for each CSV cell. If `numbers` is false, cells that look
+   * like numbers are stored as text.
+   */
   readonly mixed?: { readonly numbers: boolean };
 }
 
@@ -142,7 +148,7 @@ export interface FileLayout {
   /** The number of rows above the header, such as a title or `sep=;`. */
   readonly skip: number;
   readonly header: boolean;
-  /** Which blank rows are loaded. `inner` omits those at the end of the file. */
+  /** Which blank rows are loaded. `inner` loads all of them except those at the end of the file. */
   readonly blank: "keep" | "inner" | "skip";
   /** Whether rows record which cells were quoted. Quoted cells are stored as text in an untyped column. */
   readonly tracksQuotes: boolean;

@@ -5,7 +5,7 @@ import type { Place, TargetKind } from "./tabular_types.ts";
 import { convertsNothing } from "./target_table.ts";
 import { formatReal } from "../../common/value_text.ts";
 
-/** The spellings that PostgreSQL accepts. */
+/** The boolean literals that PostgreSQL accepts. */
 const BOOLEANS: ReadonlyMap<string, 0 | 1> = new Map([
   ...["true", "t", "yes", "y", "on"].map((word) => [word, 1] as const),
   ...["false", "f", "no", "n", "off"].map((word) => [word, 0] as const),
@@ -43,14 +43,14 @@ const isPlainReal = (text: string): boolean =>
   text === formatReal(Number(text)) || text === String(Number(text));
 
 /**
- * Classifies the cells for one existing column. Only possible numbers and dates are added to the column's
- * profile.
+ * Classifies the cells destined for one column of an existing table. Only cells that could be numbers or
+ * dates are added to the column's profile.
  */
 export class TargetCells {
   /**
-   * The first cell of each class. `coerced` is text, such as `0049`, that SQLite would convert to a number.
-   * `respelled` applies to columns that are not meant for numbers; it is a number, such as `1.10`, that would
-   * be printed differently once stored.
+   * The first cell of each class. A `coerced` cell is text, such as `0049`, that SQLite would convert to a
+   * number. A `respelled` cell is a number, such as `1.10`, that would be printed differently once stored;
+   * this class applies only to columns that are not meant for numbers.
    */
   readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
   /** The number of cells that are not stored as NULL. */

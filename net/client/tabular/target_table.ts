@@ -59,7 +59,10 @@ export async function readTable(
   }
 }
 
-/** Refines https://www.sqlite.org/datatype3.html#determination_of_column_affinity. */
+/**
+ * Classifies a declared type. This is a finer-grained version of
+ * https://www.sqlite.org/datatype3.html#determination_of_column_affinity.
+ */
 function kindOf(type: string): TargetKind {
   if (/INT/i.test(type)) return "integer";
   if (/CHAR|CLOB|TEXT/i.test(type)) return "text";
@@ -71,7 +74,10 @@ function kindOf(type: string): TargetKind {
   return /^(?:DEC|NUM|MONEY)/i.test(type) ? "decimal" : "numeric";
 }
 
-/** After DEFAULT, SQLite reads a bare or quoted identifier as a string. In a query it would name a column. */
+/**
+ * Converts a column's default value to an expression for use in a query. After DEFAULT, SQLite reads a bare
+ * or quoted identifier as a string, but in a query the same identifier would name a column.
+ */
 function toExpression(source: string): string {
   if (/^(?:NULL|TRUE|FALSE|CURRENT_(?:TIME|DATE|TIMESTAMP))$/i.test(source)) return source;
   const [, double, other, bare] =
@@ -83,7 +89,7 @@ function toExpression(source: string): string {
 /** Whether a column stores values without converting their storage class. */
 export const convertsNothing = (kind: TargetKind): boolean => kind === "untyped" || kind === "blob";
 
-/** Whether `load` rejects text for such a column. */
+/** Whether `load` rejects text values for a column of this kind. */
 export const requiresNumbers = (kind: TargetKind): boolean =>
   kind === "integer" || kind === "real" || kind === "boolean";
 

@@ -128,7 +128,7 @@ export class Transaction {
     return (await results).map((result) => toStatementResult<Row>(result, options));
   }
 
-  /** Rejects further calls and resolves when those in flight have finished. */
+  /** Makes any further calls fail, and resolves when the calls in flight have finished. */
   async end(): Promise<void> {
     this.#isOver = true;
     await this.#last;

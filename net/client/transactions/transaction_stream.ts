@@ -24,8 +24,8 @@ const ROLLBACK_MS_MAX = 5_000;
 const ok = (step: number) => ({ type: "ok", step });
 
 /**
- * Sends a transaction's requests one at a time. Each needs the baton from the previous response, which
- * identifies the transaction and its node.
+ * Sends a transaction's requests one at a time. Each request carries the baton from the previous response.
+ * The baton is a token that identifies the transaction and its node.
  */
 export class TransactionStream {
   readonly #options: StreamOptions;
@@ -129,8 +129,8 @@ export class TransactionStream {
       path: `${this.#options.path}/v3/pipeline`,
       body: () => text,
       isWrite: isLast,
-      // A baton is valid for only one request. The first request has none and is safe to retry, since it
-      // commits nothing.
+      // A baton is valid for only one request, so a request that carries one cannot be retried. The first
+      // request has no baton and commits nothing, so it is safe to retry.
       repeat: baton === undefined ? "always" : "never",
       purpose: "leader",
       timeoutMs,

@@ -203,7 +203,7 @@ Deno.test("transaction() runs its function again when another write changes data
       void (body.includes("BEGIN") && begun.push(/BEGIN( \w+)?/.exec(body)?.[0] ?? ""));
     await db.transaction(async (tx) => {
       const { n } = await tx.first<{ n: number }>("SELECT count(*) AS n FROM t") ?? { n: -1 };
-      // A transaction that has only read does not block writers.
+      // A transaction that has not written anything does not block writers.
       if (begun.length === 1) await db.execute("INSERT INTO t (v) VALUES ('other')");
       await tx.run("INSERT INTO t (v) VALUES (?)", [n]);
     });

@@ -50,12 +50,15 @@ const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
 const CONTROLS = /(?:BEGIN|COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b/iy;
 
 /**
- * VACUUM cannot have an idempotency key, because the key would have to be stored in the same transaction.
- * Running VACUUM twice is harmless.
+ * A VACUUM is sent without an idempotency key, because a key must be stored in the statement's transaction
+ * and VACUUM cannot run in one. Running VACUUM twice is harmless.
  */
 const VACUUMS = /VACUUM\b/iy;
 
-/** Skips leading whitespace and comments one at a time, because a single pattern could overflow the stack. */
+/**
+ * Whether the statement begins with `pattern`, ignoring leading whitespace and comments. Comments are skipped
+ * one at a time, because a regular expression that matched them all could overflow the stack.
+ */
 function beginsWith(pattern: RegExp, sql: string): boolean {
   pattern.lastIndex = BLANK.lastIndex = 0;
   while (BLANK.test(sql)) pattern.lastIndex = BLANK.lastIndex;

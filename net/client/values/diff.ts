@@ -29,13 +29,13 @@ export interface Diff {
 
 export interface WholeDiff extends Diff {
   /**
-   * Every differing row, grouped by table. The entries in `tables` do not include rows. The node retains both
+   * Every differing row, grouped by table. The rows appear only here, not in `tables`. The node retains both
    * database states until iteration ends.
    */
   readonly rows: AsyncIterableIterator<{ readonly table: TableDiff; readonly row: RowDiff }>;
 }
 
-/** Identifies one side of a diff by its last change. */
+/** One side of a diff, identified by the last change that it includes. */
 export interface DiffSide extends PastMoment {
   /** Archive files that were corrupt or missing. They may have contained later changes. */
   readonly damagedFiles: readonly string[];

@@ -1,6 +1,7 @@
 /**
- * Encodes SQL values in JSON. Integers outside ±(2^53 - 1) become `{"int64":"…"}`, blobs `{"base64":"…"}`,
- * infinities `{"real":"Infinity"}`, and reals with an integer value `{"real":3}`.
+ * Encodes SQL values in JSON. An integer outside ±(2^53 - 1) becomes `{"int64":"…"}`, a blob becomes
+ * `{"base64":"…"}`, and an infinity becomes `{"real":"Infinity"}`. A real that has an integer value becomes
+ * `{"real":3}`.
  */
 import type { SqlParameter, SqlParameters, SqlValue } from "./row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
@@ -150,10 +151,9 @@ function endOfString(text: string, begin: number): number {
 }
 
 /**
- * Decodes array rows in place, since a response may contain a million of them.
- *
- * @param asBigint whether to return every integer as a bigint; requires that `markReals` was applied to the
- * response
+ * Decodes rows in array format. They are modified in place, since a response may contain a million rows.
+ * @param asBigint whether to return every integer as a bigint. If true, `markReals` must already have been
+ * applied to the response.
  */
 export function decodeRowArrays(rows: readonly unknown[], asBigint = false): SqlValue[][] {
   for (const row of rows) {

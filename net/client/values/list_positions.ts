@@ -9,8 +9,8 @@ const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
 /**
- * Other keywords that are followed by a single expression. After any other word, such as a function name or
- * VALUES, parentheses enclose a list.
+ * The remaining keywords that are followed by a single expression. After any word that matches neither this
+ * pattern nor `COMPARISON`, such as a function name or VALUES, parentheses enclose a list.
  */
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
@@ -25,15 +25,18 @@ export interface ListPosition {
 
 /** The whole text, or the text between two parentheses. */
 interface Group {
-  /** Its tokens so far. A closed group is `()`, or `name()` if a function name precedes it. */
+  /**
+   * The group's tokens so far. A nested group is recorded as `()`, or as `name()` if a function name precedes
+   * it.
+   */
   readonly tokens: string[];
   /** Whether a comma separates rows or list items here, as opposed to single values. */
   hasRows: boolean;
 }
 
 /**
- * Returns the first array that is certainly misplaced. If the text is a fragment, an array whose meaning
- * depends on the preceding SQL is checked when the fragment is embedded.
+ * Returns the first array that is certainly misplaced. In a SQL fragment, an array's meaning may depend on
+ * the SQL that will precede the fragment. Such an array is checked later, when the fragment is embedded.
  */
 export function misplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
   const byOffset = new Map(lists.map((list) => [list.offset, list]));
@@ -65,7 +68,7 @@ function takesList(token: string | undefined): boolean {
   return token === "IN" || !(COMPARISON.test(token) || BEFORE_VALUE.test(token));
 }
 
-/** @param following the tokens after the array, if it has one element */
+/** @param following the tokens after the array. They are meaningful only if the array has one element. */
 function isMisplaced(
   { length }: ListPosition,
   { tokens, hasRows }: Group,
@@ -79,8 +82,8 @@ function isMisplaced(
     const left = tokens.findLast((token) => !COMPARISON.test(token));
     if (left === undefined || left === "()") return false;
   }
-  // SQLite rejects a list that is empty or has several elements, but its message is unhelpful. Report only
-  // the common mistake, an array after `=`.
+  // SQLite itself rejects a misplaced list that is empty or has several elements, but its message is
+  // unhelpful. Report such a list only for the most common mistake, which is an array after `=`.
   if (length !== 1) return last === "=";
   const right = following.findIndex((token) => !COMPARISON.test(token));
   const isLeftRow = right > 0 && following[right] === "(" && !/^(?:AND|FROM|WHEN)$/.test(following[0]!);

@@ -8,7 +8,7 @@ const ROWS = ["rows", "integers"];
 const READ = ["maxAgeMs", "asOf"];
 const WRITE = ["idempotencyKey", "guard", "dryRun"];
 const MEMBER = ["role", "weight", "failureDomain"];
-/** Ignoring `dryRun` would make a real change. */
+/** A method that does not support `dryRun` must reject it. Ignoring the option would make a real change. */
 const DRY_RUN = ["dryRun"];
 
 /** Maps each method to its own options and to the unsupported options that it must reject. */

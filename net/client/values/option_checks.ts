@@ -2,7 +2,10 @@
 import { closestName, FIELD_LENGTH_MAX, suggestName } from "../../../core/base/unknown_fields.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
-/** Options that are on by default, so that ignoring `false` changes the result. */
+/**
+ * Options that are on by default. For these, even a value of `false` must not be ignored, because that would
+ * change the result.
+ */
 const ON_BY_DEFAULT = /^(?:idempotencyKeys?|discover|foreignKeys)$/;
 
 /**
@@ -57,8 +60,8 @@ export function rejectMisspelled(
 }
 
 /**
- * Returns the maximum number of typos for a name to count as a misspelled option. It is zero for short names,
- * which can be one letter away from an unrelated word (`rows`, `row`).
+ * Returns the maximum number of typos that a name may have and still count as a misspelled option. The limit
+ * is zero for short names, because they can be one letter away from an unrelated word (`rows`, `row`).
  */
 function typosMax(length: number): number {
   return length < 5 ? 0 : length < 12 ? 1 : 2;

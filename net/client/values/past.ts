@@ -61,18 +61,24 @@ export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damag
 
 export interface HistoryOptions extends CallOptions {
   /**
-   * Lists only changes before this time. The changes closest to it are listed in the most detail. Default:
-   * now.
+   * Lists only changes before this time. Changes close to this time are listed in more detail than older
+   * ones. Default: now.
    */
   readonly until?: Date | string;
 }
 
-/** A change, grouped with the changes shortly before it. */
+/** An entry in the history. It represents one change and any changes made shortly before it. */
 export interface PastChange {
   readonly time: Date;
-  /** The log index to pass as `asOf` for exactly this state. Undefined if only the time identifies it. */
+  /**
+   * The log index to pass as `asOf` to get exactly this state. Undefined if the state can be identified only
+   * by its time.
+   */
   readonly index: number | undefined;
-  /** The bytes written, as full pages in the Raft log or compressed pages in the archive. */
+  /**
+   * The number of bytes written. Changes in the Raft log count as full pages, and changes in the archive
+   * count as compressed pages.
+   */
   readonly bytes: number;
   readonly source: PastSource;
 }

@@ -71,15 +71,15 @@ export interface QueryOptions extends CallOptions {
   readonly maxAgeMs?: number;
   /**
    * Reads the database as it was at this point in time, which implies level `as_of`. Any node whose history
-   * goes back far enough can serve it; otherwise the query fails with `view_expired`. To read the same state
-   * again, pass the result's `index` as `asOf`.
+   * goes back far enough can serve the query. If no node can, the query fails with `view_expired`. To read
+   * the same state again, pass the result's `index` as `asOf`.
    */
   readonly asOf?: AsOf;
   /** Whether to return rows as objects (the default) or arrays. */
   readonly rows?: "objects" | "arrays";
   /**
-   * With `bigint`, every INTEGER is a bigint, so every number is a REAL. By default, only integers outside
-   * ±(2^53 - 1) are bigints.
+   * With `bigint`, every INTEGER is returned as a bigint, so a JavaScript number always represents a REAL. By
+   * default, only integers outside ±(2^53 - 1) are bigints.
    */
   readonly integers?: "number" | "bigint";
 }
@@ -99,15 +99,15 @@ export interface ListOptions extends Omit<BackupOptions, "asOf"> {
   readonly prefix?: string | undefined;
   /** Lists only names that sort after this one. To paginate, pass the last name on the previous page. */
   readonly after?: string | undefined;
-  /** The maximum number of results. A shorter page is the last one. */
+  /** The maximum number of results. A page with fewer results is the last page. */
   readonly limit?: number | undefined;
 }
 
 export interface CheckpointOptions extends CallOptions {
   /**
-   * `passive`, the default, copies only the changes that are no longer needed in the Raft log by an open
-   * query or the retention window. `full` waits for older queries to finish, copies all committed changes and
-   * discards the earlier history.
+   * `passive`, the default, skips changes that must stay in the Raft log because of an open query or the
+   * retention window. `full` waits for older queries to finish, copies all committed changes and discards the
+   * earlier history.
    */
   readonly mode?: "passive" | "full";
 }
@@ -138,7 +138,10 @@ export interface WriteOptions extends CallOptions {
   readonly dryRun?: boolean;
   /** Whether to return RETURNING rows as objects (the default) or arrays. */
   readonly rows?: "objects" | "arrays";
-  /** With `bigint`, every INTEGER is a bigint. By default, only integers outside ±(2^53 - 1) are. */
+  /**
+   * With `bigint`, every INTEGER is returned as a bigint. By default, only integers outside ±(2^53 - 1) are
+   * bigints.
+   */
   readonly integers?: "number" | "bigint";
 }
 
@@ -154,13 +157,14 @@ export type WriteOutcome<Row extends object = SqlRow> =
   | { readonly state: "committed"; readonly results: StatementResult<Row>[]; readonly index: number }
   /** The write failed. The error is available only until the leader changes. */
   | { readonly state: "failed"; readonly error: WalraftError }
-  /** `not_done` means that the write changed nothing and never will unless it is sent again. */
+  /** `not_done` means that the write has not taken effect, and will not take effect unless it is sent again. */
   | { readonly state: "waiting" | "not_done" };
 
 export interface ForeignKeyOptions {
   /**
    * Foreign key enforcement. Default: `on`. `off` disables cascades so that a referenced table can be
-   * rebuilt, but rejects the batch if it leaves dangling references. `unchecked` also skips that check.
+   * rebuilt, but the batch still fails if it leaves dangling references. `unchecked` is like `off` but allows
+   * dangling references.
    */
   readonly foreignKeys?: "on" | "off" | "unchecked";
 }
@@ -169,7 +173,7 @@ export interface BatchOptions extends WriteOptions, ForeignKeyOptions {}
 
 export interface MigrateOptions extends CallOptions, ForeignKeyOptions {}
 
-/** Options for `Database.run`. Those that do not apply to the kind of statement are ignored. */
+/** Options for `Database.run`. Query options are ignored for a write, and write options are ignored for a read. */
 export interface RunOptions extends QueryOptions, WriteOptions {}
 
 export interface QueryResult<Row extends object = SqlRow> {
@@ -200,7 +204,10 @@ export interface StatementResult<Row extends object = SqlRow> {
 
 /** The number of rows that a dry run would change in one table, including changes by triggers and foreign keys. */
 export interface TableChanges {
-  /** The table name. Changes to tables, indexes, views and triggers are counted under `sqlite_schema`. */
+  /**
+   * The table name. Changes to the definitions of tables, indexes, views and triggers are counted under
+   * `sqlite_schema`.
+   */
   readonly table: string;
   readonly added: number;
   readonly changed: number;
@@ -220,8 +227,8 @@ export interface ExecuteResult<Row extends object = SqlRow> extends StatementRes
   /** The write's log index. A read at level `index` with this value sees the write on any node. */
   readonly index: number;
   /**
-   * True if the idempotency key had already been used. This is then the original result, and nothing was
-   * written again.
+   * True if the idempotency key had already been used. In that case, nothing was written again, and this is
+   * the result of the original write.
    */
   readonly replayed: boolean;
   readonly timeMs: number;

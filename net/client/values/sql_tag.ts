@@ -1,6 +1,6 @@
 /**
  * The `sql` template tag. Interpolated values become parameters, which prevents SQL injection. SQL text comes
- * only from the template itself, `sql.identifier` (which quotes it) and `sql.raw`.
+ * only from the template itself, from `sql.raw`, and from `sql.identifier`, which quotes its input.
  */
 import { toPlainText } from "../../../core/base/json_tags.ts";
 import { type ListPosition, misplacedList } from "./list_positions.ts";
@@ -26,7 +26,10 @@ export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
   }
 }
 
-/** The arrays in a fragment that could be misplaced. They are checked again in each template that embeds it. */
+/**
+ * Maps a fragment to the positions of arrays in it that could be misplaced. The arrays are checked again in
+ * each template that embeds the fragment.
+ */
 const LISTS = new WeakMap<object, readonly ListPosition[]>();
 
 /** Returns the positions of the arrays in `part`, shifted by `offset`. */
@@ -80,8 +83,8 @@ function tag<Row extends object = SqlRow>(
   const params: SqlParameter[] = [];
   const lists: ListPosition[] = [];
   values.forEach((value, i) => {
-    // Check only lists that have one element or follow `=`, so that statements such as bulk inserts need no
-    // scan.
+    // Check an array only if it has one element or follows `=`. This avoids scanning statements such as bulk
+    // inserts.
     if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
       lists.push({ offset: text.length, length: value.length });
     }

@@ -83,8 +83,8 @@ const FIELDS = {
 };
 
 /**
- * Throws a WalraftError for options that this protocol lacks. Ignoring them would be unsafe: for example, a
- * dry run would really write.
+ * Throws a WalraftError for options that this protocol does not support. Ignoring them would be unsafe: for
+ * example, a dry run would actually change the database.
  */
 function rejectUnsupportedFields(fields: Body, isQuery: boolean): void {
   const known = FIELDS[isQuery ? "read" : "write"];

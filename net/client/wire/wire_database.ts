@@ -24,7 +24,10 @@ export interface WireOptions extends SqlClientOptions {
 
 const MIB = 1024 * 1024;
 const CONNECTIONS_MAX = 32;
-/** Larger than any response from a node, even though this protocol uses at least eight bytes per value. */
+/**
+ * The response size limit. It exceeds the largest response that a node can send, allowing for the eight or
+ * more bytes that this protocol uses per value.
+ */
 const RESPONSE_BYTES_MAX = 640 * MIB;
 
 /** A database in a cluster, accessed over the dqlite protocol. */

@@ -1,4 +1,7 @@
-/** The scheduling functions exist because packages refer to them while loading, but calling one throws. */
+/**
+ * Throws when a scheduling function is called. These functions are defined only because some packages refer
+ * to them while loading.
+ */
 
 function unavailable(name: string): never {
   throw new Error(

@@ -15,7 +15,10 @@ export function parseHost(text: string, isSpecial: boolean): string | undefined 
   return endsInNumber ? parseIpv4(domain.toLowerCase()) : domain.toLowerCase();
 }
 
-/** One to four decimal, octal or hexadecimal numbers. The last one fills the remaining bytes. */
+/**
+ * Parses an IPv4 address, which consists of one to four decimal, octal or hexadecimal numbers. The last
+ * number fills the remaining bytes.
+ */
 function parseIpv4(text: string): string | undefined {
   const numbers = text.replace(/\.$/, "").split(".").map((part) => {
     if (/^0x[\da-f]*$/.test(part)) return parseInt(`0${part.slice(2)}`, 16);
@@ -42,7 +45,7 @@ function parseIpv6(text: string): string | undefined {
   const groups = [...head, ...Array<string>(omitted).fill("0"), ...tail ?? []];
   if (!groups.every((group) => /^[\da-f]{1,4}$/i.test(group))) return undefined;
   const full = groups.map((group) => parseInt(group, 16).toString(16)).join(":");
-  // The first longest run of two or more zero groups becomes "::".
+  // Replace the longest run of two or more zero groups with "::". In a tie, the first run wins.
   for (let count = 8; count > 1; count--) {
     const zeros = new RegExp(`(?:^|:)0(?::0){${count - 1}}(?::|$)`);
     if (zeros.test(full)) return `[${full.replace(zeros, "::")}]`;

@@ -42,9 +42,9 @@ export class LocalDatabase extends Database {
 }
 
 /**
- * Runs modules in this process, for tests that need no node. After `const db = local({ orders })`, use
- * `db.module<typeof orders>("orders")`, `db.jobs` and the other methods as on a connected database.
- *
+ * Runs modules in this process, so that they can be tested without a node. After `const db = local({ orders
+ * })`, use `db.module<typeof orders>("orders")`, `db.jobs` and the other methods as you would on a connected
+ * database.
  * @param path the SQLite file to open or create. By default, the database is in memory.
  * @throws Error if a module's migration fails
  */

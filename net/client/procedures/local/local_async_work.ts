@@ -14,7 +14,10 @@ interface V8 {
   };
 }
 
-/** Tracks the promises that one procedure call creates, so that the call ends the same way as on a node. */
+/**
+ * Tracks the promises that one procedure call creates, so that the call has the same outcome as it would on a
+ * node.
+ */
 export class LocalAsyncWork {
   /** Maps each of the call's promises to the promise that it was derived from by `then` or `await`. */
   readonly #parents = new Map<AnyPromise, AnyPromise | undefined>();
@@ -29,8 +32,8 @@ export class LocalAsyncWork {
   }
 
   /**
-   * Like `Script.run` on a node, returns the call's encoded result, or `!` followed by the error from its
-   * asynchronous work.
+   * Runs the call and returns its encoded result. If its asynchronous work fails, returns `!` followed by the
+   * error instead. This matches `Script.run` on a node.
    */
   async run(call: () => string): Promise<string> {
     const stopWatching = this.#watch();
@@ -42,8 +45,8 @@ export class LocalAsyncWork {
       } finally {
         this.#isRunning = false;
       }
-      // Yield until none of this call's microtasks ran in the meantime. Microtasks run in order, so none can
-      // still be queued at that point.
+      // Keep yielding until a whole pass runs none of this call's microtasks. Microtasks run in order, so at
+      // that point none can still be queued.
       for (let count = -1; count !== this.#jobCount; await undefined) count = this.#jobCount;
     } finally {
       stopWatching?.();
@@ -62,8 +65,9 @@ export class LocalAsyncWork {
         this.#isRunning = this.#parents.has(promise);
         if (!this.#isRunning) return;
         this.#jobCount++;
-        // V8 also makes an async function's promise the parent of the values that the function awaits. Those
-        // children run before the parent settles, so they do not count as handling it.
+        // A child promise counts as handling its parent only if it runs after the parent has settled. V8 also
+        // reports the values that an async function awaits as children of the function's promise, but those
+        // run earlier.
         const parent = this.#parents.get(promise);
         if (this.#settled.has(parent)) this.#handled.add(parent);
       },
@@ -73,8 +77,8 @@ export class LocalAsyncWork {
   }
 
   /**
-   * Returns the first unhandled rejection or unfinished work. Also handles every promise, so that no
-   * rejection reaches the test runner.
+   * Returns an error for the first unhandled rejection, or else for unfinished work. Also attaches a handler
+   * to every promise, so that no rejection reaches the test runner.
    */
   async #findFailure(): Promise<object | undefined> {
     let failure: object | undefined;

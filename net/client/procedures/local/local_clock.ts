@@ -17,7 +17,10 @@ const RUNS_MAX = 100_000;
 /** A local database's clock: the system time plus the amount by which tests have advanced it. */
 export class LocalClock {
   #aheadMs = 0;
-  /** The frozen time during `advance`, so that the number of timer runs does not depend on the machine's speed. */
+  /**
+   * The current time while `advance` is running. It is frozen so that the number of timer runs does not
+   * depend on the machine's speed.
+   */
   #heldMs: number | undefined;
 
   get nowMs(): number {

@@ -30,7 +30,7 @@ export class LocalModules {
   readonly #clock: { readonly nowMs: number };
   readonly #modules = new Map<string, LocalModule>();
   #errors: NodeError[] = [];
-  /** The module procedure call in progress. */
+  /** The procedure call that is currently running in a module, if any. */
   #running: { readonly work: LocalAsyncWork; readonly mayWrite: boolean } | undefined;
   #lastWork: Promise<unknown> = Promise.resolve();
 
@@ -46,7 +46,8 @@ export class LocalModules {
       const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
       const facts = this.#resultOf(`Module ${name}`, call("", ""));
       this.#modules.set(name, { call, reads: (JSON.parse(facts) as { reads: string[] }).reads });
-      // Store the module's metadata in place of its code, which is already loaded in this process.
+      // Store the module's metadata where its code would normally go. The code is not needed, because it is
+      // already loaded in this process.
       const input = JSON.stringify({ name, hash: "local", code: facts });
       this.run({ sql: "CALL modules.deploy(?)", params: [input] }, true);
     }

@@ -16,7 +16,7 @@ interface Body extends LocalStatement {
   readonly foreign_keys?: string;
 }
 
-/** How long a worker waits for jobs, at most, if no job is scheduled. */
+/** The maximum time that a worker waits for jobs when none is scheduled. */
 const WAIT_MS = 1_000;
 
 /** Serves a client's requests like a node, using in-process SQLite. */
@@ -25,7 +25,7 @@ export class LocalNode {
   readonly #clock = new LocalClock();
   readonly #modules: LocalModules;
   readonly #pipeline: LocalPipeline;
-  /** Counts the requests that may have written, standing in for the Raft log index. */
+  /** The number of requests that may have changed data. It serves as the Raft log index. */
   #index = 0;
   /** Callbacks that wake waiting workers after each write. */
   readonly #waiting = new Set<() => void>();

@@ -116,7 +116,10 @@ export class LocalSqlite {
     }
   }
 
-  /** Like `atomically`. The caller must keep other requests off the connection until it settles. */
+  /**
+   * Like `atomically`, for asynchronous work. The caller must not let other requests use the connection until
+   * the returned promise settles.
+   */
   async atomicallyAsync<Result>(work: () => Promise<Result>): Promise<Result> {
     const [commit, undo] = this.#begin();
     try {

@@ -18,9 +18,10 @@ const NAMES =
   /(?:(?:UNIQUE|NOT NULL|CHECK) constraint failed: |^.*cannot store \w+ value in \w+ column )(.*)$/s;
 
 /**
- * Returns the constraint that a statement violated. It is parsed from SQLite's message because errors sent
- * between nodes have no field for it. Returns undefined if the cause is not a table constraint, such as RAISE
- * in a trigger. SQLite does not report the columns of a foreign key.
+ * Returns the constraint that a statement violated. The constraint is parsed from SQLite's message, because
+ * errors sent between nodes have no field for it. Returns undefined if something other than a table
+ * constraint caused the error, such as RAISE in a trigger. For a foreign key, SQLite does not report the
+ * columns.
  */
 export function constraintOf(sqliteCode: number | undefined, message: string): Constraint | undefined {
   const kind = KINDS[sqliteCode ?? 0];
@@ -33,7 +34,10 @@ export function constraintOf(sqliteCode: number | undefined, message: string): C
   return name === undefined ? { kind, columns: columnsOf(named) } : { kind, columns: [], name };
 }
 
-/** Splits `table.a, table.b` at each table name, because a column name may contain a comma. */
+/**
+ * Splits a list such as `table.a, table.b` into columns. It splits at the table name rather than at commas,
+ * because a column name may contain a comma.
+ */
 function columnsOf(list: string): string[] {
   const table = list.slice(0, list.indexOf(".") + 1);
   return list.slice(table.length).split(`, ${table}`).map((column) => `${table}${column}`);

@@ -1,7 +1,10 @@
 import { isCall } from "../../core/base/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 
-/** Longer statements are not searched. Searching this many characters takes about a millisecond. */
+/**
+ * The maximum length of a statement that is searched for an error's position. Searching this many characters
+ * takes about a millisecond.
+ */
 const CHARACTERS_MAX = 256 * 1024;
 
 /**

@@ -20,7 +20,10 @@ export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Whether the host is a wildcard address, which can be listened on but not connected to. */
+/**
+ * Whether the host is a wildcard address. A server can listen on such an address, but clients cannot connect
+ * to it.
+ */
 export function isWildcard(host: string): boolean {
   return host === "0.0.0.0" || /^[0:]+$/.test(host);
 }

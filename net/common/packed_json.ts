@@ -19,7 +19,7 @@ const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object,
   [Boolean, "use the primitive value"],
 ];
 
-/** The position of `pack` within the value, used for error messages and cycle detection. */
+/** The location that `pack` has reached within the value, used for error messages and cycle detection. */
 interface Position {
   readonly root: string;
   readonly keys: (string | number)[];
@@ -27,11 +27,10 @@ interface Position {
 }
 
 /**
- * Returns what to pass to `JSON.stringify` so that `unpack` restores the value. As in JSON, `toJSON` is called and properties that are
- * undefined are omitted.
- *
+ * Converts a value to a form that can be passed to `JSON.stringify` and later restored by `unpack`. Like
+ * `JSON.stringify`, it calls `toJSON` and omits properties that are undefined.
  * @param root names the value in errors
- * @throws TypeError that names the path of a value that JSON cannot represent
+ * @throws TypeError if a value cannot be represented in JSON. The message gives the value's path.
  */
 export function pack(value: unknown, root = "value"): unknown {
   return packAt(value, { root, keys: [], ancestors: [] });
@@ -88,7 +87,7 @@ function packObject(value: object, at: Position): unknown {
   const packed = Object.create(null) as JsonFields;
   for (const name of Object.keys(value)) {
     const property = (value as JsonFields)[name];
-    // A class's bound methods are own properties, but they are not its data.
+    // Skip an instance's bound methods. They are own properties, but they are not data.
     if (isInstance && typeof property === "function") continue;
     at.keys.push(name);
     const field = packAt(property, at);
@@ -127,9 +126,8 @@ function unsupported({ root, keys }: Position, what: string, advice: string): Ty
 }
 
 /**
- * Restores a packed value. It never throws: malformed tags are read as ordinary objects, and it does not
- * recurse.
- *
+ * Restores a packed value. It never throws, because it treats malformed tags as ordinary objects and uses no
+ * recursion that could overflow the stack.
  * @param json the result of `JSON.parse`, which is modified in place
  */
 export function unpack(json: unknown): unknown {

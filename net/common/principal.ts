@@ -14,8 +14,8 @@ export interface Grant {
   /** A database name, or a pattern in which `*` matches any text. */
   readonly database: string;
   /**
-   * `call` allows running procedures, including those that write, and nothing else. Older versions treat it
-   * as no permission.
+   * `call` allows only running procedures, including procedures that write. Older walraft versions treat
+   * `call` as granting no permission.
    */
   readonly right: Right | "call";
   /** The modules that a `call` grant covers. Defaults to all user modules. */
@@ -44,8 +44,8 @@ export interface Principal {
 }
 
 /**
- * The principal for the `--token` token, and for every client when authentication is off. No other token has
- * this ID.
+ * The principal for the token passed with `--token`, and for every client when authentication is off. No
+ * other token has this ID.
  */
 export const ADMIN: Principal = { id: "admin", role: "admin", grants: [] };
 

@@ -38,7 +38,7 @@ export interface StatementText {
   readonly parameterCount: number;
   /** The 1-based line on which the statement starts. */
   readonly line: number;
-  /** The offset just after the semicolon in the whole input, in UTF-16 code units. */
+  /** The offset just after the statement's semicolon, in UTF-16 code units from the start of the input. */
   readonly end: number;
 }
 
@@ -84,8 +84,8 @@ const STARTS: readonly TokenStart[] = Array.from({ length: 0x80 }, (_, code) => 
 });
 
 /**
- * Maps each opening delimiter to its closing one. A doubled quote is scanned as two adjacent strings, which
- * has the same effect.
+ * Maps each opening delimiter to its closing delimiter. A string that contains a doubled quote is scanned as
+ * two adjacent strings, which does not affect where the statement ends.
  */
 export const CLOSINGS: Readonly<Record<string, string>> = {
   "'": "'",
@@ -109,8 +109,8 @@ const CHARACTERS_MAX = 64 * 1024 * 1024;
 export class StatementScanner {
   readonly #charactersMax: number;
   /**
-   * The chunks of the current statement that were already scanned. Joining them on every push would take
-   * quadratic time.
+   * The chunks of the current statement that were already scanned. They are stored separately because joining
+   * them on every push would take quadratic time.
    */
   #kept: string[] = [];
   #keptLength = 0;
@@ -126,7 +126,7 @@ export class StatementScanner {
   #closing: string | undefined;
   #draft = new Draft();
   #line = 1;
-  /** The offset in `#text` up to which lines have been counted in `#line`. */
+  /** `#line` includes the line breaks in `#text` up to this offset. */
   #linePosition = 0;
 
   /** @param text the initial input */
@@ -156,8 +156,8 @@ export class StatementScanner {
   }
 
   /**
-   * Returns the statement after the last semicolon and any construct that it leaves open, then resets the
-   * scanner.
+   * Ends the input and resets the scanner. Returns the statement after the last semicolon, and the construct
+   * that is left unterminated, if any.
    */
   finish(): { readonly last: StatementText | undefined; readonly open: Exclude<OpenPart, "statement"> } {
     this.next(true);
@@ -336,8 +336,8 @@ export function someToken(
 }
 
 /**
- * Returns a token's kind and end. Reads each character once, because multi-MiB inputs are split on the thread
- * that sends heartbeats.
+ * Returns a token's kind and end offset. It reads each character only once, because a slow scan of a
+ * multi-MiB input would block the thread that sends heartbeats.
  */
 function tokenAt(text: string, start: number): readonly [TokenKind, number] {
   const code = text.charCodeAt(start);
@@ -386,8 +386,8 @@ class Draft {
   }
 
   /**
-   * Whether a semicolon would end the statement. A trigger body ends only at `; END ;`, which CASE … END
-   * cannot produce.
+   * Whether a semicolon would end the statement. A trigger body ends only at `; END ;`. A CASE … END
+   * expression cannot produce that sequence.
    */
   get isWhole(): boolean {
     return !this.isInTriggerBody;
@@ -416,8 +416,8 @@ class Draft {
   }
 
   /**
-   * After the leading words, only `MAIN_WORDS` and END matter, so words that are too short or too long to
-   * match them need not be uppercased.
+   * Whether a word could affect the result and so must be converted to uppercase. After the leading words,
+   * only `MAIN_WORDS` and END matter, so other words can often be ruled out by their length.
    */
   #mayMatter({ length }: string): boolean {
     return this.#words.length < WORDS_KEPT || (length >= 3 && length <= 7);
@@ -454,7 +454,7 @@ function kindOf(keyword: string, words: readonly string[], mainWord: string | un
     case "SELECT":
     case "VALUES":
     case "EXPLAIN":
-    // SQLite itself detects the PRAGMAs that write.
+    // Treat every PRAGMA as a read. SQLite itself detects the ones that write.
     case "PRAGMA":
       return "read";
     case "WITH":

@@ -5,7 +5,7 @@ export const CELL_WIDTH_MAX = 200;
 /** Columns are never shrunk below this width to fit the terminal. */
 const CELL_WIDTH_MIN = 8;
 
-/** Created lazily, because that takes 20 ms and every executor loads this file. */
+/** Created lazily, because creating it takes 20 ms and every executor loads this file. */
 let segmenter: Intl.Segmenter | undefined;
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Extended_Pictographic}/u;
@@ -80,8 +80,9 @@ function fitWidths(widths: readonly number[], columns: number | undefined): numb
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
 /**
- * Pads or truncates cells to their column's width. `right` selects right-aligned columns. A nonzero `fixed`
- * width overrides the computed one, and a negative one aligns right.
+ * Pads or truncates cells to their column's width. `right` specifies which columns are right-aligned. A
+ * nonzero entry in `fixed` overrides that column's computed width, and a negative entry also right-aligns the
+ * column.
  */
 export function alignCells(
   rows: readonly (readonly string[])[],

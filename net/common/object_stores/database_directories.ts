@@ -4,15 +4,15 @@ import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 
 /**
- * How long a directory listing is cached. It must expire because another leader may recreate a directory with
- * different capitalization, but rereading it for every request would be too slow.
+ * How long a directory listing is cached. Rereading the listing for every request would be too slow. The
+ * cache must still expire, because another leader may recreate a directory with different capitalization.
  */
 const LISTING_MS_MAX = 5_000;
 
 /**
  * Maps database names to the top-level directories of an archive. A directory is normally named after its
- * database. On a case-insensitive file system, it gets a suffix if a name that differs only in case already
- * has that directory.
+ * database. On a case-insensitive file system, two names that differ only in case would share a directory, so
+ * the second database gets a directory name with a suffix.
  */
 export class DatabaseDirectories {
   readonly #root: string;
@@ -24,7 +24,10 @@ export class DatabaseDirectories {
     this.#clock = clock;
   }
 
-  /** Returns the directory for the database's files. It may not exist if there are no files yet. */
+  /**
+   * Returns the directory for the database's files. The directory may not exist if the database has no files
+   * yet.
+   */
   async find(name: string): Promise<string> {
     const isPlain = !DATABASE_NAME_PATTERN.test(name) || await this.#hasExactly(name);
     return isPlain ? name : withCaseSuffix(name);
@@ -60,7 +63,8 @@ export class DatabaseDirectories {
     const readMs = this.#clock.wallMs();
     const known = this.#listing;
     if (known?.names.has(name) && Math.abs(readMs - known.readMs) < LISTING_MS_MAX) return true;
-    // A suffixed directory exists only if the unsuffixed one belongs to a name with different capitalization.
+    // If a suffixed directory exists, the unsuffixed one must belong to a database whose name differs only in
+    // case.
     if (await this.#exists(withCaseSuffix(name))) return false;
     const names = new Set(await Array.fromAsync(Deno.readDir(this.#root), (entry) => entry.name));
     this.#listing = { names, readMs };

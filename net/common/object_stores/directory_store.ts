@@ -16,8 +16,8 @@ import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 const UNFINISHED = ".unfinished";
 const LEVELS = "ltx/";
 /**
- * A write that stalls for this long is rejected, because its process must have been suspended and has a stale
- * view of the archive. S3 has the same limit.
+ * A write that stalls for this long is rejected. The writing process must have been suspended, so its view of
+ * the archive is stale. S3 has the same limit.
  */
 const STALL_MS_MAX = 15 * 60_000;
 
@@ -139,8 +139,8 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /**
-   * Publishes a file with a hard link, which unlike a rename fails if the target exists. Returns false in
-   * that case.
+   * Publishes a file by creating a hard link. Returns false if the target already exists. A rename would
+   * overwrite the target instead.
    */
   async #link(from: string, name: string): Promise<boolean> {
     let dir: string;
@@ -153,7 +153,8 @@ export class DirectoryStore implements ObjectStore {
         break;
       } catch (error) {
         if (error instanceof Deno.errors.AlreadyExists) return false;
-        // Retry once if another process removed the directory along with its last object.
+        // Retry once, because another process may have removed the directory when it deleted the last object
+        // in it.
         if (isLast || !(error instanceof Deno.errors.NotFound)) throw error;
       }
     }
@@ -175,7 +176,7 @@ export class DirectoryStore implements ObjectStore {
     for (const name of names) {
       const whole = dir + name;
       const isWanted = whole.startsWith(prefix) || prefix.startsWith(whole);
-      // Skip a directory that sorts before `after` and does not contain it.
+      // Skip a directory if it sorts before `after`, unless `after` is inside it.
       if (!isWanted || whole <= after && !after.startsWith(whole)) continue;
       if (name.endsWith("/")) yield* this.#objectsBelow(whole, prefix, after);
       else if (whole > after) yield { name: whole, path: path + name };
@@ -197,7 +198,10 @@ export class DirectoryStore implements ObjectStore {
     return { path, names: [...new Set(databases)].sort() };
   }
 
-  /** Litestream uses different names in directories than in S3: `shop/ltx/9/` for `shop/0009/`. */
+  /**
+   * Maps an object name to a path. Litestream's directory layout differs from its S3 layout: `shop/0009/` in
+   * S3 corresponds to the directory `shop/ltx/9/`.
+   */
   async #pathOf(name: string, lookUp: "find" | "claim" = "find"): Promise<string> {
     const slash = name.indexOf("/");
     if (slash < 0) return `${this.name}/${name}`;

@@ -24,14 +24,14 @@ export interface AcceptorOptions extends TlsDemands {
   /** @param from the client's address */
   readonly open: (stream: ByteStream, from: string) => ServedConnection;
   /**
-   * Sends an error to a client that exceeds the connection limit. If this is missing or returns undefined,
-   * the socket is just closed. It is never called on a TLS port, since a handshake costs more than most
-   * requests.
+   * Sends an error to a client that exceeds the connection limit. If this callback is missing or returns
+   * undefined, the socket is closed without a response. The callback is never called on a TLS port, since the
+   * handshake would cost more than serving most requests.
    */
   readonly refuse?: (stream: ByteStream) => ServedConnection | undefined;
   /**
-   * Sends an error to a client that must use TLS. If this is missing or returns undefined, the socket is just
-   * closed.
+   * Sends an error to a client that connected without TLS when TLS is required. If this callback is missing
+   * or returns undefined, the socket is closed without a response.
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
   readonly onAcceptFailed: (error: unknown) => void;

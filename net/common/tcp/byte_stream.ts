@@ -19,7 +19,10 @@ export async function writeAll(socket: ByteStream, bytes: Uint8Array): Promise<v
   }
 }
 
-/** Closes a socket unless it is already closed. The peer, a deadline and `close()` can race to close it. */
+/**
+ * Closes a socket unless it is already closed. The peer, an expired deadline or another `close()` call may
+ * have closed it first.
+ */
 export function closeSocket(socket: ByteStream): void {
   try {
     socket.close();

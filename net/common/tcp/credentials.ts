@@ -27,14 +27,15 @@ export interface TlsOptions {
 /** The minimum interval between checks for changed files. */
 const CHECK_INTERVAL_MS = 1_000;
 const DAY_MS = 86_400_000;
-/** How long before a certificate expires the warnings start. */
+/** Warnings start this long before a certificate expires. */
 const WARN_MS = 30 * DAY_MS;
 const ADVICE = "`walraft certs` creates certificates";
 const ORIGINS = { certificate: "--tls-cert", key: "--tls-key", authority: "--tls-ca" };
 
 /**
- * This node's certificate, private key and trusted CA, reloaded on use when the files change. If the new
- * files are unusable, an event is logged and the previous credentials stay in use.
+ * This node's certificate, private key and trusted CA. When the files change, they are reloaded the next time
+ * the credentials are used. If the new files are unusable, an event is logged and the previous credentials
+ * stay in use.
  */
 export class CredentialFiles {
   readonly #options: TlsOptions;
@@ -97,7 +98,10 @@ export class CredentialFiles {
 type Texts = { readonly [Name in keyof Required<TlsFiles>]: string | Error };
 
 export interface Credentials {
-  /** The PEM form of the credentials, for the `node:tls` functions that do not accept `context` in Deno. */
+  /**
+   * The credentials in PEM form. They are needed because, in Deno, some `node:tls` functions do not accept
+   * `context`.
+   */
   readonly pem: SecureContextOptions;
   readonly context: SecureContext;
   readonly certificate: X509Certificate;
@@ -120,8 +124,8 @@ function readTexts({ certificate, key, authority }: TlsFiles): Texts {
 }
 
 /**
- * Validates the files and throws a NodeError if they are unusable. `node:tls` would accept them and then fail
- * every handshake.
+ * Validates the files and throws a NodeError if they are unusable. Without this check, `node:tls` would
+ * accept such files and then fail every handshake.
  */
 function openCredentials(options: TlsOptions, texts: Texts): Credentials {
   const parse = <T>(name: keyof TlsFiles, parseText: (text: string) => T): T => {

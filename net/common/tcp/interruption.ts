@@ -1,11 +1,11 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 
 /**
- * A signal that aborts a query when its client disconnects or sends a message that cancels the query.
- *
- * The next message is read ahead only once `aborted` is read or a listener is added. Most queries finish
- * before that, and an AbortController would cost more than a short query. As a result, `aborted` is false the
- * first time it is read. Add a listener to be notified of a message that has already arrived.
+ * A signal that aborts a query when its client disconnects or sends a message that cancels the query. The
+ * signal starts watching the connection only when `aborted` is first read or a listener is added. Most
+ * queries finish before either happens. An AbortController is not used because it would cost more than a
+ * short query. Because watching starts lazily, `aborted` is always false the first time it is read. To be
+ * notified of a message that has already arrived, add a listener.
  */
 export class Interruption<Message> implements CancelSignal {
   readonly #read: () => Promise<Message | undefined>;
@@ -29,8 +29,8 @@ export class Interruption<Message> implements CancelSignal {
   }
 
   /**
-   * The first read of this property only starts watching the connection, so it cannot reflect an earlier
-   * message.
+   * The first read of this property starts watching the connection. It returns false even if a canceling
+   * message has already arrived.
    */
   get aborted(): boolean {
     this.#watch();

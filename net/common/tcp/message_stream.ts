@@ -14,7 +14,7 @@ export interface ByteBudget {
 export interface MessageStreamLimits {
   /** The timeout for the opening handshake, and between reads within a message. */
   readonly readMsMax: Milliseconds;
-  /** The timeout for each write of a response to make progress. */
+  /** The maximum time that writing a response may go without progress. */
   readonly writeMsMax: Milliseconds;
 }
 
@@ -96,7 +96,10 @@ export class MessageStream<T> {
     return this.#rejection;
   }
 
-  /** Reads until `take` returns a value. Use this directly for input that is not a message. */
+  /**
+   * Reads from the socket until `take` returns a value. Call this method directly to read input that is not
+   * framed as a message.
+   */
   async received<Found>(take: () => Found | undefined): Promise<Found | undefined> {
     try {
       for (;;) {
@@ -124,7 +127,7 @@ export class MessageStream<T> {
     this.#stream = await tls.accept(new BegunStream(begun, this.#stream));
   }
 
-  /** Returns a served message's bytes to the budget. */
+  /** Releases a message's bytes from the memory budget after the message has been served. */
   release(bytes: number): void {
     const released = Math.min(bytes, this.#held);
     this.#held -= released;
@@ -166,7 +169,7 @@ export class MessageStream<T> {
   }
 
   /**
-   * Closes the connection after discarding any further input. Closing immediately while the client is still
+   * Discards any further input and then closes the connection. Closing immediately while the client is still
    * sending would make the kernel reset the connection, and the client could lose the response.
    */
   async linger(): Promise<void> {

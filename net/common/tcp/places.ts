@@ -1,6 +1,9 @@
 /** A connection that occupies one of a listener's slots. */
 export interface Placed {
-  /** Whether the connection may be evicted, because it is unauthenticated and has no request in flight. */
+  /**
+   * Whether the connection may be evicted. This is true only if it is unauthenticated and has no request in
+   * flight.
+   */
   readonly isEvictable: boolean;
   close(): void;
 }
@@ -50,7 +53,10 @@ export class Places {
     this.#countBySource.set(source, (this.#countBySource.get(source) ?? 0) + 1);
   }
 
-  /** Frees a connection's slot. This is idempotent, because it is called again when an evicted connection ends. */
+  /**
+   * Frees a connection's slot. It must be idempotent, because for an evicted connection it is called again
+   * when the connection ends.
+   */
   leave(connection: Placed): void {
     const source = this.#taken.get(connection);
     if (source === undefined) return;
@@ -62,8 +68,8 @@ export class Places {
 }
 
 /**
- * Returns the key for per-address limits. For IPv6 it is the /64 network, since one client usually controls
- * all of it.
+ * Returns the key for per-address limits. For IPv6, the key is the /64 network, since a single client usually
+ * controls a whole /64.
  */
 function sourceOf(address: string): string {
   if (address.includes(".")) return address;

@@ -37,8 +37,8 @@ export abstract class ServedMessages<T> implements ServedConnection {
   /**
    * Handles a message and sends the response.
    * @param signal aborts when the client disconnects or sends a message for which `isInterrupt` is true.
-   * Using the signal reads the next message early, so do not use it if clients may half-close the connection
-   * after their last message.
+   * Using the signal causes the next message to be read early. Do not use it if clients may half-close the
+   * connection after their last message, because that would look like a disconnect.
    * @returns whether to keep the connection open
    * @throws SendError, or any error that `refuse` can report
    */
@@ -124,8 +124,8 @@ export abstract class ServedMessages<T> implements ServedConnection {
   readonly #isInterrupt = (message: T): boolean => this.isInterrupt(message);
 
   /**
-   * Marks the client as authenticated. It can no longer be evicted, and its requests use the main memory
-   * budget.
+   * Marks the client as authenticated. From then on, its connection cannot be evicted, and its requests use
+   * the main memory budget.
    */
   protected admit(): void {
     this.#isAdmitted = true;

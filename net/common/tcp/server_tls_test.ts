@@ -92,7 +92,7 @@ Deno.test("ServerTls applies backpressure when the client does not read", async 
   const part = new Uint8Array(64 * 1024);
   let written = 0;
   const writing = (async () => {
-    // This is more than any operating system buffers for a loopback connection.
+    // This limit is larger than any operating system's buffer for a loopback connection.
     while (written < 64 * 1024 * 1024) written += await server.write(part);
   })();
   let before = -1;

@@ -4,14 +4,18 @@ import type { TLSSocket } from "node:tls";
 import { type ByteStream, closeSocket, writeAll } from "./byte_stream.ts";
 
 const READ_BYTES = 16 * 1024;
-/** The maximum number of bytes encrypted per write, so that the write deadline sees regular progress. */
+/**
+ * The maximum number of bytes encrypted per write. Small writes complete often, so a slow connection that is
+ * making progress does not hit the write deadline.
+ */
 const WRITE_BYTES_MAX = 64 * 1024;
 
 type Done = (error?: Error | null) => void;
 
 /**
- * Adapts a ByteStream for `node:tls`. That module keeps reading even if the data is not consumed, which would
- * exhaust memory. After the handshake, the socket is therefore read only while `TlsStream.read` is waiting.
+ * Adapts a ByteStream for `node:tls`. That module keeps reading even if the data is not consumed, which could
+ * exhaust memory. To prevent this, after the handshake the socket is read only when a `TlsStream.read` call
+ * is waiting for data.
  */
 export class EncryptedSocket extends Duplex {
   readonly #stream: ByteStream;
@@ -102,7 +106,10 @@ export class TlsStream implements ByteStream {
     return new Promise((resolve) => void this.#socket.end(resolve));
   }
 
-  /** Sends close_notify without waiting for a reply. Some clients treat a response as truncated without it. */
+  /**
+   * Sends a close_notify alert but does not wait for a reply. Without the alert, some clients treat the
+   * response as truncated.
+   */
   close(): void {
     this.#socket.end();
     setTimeout(() => this.#socket.destroy(), 0);

@@ -11,7 +11,8 @@ const LARGER = 26;
 /** Splits an object into parts for a multipart upload. */
 export async function* partsOf(chunks: ObjectChunks): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {
   let partBytes: number = LIMITS.archivePieceBytesMax;
-  // Most objects are only a few KiB, so allocate a part only once its size is known.
+  // Most objects are only a few KiB, so collect the chunks and allocate a part's buffer only when its size is
+  // known.
   let held: Uint8Array[] = [];
   let [length, count] = [0, 0];
   for await (const chunk of chunks) {

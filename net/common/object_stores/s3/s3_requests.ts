@@ -31,12 +31,15 @@ export interface S3Response {
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
-/** Error codes that trigger rereading the credentials, since temporary credentials are rotated in their file. */
+/**
+ * Error codes that cause the credentials to be reread, since the credentials file may have been updated with
+ * new temporary keys.
+ */
 const OLD_KEYS_CODES: ReadonlySet<string> = new Set(["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"]);
 const REGION_DEFAULT = "us-east-1";
 /** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
-/** The slowest transfer rate that the request timeout allows for. */
+/** The slowest expected transfer rate, which is used to compute the request timeout. */
 const BYTES_PER_MS_MIN = 64;
 
 const decoder = new TextDecoder();
@@ -148,15 +151,16 @@ export class S3Requests {
   }
 
   /**
-   * Rereads the credentials and returns whether they differ from the rejected ones. Another request may have
-   * reread them first.
+   * Rereads the credentials and returns whether they differ from the rejected ones. It compares against
+   * `rejected` because another request may already have loaded the new credentials.
    */
   #hasOtherKeysThan(rejected: string): boolean {
     try {
       const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
       this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
     } catch {
-      // The file may be in the middle of being rewritten. The store's error is reported instead.
+      // Another process may be rewriting the credentials file. Ignore this error, so that the store's error
+      // is reported.
     }
     return this.#settings.accessKeyId !== rejected;
   }
@@ -180,10 +184,9 @@ export class S3Requests {
 }
 
 /**
- * Returns the URL of an object. Amazon buckets use virtual-hosted URLs, unless a dot in the name would break
- * certificate matching.
- *
- * @param key undefined for the bucket itself
+ * Returns the URL of an object. Amazon buckets use virtual-hosted URLs, unless the bucket name contains a
+ * dot, which would make the host name fail certificate verification.
+ * @param key the object key, or undefined to get the URL of the bucket
  */
 export function objectUrl(
   { endpoint, region }: { readonly endpoint: string | undefined; readonly region: string },

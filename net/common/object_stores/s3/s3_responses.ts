@@ -11,7 +11,7 @@ export interface ListPage {
 
 export function readList(text: string): ListPage {
   if (!text.includes("<ListBucketResult")) throw new Error("the response is not an object listing");
-  // Names may contain characters that XML cannot represent, so stores that support it URL-encode them.
+  // Some stores URL-encode object names, because names may contain characters that XML cannot represent.
   const isEncoded = textOf(text, "EncodingType") === "url";
   const nameOf = (name: string) => isEncoded ? decodeURIComponent(name.replaceAll("+", " ")) : name;
   const isTruncated = textOf(text, "IsTruncated") === "true";

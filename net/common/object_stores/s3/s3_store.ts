@@ -39,8 +39,8 @@ export class S3Store implements ObjectStore {
   }
 
   async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
-    // Sign every attempt with the start time. If the process is suspended and its view of the archive goes
-    // stale, the store then rejects the old signature.
+    // Sign every attempt with the time at which the write started. If the process is suspended long enough
+    // for its view of the archive to go stale, the store rejects the signature as too old.
     const signedMs = this.#deps.clock.wallMs();
     const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
     const parts = partsOf(chunks);
@@ -93,9 +93,9 @@ export class S3Store implements ObjectStore {
   }
 
   /**
-   * Writes an object as a multipart upload. This can take hours, so each request is signed with the start
-   * time of the previous one. If the process is suspended at any point, the store rejects the next request as
-   * too old.
+   * Writes an object as a multipart upload. An upload can take hours, which is longer than a signature is
+   * valid, so each request is signed with the start time of the previous request. If the process is suspended
+   * for too long at any point, the store rejects the next request as too old.
    */
   async #upload(
     name: string,
@@ -142,7 +142,8 @@ export class S3Store implements ObjectStore {
       if (await this.get(name, { last: 1 }) !== undefined) return false;
       throw archiveFailed(`write ${name} to ${this.name}`, "the store discarded the multipart upload");
     } finally {
-      // Leftover parts are billed but do not appear in object listings.
+      // Abort an unfinished upload, because its parts incur storage charges even though they do not appear in
+      // object listings.
       if (!isDone) await this.#abandon(name, uploadId);
     }
   }

@@ -442,10 +442,7 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /**
-   * Lists the statements and transactions that are running or waiting on any node, oldest first. For those
-   * that are blocked, it also reports what is blocking them.
-   */
+  /** Lists running and waiting statements and transactions on all nodes, oldest first, and what blocks them. */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
@@ -561,8 +558,8 @@ export class Database {
   }
 
   /**
-   * Compares this database with another database or with its own earlier state: `test.diff({ from: "shop"
-   * })`, `db.diff({ fromAsOf })`.
+   * Compares with another database or an earlier state: `test.diff({ from: "shop" })`, `db.diff({ fromAsOf
+   * })`.
    */
   async diff(options: DiffOptions): Promise<Diff> {
     checkOptions("diff", options);

@@ -75,7 +75,7 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
  * proves only that the client has the certificate's key, not that a trusted CA signed it.
  */
 export function rejectionOf(socket: TLSSocket): unknown {
-  // Node sets `authorized` only on sockets from `tls.Server`, so call the internal function that `tls.Server`
+  // `authorized` is set only on sockets from `tls.Server`, so call the internal function that `tls.Server`
   // uses. We cannot use `tls.Server` itself, because it does not report which connection finished its
   // handshake.
   const { _handle: handle } = socket as unknown as { readonly _handle: { verifyError(): unknown } };

@@ -5,15 +5,18 @@ import type { ObjectStore } from "./object_store.ts";
 /** A node's archive configuration. All nodes of a cluster must use the same archive. */
 export interface ArchiveOptions {
   readonly store: ObjectStore;
-  /** The interval at which a changing database is uploaded, as long as the shared request budget allows. */
+  /**
+   * The interval between uploads of a database that keeps changing. The actual interval is longer if the
+   * shared request budget is exhausted.
+   */
   readonly everyMs: Milliseconds;
   /** The retention period. Any point in time within it can be restored. */
   readonly keepMs: Milliseconds;
   /** The request budget, shared by all databases. */
   readonly requestsPerSecond: number;
   /**
-   * Locates this node's data directory. Without it, a running copy of the cluster is detected only after the
-   * copy or the original has archived a change.
+   * Identifies where this node's data directory is stored. If omitted, a running copy of the cluster is
+   * detected only after the copy or the original has archived a change.
    */
   readonly sites?: Sites | undefined;
   /** Defaults to `PERIODS`. Tests use shorter periods. */
@@ -29,11 +32,12 @@ export interface ArchivePeriods {
   /** The interval at which the leader renews its lease. It stops writing after ten intervals without a renewal. */
   readonly leaseRenewalMs: Milliseconds;
   /**
-   * How long a level-0 file is kept after it is merged. Its name fences off a deposed leader whose lease has
-   * not expired, so this must far exceed ten times `leaseRenewalMs`.
+   * How long a level-0 file is kept after it is merged. While the file exists, a deposed leader with an
+   * unexpired lease cannot reuse its name. This period must therefore far exceed the lease duration, which is
+   * ten times `leaseRenewalMs`.
    */
   readonly mergedKeepMs: Milliseconds;
-  /** The interval between the starts of consecutive checks. */
+  /** The interval from the start of one daily check to the start of the next. */
   readonly checkMs: Milliseconds;
 }
 

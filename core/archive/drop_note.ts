@@ -1,6 +1,6 @@
 /**
- * Records that a database was dropped. Its files remain, but it has no state after this point. README.md
- * describes the format.
+ * A drop note records that a database was dropped. The database's files remain in the archive, but it cannot
+ * be restored to a time after the drop. README.md describes the format.
  */
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { FileOrigin } from "./ltx/header.ts";
@@ -12,7 +12,7 @@ export interface DropNote {
   readonly timeMs: Milliseconds;
   /** The number of the database's last file. Later files belong to a new database with the same name. */
   readonly last: number;
-  /** The history in which the database was dropped. Older releases omit it. */
+  /** Identifies the cluster history in which the database was dropped. Older releases omit this field. */
   readonly origin?: FileOrigin;
 }
 

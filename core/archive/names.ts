@@ -2,8 +2,8 @@
 import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 
 /**
- * The level of snapshots. A level-0 file holds one interval's changes, and the levels in between cover longer
- * spans.
+ * The level at which snapshots are stored. A level-0 file holds the changes of one upload interval, and files
+ * at the levels in between cover longer spans.
  */
 export const SNAPSHOT_LEVEL = 9;
 
@@ -22,7 +22,10 @@ const DROPPED = /^([^/]+)\/dropped\/([0-9a-f]{16})$/;
 const PROGRESS = /^_walraft\/progress\/([0-9a-f]{16})$/;
 const OWNER = /^_walraft\/owners\/([0-9]{8})$/;
 
-/** Returns the prefix of a database's files at one level. They are listed in order of their first numbers. */
+/**
+ * Returns the name prefix of a database's files at one level. A listing returns these files in order of their
+ * `first` numbers.
+ */
 export function levelPrefix(database: string, level: number): string {
   return `${database}/${level.toString(16).padStart(4, "0")}/`;
 }

@@ -11,8 +11,9 @@ export interface ObjectStore {
   /**
    * Atomically writes an object unless the name exists. If two callers write the same name concurrently,
    * exactly one succeeds.
-   * @param chunks at most `LIMITS.archivePieceBytesMax` each; they must not be modified later
-   * @param timeMs the time of the object's state, recorded for stock Litestream
+   * @param chunks the contents, at most `LIMITS.archivePieceBytesMax` bytes per chunk; the chunks must not be
+   * modified later
+   * @param timeMs the timestamp of the database state in the object, recorded for stock Litestream
    * @returns false if the name already existed, regardless of who wrote it
    */
   put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean>;

@@ -24,7 +24,7 @@ export interface Owner {
   readonly takeover?: Takeover;
 }
 
-/** Identifies which of several copies with one cluster id took the archive over. */
+/** Identifies which copy of a cluster took over the archive, since all copies have the same cluster id. */
 export interface Takeover {
   readonly reach: HistoryMark;
   readonly writer: Writer;
@@ -45,8 +45,8 @@ export function clusterHashOf(clusterId: string): number {
 }
 
 /**
- * Makes the cluster the owner of an empty archive, or of the archive of the cluster that it was recovered
- * from. Nothing is written to any other cluster's archive.
+ * Makes the cluster the archive's owner if the archive is empty or belongs to the cluster from which this one
+ * was recovered. Writes nothing if the archive belongs to any other cluster.
  * @param seen the result of `readOwner`
  * @returns the cluster's owner note
  * @throws NodeError `archive_failed` if the cluster must not write to the archive
@@ -82,8 +82,8 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
 }
 
 /**
- * Whether an archive without an owner note is empty, or was written by this cluster and has since lost its
- * notes.
+ * For an archive without an owner note, returns true if it is empty, or if this cluster wrote it and the
+ * notes were later lost.
  */
 async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boolean> {
   const file = await firstFile(store);
@@ -93,8 +93,8 @@ async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boole
 }
 
 /**
- * Takes the archive from a copy of this cluster or from a later owner. The archive of an unrelated cluster is rejected.
- *
+ * Takes the archive back from a copy of this cluster or from a later owner. Fails if the archive belongs to
+ * an unrelated cluster.
  * @throws NodeError `archive_failed`
  */
 export async function reclaimArchive(
@@ -144,7 +144,7 @@ export async function fingerprintOf(store: ObjectStore): Promise<string | undefi
  * Makes the cluster the owner of the archive that it was restored from. It is safe to retry.
  * @param restoredFrom the result of `fingerprintOf` when the restore began
  * @returns false, without writing anything, if this is a different archive or a third cluster has taken it
- * over since
+ * over since the restore began
  */
 export async function takeOverArchive(
   store: ObjectStore,
@@ -202,14 +202,14 @@ async function firstFile(store: ObjectStore): Promise<string | undefined> {
 async function fingerprint(store: ObjectStore, owner: Owner | undefined): Promise<string | undefined> {
   if (owner !== undefined) return `${owner.number}-${owner.clusterId}`;
   const name = await firstFile(store);
-  // The header is distinctive because it includes the file's time in milliseconds.
+  // The header makes a good fingerprint because it includes the file's timestamp in milliseconds.
   const header = name === undefined ? undefined : await store.get(name, { from: 0, length: HEADER_BYTES });
   return header === undefined ? undefined : `0-${crc32(header).toString(16)}`;
 }
 
 /**
  * Writes the next owner note.
- * @returns the resulting owner, which is a different cluster if that cluster wrote its note first
+ * @returns the resulting owner, which is another cluster if that cluster wrote its note first
  */
 async function follow(
   store: ObjectStore,

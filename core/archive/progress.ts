@@ -14,8 +14,8 @@ export interface Progress {
   readonly index: LogIndex;
   readonly check: CheckProgress;
   /**
-   * Set only by older releases, when a leader finds that the archive is ahead of its Raft log. Those releases
-   * omit the remaining fields.
+   * Set when a leader finds that the archive is ahead of its Raft log. Only older releases set this field,
+   * and they omit the remaining fields.
    */
   readonly isForked?: true;
   /** The number of the owner note under which this note was written. */
@@ -35,7 +35,7 @@ export interface Writer {
   readonly site?: Site | undefined;
 }
 
-/** The most recent time that the archive, or a database's files, were found missing. */
+/** Describes the most recent discovery that the whole archive, or a database's files, had been deleted. */
 export interface Loss {
   readonly wallMs: Milliseconds;
   readonly text: string;
@@ -50,7 +50,7 @@ export interface CheckProgress {
   readonly count: number;
   /** The wall-clock time at which the last check began, or 0 if there has been none. */
   readonly beganMs: Milliseconds;
-  /** The last check that verified every database that was due. */
+  /** The most recent check in which every database that was due passed verification. */
   readonly proven?: PointInTime | undefined;
   /** The verification failure found by the last check. */
   readonly flaw?: string | undefined;

@@ -11,7 +11,7 @@ import { StateSearch } from "./restore_state.ts";
 
 export interface RestoreDatabaseDeps {
   readonly store: ObjectStore;
-  /** Holds the restored database and the temporarily downloaded archive files. */
+  /** The disk that holds the restored database and the temporary copies of downloaded archive files. */
   readonly disk: Disk;
   /**
    * Applies an archive file to a `.db` file. Paths are relative to `disk`. A corrupt archive file must always
@@ -24,9 +24,9 @@ export interface RestoreDatabaseOptions {
   readonly database: string;
   /** Restores the last state at or before this point. Defaults to the newest state. */
   readonly asOf?: AsOf | undefined;
-  /** The cluster whose log an index in `asOf` refers to. */
+  /** If `asOf` is a log index, identifies the cluster to whose Raft log the index refers. */
   readonly clusterHash?: number | undefined;
-  /** Selects files to skip. Without it, every history in the archive is read. */
+  /** Selects the files to skip. If omitted, files from every history in the archive are read. */
   readonly isForeign?: IsForeign | undefined;
   /** The path of the `.db` file. An existing file is replaced. */
   readonly into: string;
@@ -40,8 +40,8 @@ export interface RestoredDatabase extends LtxHeader {
   /** The names of corrupt or missing files, each with the reason. */
   readonly damaged: ReadonlyMap<string, string>;
   /**
-   * Whether the corrupt or missing files may have held a later state than the restored one. False if other
-   * files covered the same changes.
+   * Whether the restored state may be older than requested because of corrupt or missing files. False if
+   * other files covered the same changes.
    */
   readonly isOlder: boolean;
 }
@@ -85,7 +85,10 @@ interface Corruption {
   readonly reason: string;
 }
 
-/** @returns the first unusable file, if any, in which case the database is incomplete */
+/**
+ * @returns the first unusable file, or undefined if there is none. If a file is returned, the database is
+ * incomplete.
+ */
 async function unpackAll(
   deps: RestoreDatabaseDeps,
   { into, onBytes = () => {} }: RestoreDatabaseOptions,
@@ -136,7 +139,8 @@ interface Unpacked {
  * state that differs from the previous file's state.
  */
 function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): boolean {
-  // A merged file may overlap the previous file. Older releases omit the stamp when they write a snapshot of a stamped state.
+  // The states cannot be compared in two cases. A merged file may overlap the previous file, and a snapshot
+  // written by an older release lacks the stamp even if its state has one.
   const isComparable = header.last === first - 1 &&
     (header.stamp !== undefined || file.level !== SNAPSHOT_LEVEL);
   return stamp === undefined || stamp.base === 0 || !isComparable || stamp.base === stateIdOf(header);
@@ -172,7 +176,8 @@ async function fetchFile(
     for (let from = 0; from < bytes;) {
       const chunk = await store.get(name, { from, length: LIMITS.archivePieceBytesMax });
       if (chunk === undefined) return false;
-      // The file is shorter than listed. Unpacking will reject it because its final checksum is missing.
+      // The file is shorter than its listed size. Unpacking will reject it because its final checksum is
+      // missing.
       if (chunk.length === 0) return true;
       file.writeAt(chunk, from);
       from += chunk.length;

@@ -5,8 +5,8 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 export interface StoredFile extends ArchiveFile, ObjectInfo {}
 
 /**
- * The number of names that one list request returns. Most databases have fewer files, so their levels need
- * not be listed separately.
+ * Maximum number of names that one list request returns. Most databases have fewer files, so a single request
+ * lists all of their levels.
  */
 const NAMES_PER_LISTING_MAX = 1_000;
 
@@ -31,7 +31,7 @@ export class StoredFiles {
 
   passOver(name: string, reason: string): void {
     if (!this.#corrupt.has(name)) this.#corrupt.set(name, reason);
-    // List again, because the file may have been replaced by a merged one.
+    // Discard the cached listing, because the file may have been replaced by a merged file.
     this.#all = undefined;
   }
 
@@ -66,8 +66,8 @@ export class StoredFiles {
   }
 
   /**
-   * @throws NodeError if the header cannot be read. Unless the store itself failed, the file is also added to
-   * `damaged`
+   * @throws NodeError if the header cannot be read. The file is then also added to `damaged`, unless the
+   * store itself failed.
    */
   async header({ name }: StoredFile): Promise<LtxHeader> {
     const known = this.#headers.get(name);
@@ -107,8 +107,8 @@ export class StoredFiles {
 }
 
 /**
- * Returns the lowest-level file for each last number, in ascending order. The lowest level is used because a
- * Litestream snapshot carries its creation time instead of the time of its state.
+ * Returns one file for each distinct `last` number, in ascending order. The file at the lowest level is
+ * chosen, because a Litestream snapshot records when it was created instead of the time of its state.
  */
 export function onePerNumber(files: readonly StoredFile[]): StoredFile[] {
   const byNumber = new Map(files.toSorted((a, b) => b.level - a.level).map((file) => [file.last, file]));

@@ -6,8 +6,8 @@ import { onePerNumber, type StoredFile, type StoredFiles } from "./restore_files
 const MINUTE_MS = 60_000;
 
 /**
- * The levels to list and how far back. Level 0 stays small, because a busy database's level-0 files are
- * deleted after an hour. Merged files replace them, and coarser levels are enough for older history.
+ * The levels to list, and how far back to list each one. Level 0 stays small, because a busy database's
+ * level-0 files are replaced by merged files after an hour. For older history, the coarser levels are enough.
  */
 const LEVELS: readonly { readonly level: number; readonly agoMsMax: Milliseconds }[] = [
   { level: SNAPSHOT_LEVEL, agoMsMax: Infinity },
@@ -27,9 +27,9 @@ export interface ArchivedChange {
 }
 
 /**
- * Returns the times at which a database changed according to the archive, with at most one change per time
- * step.
- * @param steps the end times of the steps, ascending; changes after the last one are ignored
+ * Returns the times at which a database changed, according to the archive. At most one change is reported per
+ * time step.
+ * @param steps the end times of the steps, in ascending order; changes after the last step are ignored
  */
 export async function archivedChanges(
   files: StoredFiles,

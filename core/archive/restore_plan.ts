@@ -3,8 +3,8 @@ import type { ArchiveFile } from "./names.ts";
 type Range = Pick<ArchiveFile, "first" | "last">;
 
 /**
- * Returns the numbers of the states that the files can restore, ascending. After a gap, nothing is restorable
- * until the next file that holds the whole database.
+ * Returns the numbers of the states that can be restored from the files, in ascending order. After a gap, no
+ * state is restorable until the next file that holds the whole database.
  */
 export function restorableNumbers(files: readonly Range[]): number[] {
   const numbers: number[] = [];
@@ -18,9 +18,9 @@ export function restorableNumbers(files: readonly Range[]): number[] {
 }
 
 /**
- * Returns the files that restore a state, in the order in which they are applied. It starts with the newest
- * complete file and then repeatedly takes the file that reaches furthest, preferring the shorter range on a
- * tie.
+ * Returns the files needed to restore a state, in the order in which they are applied. The first is the
+ * newest file that holds the whole database. Each later file is the one that advances the state furthest,
+ * with ties going to the shorter range.
  * @param number one of `restorableNumbers`
  */
 export function filesUpTo<File extends Range>(files: readonly File[], number: number): File[] {

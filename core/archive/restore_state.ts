@@ -41,7 +41,7 @@ export class StateSearch {
   readonly #isForeign: IsForeign | undefined;
 
   /**
-   * @param clusterHash the cluster whose log an index in `asOf` refers to
+   * @param clusterHash if `asOf` is a log index, identifies the cluster to whose Raft log the index refers
    * @param isForeign selects the files and drop notes to skip
    */
   constructor(files: StoredFiles, clusterHash: number | undefined, isForeign?: IsForeign) {
@@ -51,8 +51,8 @@ export class StateSearch {
   }
 
   /**
-   * Returns the last state at or before `asOf`, or the newest state if it is omitted.
-   * @throws NoState with the available time range
+   * Returns the last state at or before `asOf`, or the newest state if `asOf` is omitted.
+   * @throws NoState if there is no such state; the error gives the available time range
    */
   async find(asOf?: AsOf): Promise<ArchivedState> {
     for (;;) {
@@ -115,8 +115,8 @@ export class StateSearch {
   }
 
   /**
-   * Returns the last file at or before `asOf`. The search substitutes the nearest earlier file of this
-   * history for each foreign file, so that times and indexes stay in ascending order.
+   * Returns the last file at or before `asOf`. The search needs times and indexes in ascending order, so it
+   * replaces each foreign file with the nearest earlier file from this cluster's history.
    */
   async #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
     const ownUpTo = (file: StoredFile): Promise<StoredFile | undefined> =>
@@ -129,8 +129,8 @@ export class StateSearch {
   }
 
   /**
-   * Returns the last file that is not foreign. Under one owner note, all foreign files come after this
-   * cluster's files, so a binary search works.
+   * Returns the last file that is not foreign. A binary search works because, among files with the same owner
+   * note, all foreign files come after this cluster's files.
    */
   async #lastOwn(files: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const isForeign = this.#isForeign;
@@ -160,7 +160,10 @@ export class StateSearch {
     return (await Promise.all(levels)).flat();
   }
 
-  /** Rejects a lookup by index that lands on a previous cluster's file, whose log indexes are unrelated. */
+  /**
+   * Throws if a lookup by log index found a file from a previous cluster, because that cluster's log indexes
+   * are unrelated to this one's.
+   */
   #checkSameCluster(state: LtxHeader, asOf: AsOf | undefined): void {
     const { store, database } = this.#files;
     if (asOf === undefined || "wallMs" in asOf || state.clusterHash === this.#clusterHash) return;
@@ -182,7 +185,8 @@ export class StateSearch {
     if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
     throw new NoState(
       "database_not_found",
-      // An unreadable file may belong to a later database with the same name.
+      // Report "lost" if a later file is unreadable, because that file may belong to a new database with the
+      // same name.
       this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is from ${timeText(state.timeMs)}`,
@@ -227,8 +231,8 @@ export class StateSearch {
   }
 
   /**
-   * Explains why no state is restorable. A dropped database's files expire one by one, so an incomplete set
-   * of its files does not count as data loss.
+   * Explains why no state is restorable. Missing files of a dropped database do not count as data loss,
+   * because its files expire one by one.
    */
   async #whyNoWhole(files: readonly StoredFile[]): Promise<NoState["reason"]> {
     if (this.#files.damaged.size > 0) return "lost";

@@ -35,15 +35,15 @@ export interface DailyCheckDeps extends VerifyDeps {
   readonly events: EventSink;
 }
 
-/** Each check also verifies one in this many unchanged databases. */
+/** Unchanged databases are verified in rotation, once every this many checks. */
 const TURNS = 30;
 /** The check's share of the request budget. The rest is for uploading changes. */
 const BUDGET_SHARE = 1 / 4;
 /** After this many failures, a database is skipped until the next check. */
 const ATTEMPTS_MAX = 3;
 /**
- * The attempt limit if the store fails for one database while lease renewals still succeed. The attempts span
- * a few minutes.
+ * The attempt limit for a database whose store requests fail while lease renewals still succeed. This many
+ * attempts take a few minutes.
  */
 const STORE_ATTEMPTS_MAX = 10;
 
@@ -55,9 +55,9 @@ interface Directory {
 }
 
 /**
- * Verifies once a day that every changed database, and a thirtieth of the others, can be restored. Only after
- * that does it write a database's snapshot and delete its expired files. A new leader resumes an unfinished
- * check.
+ * Verifies once a day that every changed database, and a thirtieth of the unchanged ones, can be restored. A
+ * database's snapshot is written and its expired files are deleted only after it has been verified. A new
+ * leader resumes an unfinished check.
  */
 export class DailyCheck {
   readonly #deps: DailyCheckDeps & { readonly store: RequestBudget };
@@ -74,8 +74,8 @@ export class DailyCheck {
   }
 
   /**
-   * Whether a check is running or should start. A start time from a clock that was far ahead does not
-   * postpone it.
+   * Whether a check is running or should start. If the previous check's start time came from a clock that was
+   * far ahead, it does not postpone the next check.
    */
   get isDue(): boolean {
     const { running, beganMs } = this.progress;
@@ -145,8 +145,9 @@ export class DailyCheck {
   }
 
   /**
-   * @returns false if the database is skipped after too many failures, so that it cannot block the others
-   * @throws the work's error if it should be retried
+   * @returns false if the database failed too often and is skipped, which keeps it from blocking other
+   * databases
+   * @throws the error from `work` if the work should be retried
    */
   async #attempt(name: string, work: () => Promise<void>): Promise<boolean> {
     await this.#deps.store.whenFree();
@@ -212,7 +213,7 @@ export class DailyCheck {
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // Delete in this order so that, after an interruption, the drop note still exists and any remaining
+    // The deletion order ensures that, after an interruption, the drop note still exists and any remaining
     // snapshot still has all of its later files.
     const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
     const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);

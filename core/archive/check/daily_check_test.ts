@@ -41,7 +41,8 @@ Deno.test("DailyCheck verifies changed databases daily and each unchanged databa
     const { databases } = await archiving.check();
     ok(databases as number <= 6, `${databases} in one day`);
     ok(archiving.wallMs - archiving.status.provenMs! < 60_000);
-    // A restore reads a header and then whole files, whereas the patrol reads only a single header.
+    // Identify restores by their request count. A restore reads a header and then whole files, whereas the
+    // patrol reads only one header.
     const restored = names.filter((name) =>
       archiving.store.requests.filter((request) => request.startsWith(`get ${name}/`)).length > 1
     );
@@ -140,7 +141,7 @@ Deno.test("DailyCheck keeps the whole retention window and deletes older files a
     for (let file = 0; file < 8; file++) {
       await change(archiving, `UPDATE t SET name = hex(randomblob(500)) WHERE id = ${day + 1}`);
     }
-    // The state that the database keeps for the rest of the day.
+    // The database stays in this state for the rest of the day.
     pointsInTime.push([archiving.wallMs + DAY_MS / 2, await archiving.live()]);
     await archiving.wait(3_000);
     await archiving.check();

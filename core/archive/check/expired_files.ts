@@ -1,11 +1,14 @@
-/** Decides which of a database's archive files can be deleted, and when that requires a new snapshot. */
+/**
+ * Decides which of a database's archive files can be deleted, and when a new snapshot is needed to allow
+ * their deletion.
+ */
 import type { Milliseconds } from "../../base/ids.ts";
 import { type ArchiveFile, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 
 /**
- * An archive file with its listing data. The state in a file is never newer than the time at which the file
- * was written.
+ * An archive file with its metadata from the store's listing. The timestamp of the file's state is never
+ * later than the time at which the file was written.
  */
 export type ListedFile = ArchiveFile & ObjectInfo;
 
@@ -32,11 +35,11 @@ export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: K
 
 /**
  * Returns the number of the oldest state to keep, which is the newest snapshot from before the retention
- * window, or 0 if there is none.
+ * window. Returns 0 if there is no such snapshot.
  */
 export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): number {
-  // Treat a snapshot as no older than the files before it, in case a clock was far behind when it was
-  // written.
+  // A snapshot counts as old only if the files before it are also old, because a clock may have been far
+  // behind when the snapshot was written.
   const firstYoung = files.reduce(
     (least, { last, writtenMs }) => writtenMs > nowMs - keepMs ? Math.min(least, last) : least,
     Infinity,
@@ -46,8 +49,8 @@ export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keep
 }
 
 /**
- * Returns the files that the retention window does not need, plus level-0 files that were merged long ago.
- * Every retained state stays restorable after any subset of them is deleted.
+ * Returns the files that are not needed for the retention window, plus level-0 files that were merged long
+ * ago. Deleting any subset of these files leaves every retained state restorable.
  */
 export function expiredFiles(files: readonly ListedFile[], keeping: Keeping): ListedFile[] {
   const oldest = oldestKept(files, keeping);

@@ -14,7 +14,7 @@ export interface VerifyDeps {
   readonly pool: Pick<ArchiveExecutors, "comparePages" | "unpack">;
   readonly disk: Disk;
   readonly foreignFiles: () => Promise<IsForeign>;
-  /** Returns a path for a temporary file. Any file still there is removed at the next startup. */
+  /** Returns a path for a temporary file. If the file is left behind, it is removed at the next startup. */
   readonly newPath: () => string;
 }
 
@@ -26,9 +26,9 @@ const FREE_SPACE_FACTOR = 3;
 
 /**
  * Restores a database from the archive into a temporary file and compares every page with this node's copy.
- * Most of the work needs no view, so a busy database's log is pinned only during the comparison.
- * @returns a description of the problem, or undefined if there is none or the database was dropped or
- * replaced
+ * Only the comparison needs a view, so the Raft log is not pinned during most of the work.
+ * @returns a description of the problem, or undefined if verification succeeded or the database was dropped
+ * or replaced
  */
 export async function findVerificationFailure(
   deps: VerifyDeps,
@@ -65,7 +65,10 @@ export async function findVerificationFailure(
   }
 }
 
-/** @returns the restored database, or a description of the problem with its files; store failures are thrown */
+/**
+ * @returns the restored database, or a description of the problem with its archive files
+ * @throws if the object store fails
+ */
 async function restore(
   { store, disk, pool, pages }: VerifyDeps,
   options: RestoreDatabaseOptions,

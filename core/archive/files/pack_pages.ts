@@ -17,8 +17,8 @@ export function packPages(pages: FilePages, pageNumbers: Uint32Array, crc: CrcSt
 }
 
 /**
- * Returns the first page in the range that differs from `file` or exists on only one side. The lock page is
- * ignored.
+ * Returns the first page in the range that differs between `pages` and `file`, or that exists in only one of
+ * them. The lock page is ignored.
  */
 export function findDifference(
   pages: FilePages,

@@ -6,13 +6,13 @@ import { LtxReader } from "../ltx/reader.ts";
 
 /** Maximum size of one write of consecutive pages. */
 const RUN_BYTES = 256 * 1024;
-/** Pages per step, which is a few milliseconds of work. */
+/** The number of pages unpacked per step. One step takes a few milliseconds. */
 const STEP_PAGES = 128;
 
 /**
- * Applies an archive file to a `.db` file, to which the next archive file can then be applied. Nothing is
- * synced.
- * @param into created if it is missing; its contents are invalid after an error
+ * Applies an archive file to a `.db` file, leaving the `.db` file ready for the next archive file. Nothing is
+ * synced to disk.
+ * @param into the `.db` file, which is created if it is missing; its contents are invalid after an error
  * @returns the archive file's header
  * @throws NodeError `archive_failed` if the archive file is corrupt or does not follow the state in `into`
  */

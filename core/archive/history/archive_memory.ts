@@ -10,11 +10,11 @@ export interface ArchiveMemoryDeps {
   readonly log: CommittedLog & { lastIndex(): LogIndex };
 }
 
-/** Maximum number of sites remembered. It is enough for every node of a large cluster to have moved once. */
+/** Maximum number of sites to remember. The limit allows every node of a large cluster to move once. */
 const MEMBER_SITES_MAX = 64;
 /**
- * Nodes recompute the start time of the archive lag from each report. A change smaller than this is not worth
- * a disk write.
+ * Nodes recompute the time at which the archive fell behind from each report. A difference smaller than this
+ * is not worth a disk write.
  */
 const LAG_PRECISION_MS = 5_000;
 
@@ -31,7 +31,7 @@ export class ArchiveMemory {
   constructor(deps: ArchiveMemoryDeps, stored: LocalRecord | undefined) {
     this.#deps = deps;
     const { clusterId, url, site, log } = deps;
-    // `recover` starts a new Raft log under a new cluster id.
+    // Ignore a record with a different cluster id. The id changes when `recover` starts a new Raft log.
     const record = stored?.clusterId === clusterId ? stored : undefined;
     this.history = new OwnHistory(log, withinLog(record?.epochs ?? [], log), () => this.isDirty = true);
     if (record?.site !== undefined && site !== undefined && isSameSite(record.site, site)) {
@@ -76,8 +76,8 @@ export class ArchiveMemory {
   }
 
   /**
-   * Only the first value triggers a save, because the index changes with every progress note. Later values
-   * are saved along with other changes.
+   * The index changes with every progress note, which is too often to save each value. The first value is
+   * saved immediately, and later values are saved only along with other changes.
    */
   set notedIndex(index: LogIndex) {
     this.isDirty ||= this.#notedIndex === undefined;
@@ -104,7 +104,10 @@ export class ArchiveMemory {
   }
 }
 
-/** A directory that was copied while its node ran can have a record that is newer than its Raft log. */
+/**
+ * Limits the epochs to the Raft log. If a data directory was copied while its node was running, the copied
+ * record can be newer than the copied log.
+ */
 function withinLog(epochs: readonly Epoch[], log: ArchiveMemoryDeps["log"]): Epoch[] {
   return epochs
     .map((epoch) => ({ ...epoch, last: Math.min(epoch.last, log.lastIndex()) }))

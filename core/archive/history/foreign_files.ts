@@ -4,7 +4,7 @@ import type { ObjectStore } from "../object_store.ts";
 import { clusterHashOf, type Owner, readOwners } from "../owners.ts";
 import type { HistoryMark, OwnHistory } from "./own_history.ts";
 
-/** Whether a file or drop note belongs to a history other than the reader's. */
+/** Whether a file or drop note belongs to a different history than that of the cluster reading it. */
 export type IsForeign = (origin: FileOrigin) => boolean;
 
 export function markOf({ index, stamp }: FileOrigin): HistoryMark {
@@ -37,8 +37,8 @@ export async function foreignFiles(
 }
 
 /**
- * Returns the last owner and its ancestors. After a takeover, the result omits any owners that came between
- * the new owner and its most recent ancestor.
+ * Returns the last owner and its ancestors. If an owner took the archive over, any owners between it and its
+ * most recent ancestor are omitted.
  */
 function lineOf(owners: readonly Owner[]): Owner[] {
   let line: Owner[] = [];

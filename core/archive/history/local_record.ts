@@ -12,7 +12,7 @@ export interface LocalRecord {
   readonly epochs: readonly Epoch[];
   /** The site of this data directory when the record was written. */
   readonly site?: Site | undefined;
-  /** Sites of the other nodes of the cluster. They are discarded when the directory is copied or moved. */
+  /** The sites of the cluster's other nodes. They are discarded if this data directory is copied or moved. */
   readonly memberSites: readonly Site[];
   /** The archive to which the remaining fields apply. */
   readonly url: string;
@@ -24,11 +24,11 @@ export interface LocalRecord {
 }
 
 /**
- * Records that the cluster found another history or a running copy. The cluster writes nothing until the
- * owner note changes.
+ * Records that the cluster found either another history in the archive or a running copy of itself. The
+ * cluster writes nothing to the archive until the owner note changes.
  */
 export interface Conflict {
-  /** The `key` of the owner at that time. */
+  /** The `key` of the archive's owner when the conflict was found. */
   readonly owner: string;
   readonly problem: string;
 }
@@ -37,7 +37,10 @@ export function encodeLocalRecord(record: LocalRecord): Uint8Array {
   return encodeCheckedJson({ version: VERSION, ...record });
 }
 
-/** Undefined if the record is corrupt or has a later version. Its contents are then relearned from the Raft log and other nodes. */
+/**
+ * Returns undefined if the record is corrupt or has a newer version. The node then rebuilds the record from
+ * the Raft log and from other nodes.
+ */
 export function decodeLocalRecord(bytes: Uint8Array): LocalRecord | undefined {
   try {
     const { version, ...record } = decodeCheckedJson(bytes) as LocalRecord & { version: number };

@@ -11,8 +11,8 @@ export interface HistoryMark {
 }
 
 /**
- * A run of consecutive entries in one term. A term has up to two epochs: the entries before its first data
- * entry, and all remaining entries.
+ * A run of consecutive entries in one term. A term has up to two epochs. The first covers the entries before
+ * the term's first data entry, and the second covers the rest.
  */
 export interface Epoch {
   readonly first: LogIndex;
@@ -24,15 +24,15 @@ export interface Epoch {
 }
 
 /**
- * The committed part of the Raft log. Terms and hashes are available from `baseIndex` on, and entries from
- * the next index on.
+ * The committed part of the Raft log. Terms and hashes are available starting at `baseIndex`, and entries
+ * starting at `baseIndex + 1`.
  */
 export interface CommittedLog {
   baseIndex(): LogIndex;
   publishedIndex(): LogIndex;
   termAt(index: LogIndex): Term | undefined;
   hashAt(index: LogIndex): number | undefined;
-  /** Undefined if the entry cannot be read. */
+  /** Returns whether the entry is a data entry, or undefined if it cannot be read. */
   isData(index: LogIndex): boolean | undefined;
 }
 
@@ -51,7 +51,7 @@ const EPOCHS_MAX = 4_096;
 export class OwnHistory {
   readonly #log: CommittedLog;
   readonly #onChange: () => void;
-  /** In log order, without overlap. There are gaps where this node never saw the entries. */
+  /** The epochs in log order, without overlap. There are gaps where this node never saw the entries. */
   #epochs: Epoch[];
   #scanned: LogIndex = 0;
 
@@ -66,7 +66,7 @@ export class OwnHistory {
     return this.#epochs;
   }
 
-  /** The index from which the epochs cover everything that is published. */
+  /** The earliest index from which the epochs cover the log, without gaps, up to the published index. */
   get knownFrom(): LogIndex {
     this.follow();
     let from = this.#log.publishedIndex() + 1;
@@ -76,12 +76,16 @@ export class OwnHistory {
     return from;
   }
 
-  /** Extends the epochs to the published index. Must run before the Raft log is compacted past a new term. */
+  /**
+   * Extends the epochs up to the published index. Must run before compaction removes the first entries of a
+   * new term.
+   */
   follow(): void {
     const log = this.#log;
     const published = log.publishedIndex();
     const newest = this.#epochs.at(-1);
-    // Compaction within a term loses nothing: the epoch continues as long as the term does.
+    // No information is lost if compaction stayed within one term, because the epoch continues until the term
+    // ends.
     const isContinued = newest?.hasData === true && log.termAt(log.baseIndex()) === newest.term;
     if (isContinued && newest.last < log.baseIndex()) this.#extend(log.baseIndex());
     let index = Math.max(this.#scanned, this.#epochs.at(-1)?.last ?? 0, log.baseIndex());

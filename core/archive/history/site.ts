@@ -2,13 +2,16 @@
 export interface Site {
   /** The host name. */
   readonly host: string;
-  /** Identifies the operating system installation. Most containers have none. */
+  /** Identifies the operating system installation. Most containers have no such identifier. */
   readonly machine?: string | undefined;
   /** Identifies the running kernel, which all containers on a host share. */
   readonly boot: string;
   /** Identifies the file system until the next boot. */
   readonly device: string;
-  /** Identifies the directory within its file system. A rename keeps it; a copy does not. */
+  /**
+   * Identifies the directory within its file system. Renaming the directory preserves this value, but a copy
+   * gets a new one.
+   */
   readonly directory: string;
   readonly path: string;
   /** Identifies the set of mounts in which `path` is valid. */
@@ -19,15 +22,22 @@ export interface Site {
 export interface Sites {
   /** The site of this node's data directory. */
   own(): Site;
-  /** Whether a node is running in another directory; undefined if this host cannot see that directory. */
+  /**
+   * Returns whether a node is running in another data directory, or undefined if this host cannot see that
+   * directory.
+   */
   isInUse(other: Site): boolean | undefined;
 }
 
-/** True after a restart, a rename, a reboot or the recreation of a container; false for a copy or a disk snapshot. */
+/**
+ * Whether two sites are the same data directory. A restart, rename, reboot or recreated container keeps the
+ * same site, whereas a copy or a disk snapshot is a different site.
+ */
 export function isSameSite(a: Site, b: Site): boolean {
   if (a.directory !== b.directory) return false;
   if (a.boot === b.boot) return a.device === b.device;
-  // The host name is not enough: a pod that is started from a volume snapshot has the name of the original.
+  // Comparing host names is not enough, because a pod started from a volume snapshot has the same host name
+  // as the original pod.
   return a.host === b.host && a.machine !== undefined && a.machine === b.machine;
 }
 

@@ -10,8 +10,8 @@ export interface CrcState {
 export const CRC_START: CrcState = { high: -1, low: -1 };
 
 /**
- * Continues a checksum. The polynomial x⁶⁴ + x⁴ + x³ + x + 1 is so sparse that a few shifts process 32 bits
- * without a lookup table. It takes 2.5 µs for 4 KiB.
+ * Updates a running checksum with more bytes. The polynomial x⁶⁴ + x⁴ + x³ + x + 1 is so sparse that a few
+ * shifts can process 32 bits without a lookup table. Processing 4 KiB takes 2.5 µs.
  */
 export function crc64(bytes: Uint8Array, { high, low }: CrcState = CRC_START): CrcState {
   const { buffer, byteOffset, length } = bytes;

@@ -16,7 +16,7 @@ export interface LtxHeader {
   readonly first: number;
   readonly last: number;
   readonly timeMs: Milliseconds;
-  /** The log index of the state that this file ends with. */
+  /** The log index of the database state after this file is applied. */
   readonly index: LogIndex;
   /** The cluster hash and the database id, 32 bits each, identify the source of the file. */
   readonly clusterHash: number;
@@ -29,12 +29,12 @@ export interface LtxHeader {
 export interface Stamp {
   /** The number of the owner note under which the file was written. */
   readonly owner: number;
-  /** Hashes of the Raft log for `index`; see `HistoryMark`. */
+  /** `epoch` and `hash` identify the Raft log at `index`; see `HistoryMark`. */
   readonly epoch: number;
   readonly hash: number;
-  /** The id (see `stateIdOf`) of the state before `first`, or 0 if the file contains every page. */
+  /** The id of the state that this file extends (see `stateIdOf`), or 0 if the file contains every page. */
   readonly base: number;
-  /** Whether the writer stores a snapshot with the same number after this level-0 file. */
+  /** Whether this level-0 file is to be followed by a snapshot with the same number. */
   readonly hasSnapshot: boolean;
 }
 
@@ -46,7 +46,10 @@ export interface FileOrigin extends Pick<LtxHeader, "clusterHash" | "index"> {
 const STAMP_VERSION = 1;
 const HAS_SNAPSHOT = 1;
 
-/** Identifies the state that a file ends with. It is the same at every level, and never 0. */
+/**
+ * Returns the id of the state that results from applying a file. The id does not depend on the file's level
+ * and is never 0.
+ */
 export function stateIdOf({ stamp, ...header }: LtxHeader): number {
   const common = { ...header, first: 1, ...stamp && { stamp: { ...stamp, base: 0, hasSnapshot: false } } };
   return crc32(encodeHeader(common)) || 1;
@@ -54,7 +57,7 @@ export function stateIdOf({ stamp, ...header }: LtxHeader): number {
 
 export const HEADER_BYTES = 100;
 const MAGIC = 0x4c54_5831; // "LTX1"
-/** The flag that omits database checksums. Litestream cannot merge files that have them. */
+/** The flag that marks a file as having no database checksums. Litestream cannot merge files that have them. */
 const NO_DATABASE_CHECKSUM = 2;
 /**
  * The WAL offset that means "start of the WAL". Stock Litestream requires this value to continue an archive.
@@ -63,7 +66,10 @@ const NO_DATABASE_CHECKSUM = 2;
  */
 const WAL_BEGIN = 32;
 
-/** This byte is reserved in Litestream's format and ignored by its readers. Here it holds flags. */
+/**
+ * The offset of a byte that holds walraft's flags. Litestream's format reserves this byte, and its readers
+ * ignore it.
+ */
 const OWN_FLAGS_AT = 83;
 const FLAG_UNDONE = 1;
 

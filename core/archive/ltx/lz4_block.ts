@@ -122,8 +122,8 @@ export function unpackBlock(block: Uint8Array, into: Uint8Array): boolean {
 }
 
 /**
- * Reads an extended length. It stops at the end of a truncated block, which the caller's bounds checks then
- * reject.
+ * Reads an extended length. If the block is truncated, reading stops at its end, and the caller's bounds
+ * checks reject the block.
  */
 function readLength(block: Uint8Array, position: { at: number }, inToken: number): number {
   let length = inToken;

@@ -15,7 +15,10 @@ export const FRAME_HEAD_BYTES = 10;
 /** Litestream versions before 0.5.16 wrote pages without this flag and without a length. */
 export const IS_BLOCK = 1;
 
-/** Compressing this much takes an executor about 10 ms, which bounds the delay for other work. */
+/**
+ * The number of bytes compressed per request. An executor needs about 10 ms for this many, so other work is
+ * never delayed for long.
+ */
 const CHUNK_BYTES = 1024 * 1024;
 
 /** Returns the number of pages to compress per executor request. */

@@ -14,7 +14,7 @@ export type LtxSource = Pick<DiskFile, "readAt" | "size">;
  */
 const LZ4_FRAME_HEAD = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x64, 0x40, 0xa7);
 const LZ4_FRAME_END_BYTES = 8;
-/** The flag in such a block's length that marks the page as uncompressed. */
+/** The flag in an LZ4 frame's block length that marks the page as uncompressed. */
 const IS_RAW = 0x8000_0000;
 
 /** Size of a page's number and flags. */
@@ -47,8 +47,8 @@ export class LtxReader {
   }
 
   /**
-   * Reads the next page into `page`. Pages cannot be trusted until the end of the file, where the checksum is
-   * verified.
+   * Reads the next page into `page`. No page can be trusted until the whole file has been read, because the
+   * checksum is verified at the end.
    * @returns the page number, or undefined once all pages are read and the file is verified
    * @throws NodeError `archive_failed` if the file is corrupt
    */

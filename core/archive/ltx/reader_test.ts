@@ -56,7 +56,7 @@ function read(bytes: Uint8Array): { header: LtxHeader; pages: Pages } {
   }
 }
 
-/** Generates pages of zeros that start with some noise. */
+/** Generates pages that start with some random bytes and are otherwise zero. */
 function drawPages(random: SeededRandom, { pageSize, pageCount }: LtxHeader, share: number): Pages {
   const numbers = Array.from({ length: pageCount }, (_, i) => i + 1).filter(() => random.chance(share));
   return numbers.map((pageNumber) => {

@@ -11,9 +11,9 @@ const INDEX_CHUNK_BYTES = 1024 * 1024;
 const INDEX_ENTRY_BYTES_MAX = 5 + 8 + 5;
 
 /**
- * Produces an archive file in chunks: `head`, then the result of `add` for each run of pages in ascending
- * order, then the chunks from `end`. It keeps about 8 bytes per page in memory for the index at the end of
- * the file.
+ * Produces an archive file in chunks. The file consists of `head`, the result of calling `add` for each run
+ * of pages in ascending order, and the chunks from `end`. The writer keeps about 8 bytes per page in memory
+ * to build the page index at the end of the file.
  */
 export class LtxWriter {
   readonly head: Uint8Array;
@@ -95,7 +95,7 @@ export class LtxWriter {
     }
   }
 
-  /** Doubles the index buffer until it reaches a full chunk, and then starts a new one. */
+  /** Doubles the size of the index buffer. Once the buffer is as large as a chunk, starts a new buffer instead. */
   #growIndex(): void {
     const full = this.#indexChunk;
     if (full.length >= INDEX_CHUNK_BYTES) {

@@ -27,7 +27,10 @@ export interface AdmissionDeps {
   readonly leaseRenewalMs: Milliseconds;
   readonly memory: ArchiveMemory;
   readonly sites?: Sites | undefined;
-  /** Resolves when this node has published the index, or everything that the cluster has committed. */
+  /**
+   * Resolves immediately if this node has published the index. Otherwise, resolves once this node has
+   * published everything that the cluster has committed.
+   */
   readonly catchUp: (index: LogIndex) => Promise<void>;
 }
 
@@ -56,8 +59,8 @@ export class ArchiveInUse extends NodeError {
  */
 const UNRESPONSIVE_PERIODS = 3;
 /**
- * A progress note older than this many renewal periods is expired and need not be watched. The margin allows
- * for clock skew between the store and this node.
+ * A progress note older than this many renewal periods has expired, so there is no need to wait for a
+ * renewal. The margin allows for clock skew between the store and this node.
  */
 const EXPIRED_PERIODS = 15;
 /**
@@ -92,7 +95,8 @@ export class Admission {
     const { store, clusterId, clock, memory } = this.#deps;
     const seen = await readOwner(store);
     const { conflict } = memory;
-    // A copy must not acquire the original's archive just because it was emptied.
+    // Keep the conflict even if the archive was emptied, so that a copy of the cluster cannot acquire the
+    // original's archive that way.
     if (conflict !== undefined && (seen?.key ?? conflict.owner) === conflict.owner) {
       throw new ArchiveInUse(conflict.problem);
     }
@@ -149,15 +153,15 @@ export class Admission {
   /** @returns the part of the progress that is valid for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Older releases write no history marks. An outdated copy of the cluster that runs such a release also
-    // sets `isForked` in the note. The cluster that wrote the note can ignore that flag.
+    // Older releases write no history marks. Instead, an outdated copy of the cluster that runs such a
+    // release sets `isForked` in the note. The cluster that originally wrote the note can ignore that flag.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
       throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
     }
-    // A copy that wrote no files did no harm, but any index that it recorded beyond the last file does not
-    // refer to this cluster's log.
+    // A copy of the cluster may have written a progress note but no files. That is harmless, but an index in
+    // its note beyond the last file does not refer to this cluster's Raft log.
     const isShared = await this.judge(complete) !== "foreign";
     const index = isShared ? progress.index : Math.min(progress.index, reach.index);
     return { ...progress, index, reach: progress.reach ?? history.markAt(reach.index) };

@@ -30,26 +30,26 @@ export type Work = Pick<Progress, "index" | "check" | "loss">;
 export type Standing = "own" | "unverified" | "inherited" | "replaced";
 
 /**
- * Lease ages, in multiples of `leaseRenewalMs`. New work starts only while the lease is younger than `FRESH`,
- * and writes are allowed only while it is younger than `VALID`.
+ * Limits on the lease's age, in multiples of `leaseRenewalMs`. New work starts only while the age is below
+ * `FRESH`, and writes are allowed only while it is below `VALID`.
  */
 const FRESH = 2;
 const VALID = 10;
 /**
- * Maximum number of previous owners cached. There are normally few, but each stock Litestream file looks like
- * a different owner.
+ * Maximum number of previous owners to cache. There are normally few, but each file written by stock
+ * Litestream appears to have a different owner.
  */
 const PREDECESSORS_MAX = 16;
 /**
- * Maximum number of databases inspected before writing resumes in an abandoned archive. This many take a few
- * seconds. The rest are inspected when they change or when the patrol reaches them.
+ * Maximum number of databases to inspect before writing resumes in an abandoned archive. Inspecting this many
+ * takes a few seconds. The rest are inspected when they change or when the patrol reaches them.
  */
 const INSPECTED_MAX = 100;
 
 /**
- * A leader's permission to write to the archive. The leader holds it while its cluster owns the archive and
- * no other node has written a progress note since the leader last wrote one. Each renewal writes a note,
- * which also shows copies of this cluster that the archive is in use.
+ * A leader's permission to write to the archive. The lease lasts as long as the cluster owns the archive and
+ * this leader wrote the latest progress note. Each renewal writes a new note, which also lets copies of this
+ * cluster detect that the archive is in use.
  */
 export class ArchiveLease {
   readonly #deps: ArchiveLeaseDeps;
@@ -57,7 +57,7 @@ export class ArchiveLease {
   readonly owner: Owner;
   /** The number of the last progress note in the archive. */
   #number: number;
-  /** The latest state that any file written so far may contain. */
+  /** An upper bound on the states contained in the files written so far. */
   #reach: HistoryMark | undefined;
   #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
   #lastRenewal: Promise<unknown> = Promise.resolve();
@@ -67,7 +67,7 @@ export class ArchiveLease {
   progress: Progress;
   /** A lower bound on the current time on the store's clock. */
   storeMs: Milliseconds = 0;
-  /** Whether the cluster had written to the archive before but its notes are gone. */
+  /** Whether the archive's notes are missing even though this cluster has written to the archive before. */
   readonly wasEmptied: boolean;
 
   /** @throws NodeError `archive_failed` if the cluster must not write to the archive or the store fails */
@@ -154,8 +154,8 @@ export class ArchiveLease {
   }
 
   /**
-   * @throws NodeError `archive_failed`, after ending the lease, if the file belongs to another history or to
-   * a later owner
+   * @throws NodeError `archive_failed` if the file belongs to another history or to a later owner, in which
+   * case the lease also ends
    */
   async standingOf(database: string, header: LtxHeader): Promise<Standing> {
     const { clusterId, admission } = this.#deps;
@@ -186,8 +186,8 @@ export class ArchiveLease {
   }
 
   /**
-   * Call before writing a state. A progress note is written before the first file of each epoch, so that a
-   * copy of the cluster can detect the fork without reading files.
+   * Call before archiving a state. Before the first file of each epoch, this writes a progress note, so that
+   * a copy of the cluster can detect the fork without reading any files.
    */
   async announce(mark: HistoryMark): Promise<void> {
     if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;
@@ -204,8 +204,8 @@ export class ArchiveLease {
   }
 
   /**
-   * Records that this node has stopped, so that archiving resumes without delay if its data directory is
-   * moved. It can also be called after `end`.
+   * Records that this node has stopped, so that archiving resumes without delay if the node's data directory
+   * is moved. This method may be called even after `end`.
    */
   release(work: Work): Promise<void> {
     this.end();

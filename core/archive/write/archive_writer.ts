@@ -44,8 +44,8 @@ export interface ArchiveWriterDeps extends Required<Omit<ArchiveOptions, "store"
 const PATROL_PERIODS = 2;
 
 /**
- * Uploads changes and verifies the uploads on the leader, for the duration of one archive lease. Client
- * requests never wait for this work.
+ * Runs on the leader for the duration of one archive lease, uploading changes and verifying the uploads.
+ * Client requests never wait for this work.
  */
 export class ArchiveWriter {
   readonly lease: ArchiveLease;
@@ -106,7 +106,10 @@ export class ArchiveWriter {
     return { index: this.backlog.archived.index, check: this.check.progress, loss: this.#recentLoss };
   }
 
-  /** The daily check's verification failure, or else a recent loss of files. */
+  /**
+   * The verification failure found by the daily check or, if there is none, a description of recently lost
+   * files.
+   */
   get flaw(): string | undefined {
     return this.check.flaw ?? this.#recentLoss?.text;
   }

@@ -15,8 +15,8 @@ export interface ArchiverDeps
 /** The interval at which a stopping node checks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
 /**
- * How often a cluster that is locked out of the archive checks for a takeover or a new progress note from the
- * other writer, in multiples of `leaseRenewalMs`.
+ * The polling interval while the cluster is locked out of the archive, in multiples of `leaseRenewalMs`. Each
+ * poll checks for a takeover or for a new progress note from the other writer.
  */
 const LOCKED_OUT_PERIODS = 1 / 4;
 
@@ -36,8 +36,8 @@ export class Archiver {
    */
   #lastWriter: ArchiveWriter | undefined;
   /**
-   * Retry delay for acquiring and renewing the archive lease. Undefined while this node is not responsible
-   * for archiving.
+   * The backoff for retrying a failed acquisition or renewal of the archive lease. Undefined while this node
+   * is not responsible for archiving.
    */
   #backoff: Backoff | undefined;
   #isAcquiring = false;
@@ -95,7 +95,7 @@ export class Archiver {
     }
   }
 
-  /** The index up to which the last progress note confirms that the archive is complete. */
+  /** The archive is complete up to this index, according to the last progress note. */
   get notedIndex(): number {
     return this.#writer?.lease.progress.index ?? 0;
   }

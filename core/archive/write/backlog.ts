@@ -14,20 +14,20 @@ export interface BacklogDeps {
   readonly requestsPerSecond: number;
   /** Whether another upload may start now. */
   readonly mayBegin: () => boolean;
-  /** Archives a database name up to the published index. */
+  /** Archives the changes under a database name, up to the published index. */
   readonly write: (name: string) => Promise<void>;
 }
 
-/** An index and the time at which it was the published index. */
+/** A value of the published index, with the time at which it was observed. */
 export interface Mark {
   readonly index: LogIndex;
   readonly nowMs: Milliseconds;
 }
 
 /**
- * The extra header read is made only if the budget allows at least this many requests per database in each
- * round. A busy database needs 1.4 requests, or 2.4 with that read. The rest is for the lease and the daily
- * check.
+ * The previous file's header is read before each upload only if the budget allows at least this many requests
+ * per database in each round. A busy database needs 1.4 requests, or 2.4 with that read. The remaining
+ * requests are for the lease and the daily check.
  */
 const SPARE_REQUESTS_PER_NAME = 4;
 
@@ -84,7 +84,7 @@ export class Backlog {
     return everyMs * Math.max(1, Math.ceil(waitMs / everyMs));
   }
 
-  /** Whether the round stays well within the request budget even with one more request per name. */
+  /** Whether the round would stay well within the request budget even with one extra request per database. */
   get hasSpareRequests(): boolean {
     const { everyMs, requestsPerSecond } = this.#deps;
     return this.#roundCount * SPARE_REQUESTS_PER_NAME <= requestsPerSecond * everyMs / 1_000;
@@ -144,7 +144,8 @@ export class Backlog {
       this.doneCount++;
     } catch (error) {
       due.backoff.failed(this.#deps.clock.nowMs(), error);
-      // Replace any queue entry from a later round, because the entry being requeued covers more changes.
+      // A later round may have queued this name again. Overwrite that entry, because the failed upload covers
+      // more changes.
       this.#queue.set(name, due);
     }
     this.#running.delete(name);

@@ -10,8 +10,8 @@ import { PageSet } from "./page_set.ts";
 interface Changes {
   readonly pages: PageSet;
   /**
-   * The database's smallest page count in that period. Pages beyond it may read as zeros without having been
-   * written.
+   * The database's smallest page count since that index. Pages beyond this count may have become zeros
+   * without being written.
    */
   leastCount: number;
 }
@@ -38,9 +38,10 @@ export interface Drop {
 const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
 
 /**
- * Tracks which pages of each database have changed since it was archived. Every node does this, so that log
- * compaction never waits for the archive and any new leader can continue archiving. Changes are kept in two
- * generations, so that pages changed during an upload remain tracked after it.
+ * Tracks which pages of each database have changed since the database was last archived. Every node tracks
+ * them, so that log compaction never waits for the archive and any new leader can continue archiving. Changes
+ * are kept in two generations, so that pages changed during an upload are still tracked when the upload
+ * finishes.
  */
 export class ChangedPages implements PageChanges {
   readonly #databases = new Map<DatabaseId, Noted>();
@@ -82,7 +83,7 @@ export class ChangedPages implements PageChanges {
   }
 
   dropped(database: Database): void {
-    // An aborted upload was never visible under its name.
+    // Skip an aborted upload, because it was never visible under its name.
     if (database.visibleFrom !== undefined) this.onGone(database);
   }
 

@@ -29,8 +29,8 @@ export interface DatabaseArchiveDeps {
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];
   /**
-   * Returns an index such that every database that existed under its current name at that index has files in
-   * the archive.
+   * Returns the index up to which the archive is complete. Every database that already had its current name
+   * at that index has files in the archive.
    */
   readonly archivedIndex: () => LogIndex;
   /** Whether the request budget allows reading the previous file's header before each write. */
@@ -51,8 +51,8 @@ export interface ArchivedView {
 }
 
 /**
- * Maximum number of times that this writer may lose the race for the next file number. Leader changes cannot
- * cause more losses, so beyond this another cluster must be writing.
+ * Maximum number of times that this writer may lose the race for the next file number. Leader changes alone
+ * cannot explain more losses than this, so another cluster must be writing.
  */
 const LOST_NAMES_MAX = 10;
 
@@ -67,7 +67,7 @@ interface PlannedFile extends ArchiveFile {
 }
 
 interface Newest extends NewestFile {
-  /** Undefined if there is no header. */
+  /** How the file relates to this cluster's history. Undefined if there is no header. */
   readonly standing: Standing | undefined;
   /** The file's level and range, if this node wrote it. */
   readonly file?: ArchiveFile | undefined;
@@ -76,8 +76,8 @@ interface Newest extends NewestFile {
 type StampedHeader = LtxHeader & { readonly stamp: Stamp };
 
 /**
- * Writes the archive files of one database name on the leader. Writers compete for the next file number. The
- * loser reads the winner's file and continues from there. Calls are serialized.
+ * Writes the archive files for one database name on the leader. If two leaders compete for the next file
+ * number, the loser reads the winner's file and continues from there. Calls are serialized.
  */
 export class DatabaseArchive {
   readonly #deps: DatabaseArchiveDeps;
@@ -191,8 +191,9 @@ export class DatabaseArchive {
   }
 
   /**
-   * Deletes objects while no file is being written.
-   * @param steps deleted in order; if the store fails, any subset of a step may have been deleted
+   * Deletes objects, making sure that no file is being written at the same time.
+   * @param steps groups of objects, deleted in order; if the store fails, any subset of the current group may
+   * have been deleted
    * @param isLast whether these are all of the database's remaining objects
    */
   remove(steps: readonly (readonly ObjectInfo[])[], isLast: boolean): Promise<void> {
@@ -231,7 +232,7 @@ export class DatabaseArchive {
     throw this.#failure("another writer is also adding files; only one cluster may use this --archive");
   }
 
-  /** Returns the cached newest file, unless it was deleted or replaced since this node wrote it. */
+  /** Returns the cached newest file, unless that file was deleted or replaced after this node wrote it. */
   async #confirmed(find: FindDatabase): Promise<Newest | undefined> {
     const { store, hasSpareRequests } = this.#deps;
     const [newest, database] = [this.#newest, find()];
@@ -288,7 +289,8 @@ export class DatabaseArchive {
     if (files.every(({ isComplete }) => isComplete)) view.close();
     await lease.announce(markOf(header));
     for (const file of files) {
-      // Writers compete only for the name of the first file in the plan.
+      // Only the plan's first file can lose the race to another writer, so ignore existing names for the
+      // other files.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
@@ -309,8 +311,8 @@ export class DatabaseArchive {
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
     const leastMs = (before?.timeMs ?? 0) + 1;
-    // After `recover`, this state may be older than the previous cluster's last state, which remains valid
-    // until now.
+    // After `recover`, this state may be older than the previous cluster's last state. In that case, use the
+    // current time, because the previous cluster's state was in effect until now.
     const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
     const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
@@ -330,16 +332,17 @@ export class DatabaseArchive {
   }
 
   /**
-   * Replaces a logged time that is far in the future with the local time, unless the local clock is behind
-   * the archive. The Raft log keeps the latest time that any leader's clock has shown. Without this
-   * correction, one bad clock would postdate all later files, and restores would skip them.
+   * Replaces a time from the Raft log with the local time if it is far in the future, unless the local clock
+   * is behind the archive's last file. The Raft log keeps the latest time that any leader's clock has shown.
+   * Without this correction, one bad clock would give all later files future timestamps, and restores would
+   * skip them.
    */
   #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
     const nowMs = this.#deps.clock.wallMs();
     return loggedMs > nowMs + CLOCK_SKEW_MS_MAX && nowMs >= leastMs ? nowMs : Math.max(loggedMs, leastMs);
   }
 
-  /** Plans the next file and any merged files that it completes. */
+  /** Plans the next file, plus a merged file for each merge window that the next file closes. */
   #plan(
     { header: before, isIntact, standing }: Newest,
     header: LtxHeader,
@@ -350,8 +353,8 @@ export class DatabaseArchive {
     const next = { level: 0, first: last, last };
     if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
-      // Writers claim every file number after 1 by writing its level-0 file. Writing only a snapshot could
-      // therefore give two different states the same number.
+      // Write a level-0 file in addition to the snapshot, because that is how writers claim each file number
+      // after 1. With only a snapshot, two different states could get the same number.
       return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
     }
     // Only a state that is verified as this cluster's own may be extended.
@@ -369,7 +372,8 @@ export class DatabaseArchive {
     if (before.databaseId !== header.databaseId) return undefined;
     const changes = this.#deps.changed.since(id, before.index);
     if (changes === undefined) return undefined;
-    // Pages that were temporarily past the end read as zeros unless they were rewritten, so include them.
+    // Include pages that were temporarily beyond the end of the database, because they now read as zeros
+    // unless they were rewritten.
     changes.pages.addRange(Math.min(changes.leastCount, before.pageCount) + 1, header.pageCount);
     // Always include page 1, because it records the state's index.
     changes.pages.add(1);
@@ -394,7 +398,7 @@ function sharesIndexes({ standing }: Newest): boolean {
   return standing === "own" || standing === "unverified";
 }
 
-/** Wraps a view so that it can safely be closed early and then again. */
+/** Wraps a view so that closing it more than once is harmless. */
 function closedOnce(view: View): View {
   let isOpen = true;
   return {

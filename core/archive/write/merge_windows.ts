@@ -5,7 +5,7 @@ import { PageSet } from "./page_set.ts";
 interface Window {
   /** The file number after which the window begins. */
   readonly after: number;
-  /** The id of the state with that number. */
+  /** The id of the state at file number `after`. */
   readonly base: number;
   readonly pages: PageSet;
 }
@@ -18,8 +18,8 @@ export interface MergedFile extends ArchiveFile {
 
 /**
  * Accumulates the changes in the current merge window of each level. The first file of a new window closes
- * the previous window. The ranges therefore depend only on the times of level-0 files, so successive leaders
- * choose the same names.
+ * the previous window. The ranges of merged files therefore depend only on the timestamps of level-0 files,
+ * so successive leaders choose the same file names.
  */
 export class MergeWindows {
   /** Keyed by level. A window that began before this node started archiving is skipped. */
@@ -54,8 +54,8 @@ export class MergeWindows {
       this.#windows.set(level, { after: number, base: stateId, pages: new PageSet() });
       // Skip a range that a lower-level file already covers.
       if (window === undefined || number - window.after <= longest) return;
-      // The previous file's state was current for longer than a window, so it must stay restorable and is not
-      // merged away.
+      // Do not merge if the database was idle for longer than a window before this file. The state from that
+      // idle period must stay restorable.
       if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
       merged.push({ level, first: window.after + 1, last: number, base: window.base, pages: window.pages });

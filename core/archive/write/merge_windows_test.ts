@@ -2,7 +2,10 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PERIODS } from "../archive_options.ts";
 import { MergeWindows, wholeSet } from "./merge_windows.ts";
 
-/** Returns the merges for level-0 files at the given seconds. File n contains only page n. */
+/**
+ * Returns the merged files that result from level-0 files written at the given times, in seconds. File n
+ * contains only page n.
+ */
 function merge(seconds: number[], from = 0): string[] {
   const windows = new MergeWindows(PERIODS.windowsMs);
   return seconds.slice(from + 1).flatMap((second, at) => {

@@ -9,22 +9,28 @@ export interface PatrolDeps {
   readonly clock: Clock;
   readonly periodMs: Milliseconds;
   /**
-   * Returns an index such that every database that existed under its current name at that index has files in
-   * the archive.
+   * Returns the index up to which the archive is complete. Every database that already had its current name
+   * at that index has files in the archive.
    */
   readonly archivedIndex: () => LogIndex;
-  /** Compares the newest files of a database with what is expected. */
+  /** Checks that a database's newest files are still as expected. */
   readonly inspect: (name: string) => Promise<void>;
 }
 
-/** The number of databases inspected per period even though their directories exist. Each costs three requests. */
+/**
+ * The number of databases inspected per period, in addition to those whose directories are missing. Each
+ * inspection costs three requests.
+ */
 const INSPECTED_PER_PERIOD = 2;
-/** Names per list request. The period is lengthened so that listing averages one request per period. */
+/**
+ * The number of names that one list request returns. With more databases than this, patrols run less often,
+ * so that listing averages one request per period.
+ */
 const NAMES_PER_REQUEST = 1_000;
 
 /**
- * Finds databases whose archive files were deleted or to which another writer added files, even if the
- * databases are idle.
+ * Detects when a database's archive files are deleted or another writer adds files, even if the database is
+ * idle.
  */
 export class Patrol {
   readonly #deps: PatrolDeps;

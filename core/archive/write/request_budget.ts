@@ -5,12 +5,15 @@ import type { ObjectChunks, ObjectInfo, ObjectRange, ObjectStore } from "../obje
 
 /** The number of objects that S3 lists or deletes per request. */
 const OBJECTS_PER_REQUEST = 1_000;
-/** Maximum duration of one timer, which bounds how long a wait for the budget can delay shutdown. */
+/**
+ * Maximum duration of one timer while waiting for the budget. It limits how long such a wait can delay
+ * shutdown.
+ */
 const WAIT_MS_MAX = 250;
 
 /**
  * An object store wrapper that meters requests but never blocks them. Callers start deferrable work only when
- * `isFree`, and any overspending delays the next work.
+ * `isFree` is true. Requests in excess of the budget delay later work.
  */
 export class RequestBudget implements ObjectStore {
   readonly #store: ObjectStore;
@@ -43,7 +46,10 @@ export class RequestBudget implements ObjectStore {
     return this.#left >= 1;
   }
 
-  /** Reserves one request while the work runs, so that concurrent work cannot start beyond the budget. */
+  /**
+   * Reserves one request while the work runs, so that concurrent tasks cannot together exceed the budget when
+   * they start.
+   */
   async begin(work: () => Promise<void>): Promise<void> {
     this.#left--;
     try {

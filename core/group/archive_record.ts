@@ -16,7 +16,7 @@ export type ArchiveRecordDeps = Pick<
 /** Delay before retrying a save that failed because the disk was full. */
 const RETRY_MS = 1_000;
 
-/** Keeps this node's record of its archive in step with the Raft log and saves it in the data directory. */
+/** Keeps this node's archive record up to date with the Raft log and saves the record in the data directory. */
 export class ArchiveRecord {
   readonly #deps: ArchiveRecordDeps;
   readonly memory: ArchiveMemory;

@@ -23,13 +23,16 @@ const REPORT_MS = 1_000;
 const SILENCE_MS_MAX = 10_000;
 /** Maximum time that a new leader waits for the other nodes to report their archive URLs. */
 const FIRST_RESPONSES_MS_MAX = 500;
-/** Maximum time that a stopping leader with no successor waits for its last changes to be archived. */
+/**
+ * Maximum time that a leader waits at shutdown for its last changes to be archived, if no other node can take
+ * over.
+ */
 const FLUSH_MS_MAX = 5_000;
-/** A stopping node waits this long for the store to record that it has stopped. */
+/** Maximum time that a node waits at shutdown for the store to record that the node has stopped. */
 const RELEASE_MS_MAX = 2_000;
 /**
- * Delay before the epochs are resent to a node that could not use them because it lacks the Raft log, such as
- * a spare.
+ * Delay before resending the epochs to a node that could not use them. A spare, for example, cannot use them
+ * because it has no Raft log.
  */
 const EPOCHS_RETRY_MS = 60_000;
 /** A healthy archive lags by up to this many intervals: one spent waiting and one spent uploading. */
@@ -37,7 +40,7 @@ const USUAL_INTERVALS = 2;
 
 /**
  * Coordinates archiving across the cluster. The leader writes the archive, provided that all nodes are
- * configured with the same one, and reports its progress to the other nodes.
+ * configured with the same archive, and reports its progress to the other nodes.
  */
 export class ArchiveService {
   readonly #deps: ArchiveServiceDeps;
@@ -45,8 +48,8 @@ export class ArchiveService {
   readonly archiver: Archiver | undefined;
   readonly #record: ArchiveRecord | undefined;
   /**
-   * On the leader: the index from which each node last reported knowing the epochs, and the earliest time to
-   * send it more.
+   * On the leader: each node's last reported `knownFrom` index, and the earliest time at which epochs may be
+   * sent to that node again.
    */
   readonly #ranges = new Map<NodeId, { readonly knownFrom: LogIndex; nextMs: Milliseconds }>();
   /** On the leader: the nodes that have a different archive or none. */
@@ -107,8 +110,8 @@ export class ArchiveService {
     if (archive === undefined || history === undefined) return false;
     const { store, sites } = archive;
     if (fingerprint !== undefined) {
-      // A copy of a cluster that restores from the original's archive has the same cluster id as the owner,
-      // but must not become the writer.
+      // A copy of a cluster can restore from the original's archive. The copy has the same cluster id as the
+      // owner, but must not become the archive's writer.
       if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
         return false;
       }
@@ -234,7 +237,8 @@ export class ArchiveService {
     if (withEpochs) range.nextMs = clock.nowMs() + EPOCHS_RETRY_MS;
     const history = this.#share(memory, withEpochs);
     this.#asked.add(member);
-    // An unreachable node does not stop archiving. A node too old to know this method has no archive.
+    // Treat an unreachable node as having the same archive, so that archiving continues. Treat a node that is
+    // too old to know this method as having no archive.
     const response = await calls.to(member, "archive", { ...report, history }).catch((error) =>
       error?.code === "not_found" ? null : own
     );

@@ -1,4 +1,7 @@
-/** The request and response types of the calls in `group_calls.ts`. To avoid cycles, this file imports none of their handlers. */
+/**
+ * The request and response types of the calls in `group_calls.ts`. To avoid import cycles, this file does not
+ * import any call handlers.
+ */
 import type { Conflict } from "../archive/history/local_record.ts";
 import type { Epoch } from "../archive/history/own_history.ts";
 import type { Site } from "../archive/history/site.ts";
@@ -31,7 +34,7 @@ export type ArchiveResponse = string | null | { readonly url: string; readonly h
 export interface SharedHistory {
   readonly site: Site | undefined;
   readonly knownFrom: LogIndex;
-  /** Sent only if the two nodes know the epochs for different ranges of the Raft log. */
+  /** Sent only if the sender's and the receiver's epochs cover different ranges of the Raft log. */
   readonly epochs?: readonly Epoch[] | undefined;
 }
 
@@ -46,7 +49,7 @@ export type CopyState = "copying" | "copied" | "no_room";
 
 /** The database names involved in a rollback. */
 export interface RollbackNames {
-  /** The name that moves to another database. */
+  /** The name that the rollback reassigns to another database. */
   readonly name: string;
   /** The new name for the database currently called `name`. It must be unused or equal to `to`. */
   readonly keepAs: string;
@@ -68,8 +71,8 @@ export interface SnapshotRequest {
   readonly member: NodeId;
   readonly atLeast: LogIndex;
   /**
-   * Whether the node lost acknowledged entries, in which case the snapshot must include everything committed
-   * anywhere.
+   * Whether the node lost entries that it had acknowledged. If so, the snapshot must include every committed
+   * entry.
    */
   readonly hasForgotten: boolean;
 }
@@ -86,7 +89,10 @@ export interface SnapshotPagesRequest {
   readonly databaseId: DatabaseId;
   readonly first: PageNumber;
   readonly count: number;
-  /** The digests of the requester's versions of these pages, `PAGE_DIGEST_BYTES` each. Empty if it has none. */
+  /**
+   * The digests of the requester's versions of these pages, `PAGE_DIGEST_BYTES` each. Empty if the requester
+   * does not have the pages.
+   */
   readonly digests: Uint8Array;
 }
 

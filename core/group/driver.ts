@@ -23,7 +23,10 @@ export interface DriverListener {
   onCommitNews(hasNews: boolean): void;
   onRole(role: Role, term: Term, leader: NodeId): void;
   onMembership(membership: Membership): void;
-  /** Two logs differ in a way that Raft rules out. The core ignored the message that revealed it (promise 4). */
+  /**
+   * Two logs differ in a way that is impossible under Raft. The Raft core ignored the message that revealed
+   * the difference (promise 4).
+   */
   onFork(fork: Fork): void;
   /**
    * The leader's log no longer has the entries that this node needs, so it must fetch a snapshot at this
@@ -46,8 +49,8 @@ export interface DriverDeps {
 }
 
 /**
- * After this many ticks without an append, the log records that its tail is durable. This costs one extra
- * sync per idle period and none under load.
+ * After this many ticks without an append, the log records that its last entries are durable. This costs one
+ * extra sync each time the log becomes idle, and nothing under load.
  */
 const NOTE_TICKS = 10;
 
@@ -69,8 +72,8 @@ export class Driver {
    */
   #stalled: Output | undefined;
   /**
-   * Whether the log is being replaced underneath the core. While it is, this node neither sends nor receives
-   * messages.
+   * Whether the Raft core is paused so that the log can be replaced. During the pause, this node neither
+   * sends nor receives messages.
    */
   #suspended = false;
   #stopped = false;
@@ -136,9 +139,9 @@ export class Driver {
   }
 
   /**
-   * Executes all pending output of the core. Never throws: an output that was taken but not executed would
-   * leave the core and the disk inconsistent, so any failure is fatal regardless of the caller. A listener
-   * may re-enter this method from `onPublished`.
+   * Executes all pending output of the core. This method never throws. Any failure is fatal regardless of the
+   * caller, because an output that was taken but not executed would leave the core and the disk inconsistent.
+   * A listener may re-enter this method from `onPublished`.
    */
   run(): void {
     this.#guard(() => {
@@ -220,7 +223,8 @@ export class Driver {
       this.#unsynced.push(output);
       if (!this.#syncing) this.#syncDone = this.#sync();
     }
-    // Report the role first, because publishing may execute the next output re-entrantly.
+    // Report the role before publishing, because a listener may re-enter `run` during publishing and execute
+    // the next output.
     if (output.role !== this.#role || output.term !== this.#term || output.leader !== this.#leader) {
       this.#role = output.role;
       this.#term = output.term;
@@ -301,8 +305,8 @@ export class Driver {
   /** Sends a message after asserting that it acknowledges only durable entries (promise 1). */
   #sendDurable(message: Message): void {
     const { log, transport } = this.#deps;
-    // A newer leader may have truncated these entries during the sync. The stale term invalidates the reply
-    // anyway.
+    // Drop a reply from an earlier term, because a newer leader may have truncated the acknowledged entries
+    // during the sync. The stale term makes the reply invalid anyway.
     if (message.term < this.raft.term && message.kind === "append_reply") return;
     if (message.kind === "append_reply" && !message.rejected) {
       assert(

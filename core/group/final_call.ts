@@ -13,7 +13,7 @@ export type FinalCall = {
   [M in FinalMethod]: { readonly method: M; readonly request: GroupMethods[M]["request"] };
 }[FinalMethod];
 
-/** Makes the final call of a change. The result is `facts` and the log index of the change. */
+/** Makes the final call of a catalog change. Returns `facts` together with the log index of the change. */
 export type Commit = <Facts extends object>(
   call: FinalCall,
   facts: Facts,

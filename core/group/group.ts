@@ -122,7 +122,7 @@ export class Group implements DriverListener {
     this.systemTables.refresh();
   }
 
-  /** Keeps the data age current, except on a spare, which has no data. */
+  /** Keeps the estimate of this node's data age up to date. Does nothing on a spare, which has no data. */
   #keepAge(): void {
     if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.sweep();
   }

@@ -32,9 +32,9 @@ export interface GroupMethods {
    */
   write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
-   * A batch that runs with foreign keys off but must not violate any, or a write with a response format that
-   * version 0.1 lacks. Version 0.1 would skip the foreign key check or crash the writer's SQLite instance, so
-   * a separate method name makes it reject the write.
+   * A write that needs a feature added in version 0.2: either a batch that runs with foreign keys off and is
+   * checked for violations, or a new response format. Version 0.1 would skip the foreign key check or crash
+   * the writer's SQLite instance. The separate method name makes that version reject the write.
    */
   write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
@@ -66,7 +66,10 @@ export interface GroupMethods {
   branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; answer: null };
-  /** Rolls back to the database `to`, or else finishes the import `databaseId` and rolls back to it. */
+  /**
+   * Rolls back to the database `to`. If `to` is omitted, finishes the import `databaseId` and rolls back to
+   * the imported database.
+   */
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; answer: LogIndex };
   members: { request: Record<string, never>; answer: MemberStatus[] };
   add_member: { request: NewMember; answer: { id: NodeId } };
@@ -75,7 +78,10 @@ export interface GroupMethods {
   transfer: { request: { to?: NodeId }; answer: { leaderId: NodeId } };
   /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; answer: null };
-  /** Sends the caller's address to a node with a protocol version below 4, and membership `news` to a spare. */
+  /**
+   * Has two uses: sending the caller's address to a node whose protocol version is below 4, and sending a
+   * membership update (`news`) to a spare.
+   */
   introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipNews }; answer: null };
   /** Sent by spares, which have no usable data of their own. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; answer: QueryAnswer };
@@ -94,8 +100,8 @@ export interface GroupMethods {
   /** Returns one log entry, or null if the node does not have it. */
   log_entry: { request: { index: LogIndex }; answer: Entry | null };
   /**
-   * Returns a page as of an index, or else the node's newest version of it. Returns null if there is no such
-   * page.
+   * Returns a page as of the given index or, if that version is unavailable, the node's newest version of the
+   * page. Returns null if there is no such page.
    */
   page: { request: PageRequest; answer: PageResponse | null };
   /**

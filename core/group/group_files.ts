@@ -47,7 +47,7 @@ export interface GroupFilesOptions {
   /** Maximum total size of the entries in one append message. Defaults to `LIMITS.appendBytesMax`. */
   readonly appendBytesMax?: number;
   readonly archive?: ArchiveOptions;
-  /** Fetches from the other nodes any durable entries that the local log has lost. */
+  /** If the local log has lost durable entries, fetches them from the other nodes. */
   readonly rebuild: (hardState: HardStateFile, corruption: DamageError) => Promise<void>;
 }
 
@@ -142,7 +142,10 @@ async function readLog(
   return { log, store, checkpoints, changed, membership, commitIndex };
 }
 
-/** Returns the segment size. Segments are deleted whole, so a log at its size limit must span many of them. */
+/**
+ * Returns the segment size. Only whole segments can be deleted, so a segment must be much smaller than the
+ * log's size limit.
+ */
 export function segmentBytesFor(logBytesMax: number): number {
   return Math.min(LIMITS.segmentBytesMax, Math.ceil(logBytesMax / LIMITS.logSegmentsMin));
 }

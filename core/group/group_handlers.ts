@@ -82,8 +82,8 @@ export function groupHandlers(group: Group): GroupHandlers {
 }
 
 /**
- * Records the name on the caller's certificate, overriding the name in the request. Removing the node later
- * bans that name.
+ * Returns the member with the name from the caller's certificate, which overrides any name in the request. If
+ * the node is later removed, that name is banned.
  */
 export function withCertificate(member: NewMember, { certificateName }: Caller): NewMember {
   return certificateName === undefined ? member : { ...member, certificateName };
@@ -129,16 +129,17 @@ function snapshotHandlers(
         snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
       if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
-        // There is no leader, and an election may be impossible without the caller's vote. The caller can
-        // safely resume from any published state that covers its lost log.
+        // There is no leader, and an election may be impossible without the caller's vote, so any node may
+        // send the snapshot. The caller can safely resume from any published state that includes the entries
+        // that it lost.
         requirePublished(store, atLeast);
         return begin(atLeast);
       }
       requireLeadership(driver, "send a snapshot");
-      // A node that is participating in Raft must not wait for the leader to confirm its commit index,
-      // because the confirmation may need that node's acknowledgement. It must not wait for a large
-      // transaction to end either: if the leader that started the transaction died, ending it may also need
-      // that node's acknowledgement.
+      // If the caller is participating in Raft, start immediately. Waiting for the leader to confirm its
+      // commit index could deadlock, because the confirmation may need the caller's acknowledgement. Waiting
+      // for a large transaction to end could also deadlock: if the leader that started the transaction died,
+      // ending it may need the caller's acknowledgement too.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       requireLeadership(driver, "send a snapshot");
@@ -155,8 +156,9 @@ function snapshotHandlers(
 }
 
 /**
- * Checks membership by node id, because ids are never reused. A node that lost its log is not participating
- * in Raft yet, so its connection does not identify its cluster.
+ * Checks membership by node id, which is safe because ids are never reused. The connection cannot be used for
+ * this check, because a node that lost its log is not participating in Raft yet, so its connection does not
+ * identify its cluster.
  */
 function requireMember({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;
@@ -177,8 +179,8 @@ function requirePublished({ publishedIndex }: PageStore, index: LogIndex): void 
 }
 
 /**
- * Throws `not_leader` with the leader's peer address, because a node that is not participating yet may call
- * any node.
+ * Throws `not_leader` unless this node is the leader. The error includes the leader's peer address, because a
+ * node that is not participating in Raft yet may call any node.
  */
 export function requireLeadership(driver: Driver, what: string): void {
   if (driver.role === "leader") return;

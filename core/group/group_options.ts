@@ -33,19 +33,22 @@ export interface GroupOptions extends GroupFiles {
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
   /**
-   * The first request number. It is random so that a response sent to a previous run of this process matches
-   * no new request.
+   * The first request number. It is random so that a late response to a previous run of this process cannot
+   * match a new request.
    */
   readonly firstNumber: number;
   readonly tickMs: Milliseconds;
   readonly electionTimeoutMs: Milliseconds;
-  /** Timeout for transferring leadership before shutdown, including the wait for leases granted to this node. */
+  /**
+   * Timeout for transferring leadership before shutdown. It includes the time spent waiting for leases that
+   * were granted to this node.
+   */
   readonly handOverMs: Milliseconds;
   /** How long a lower-weight voter must stay caught up before leadership returns to it. Defaults to one minute. */
   readonly leadershipReturnMs?: Milliseconds;
   readonly checkpointBytes: number;
   readonly checkpointAgeMs: Milliseconds;
-  /** How long history is retained for point-in-time reads. With 0, it is retained only for open views. */
+  /** How long history is retained for point-in-time reads. If 0, history is retained only for open views. */
   readonly retainMs: Milliseconds;
   /** Maximum size of the Raft log on disk. */
   readonly logBytesMax: number;
@@ -59,7 +62,7 @@ export interface GroupOptions extends GroupFiles {
   readonly onMembers: (others: readonly PeerAddress[], membership: Membership) => void;
   /** Called when the leader or the membership changes and a leader is known. Duplicate calls are possible. */
   readonly onLeader: (leader: NodeId) => void;
-  /** Reports whether any database has system tables. Resolves once that is recorded in the data directory. */
+  /** Reports whether any database has system tables. Resolves once the value is recorded in the data directory. */
   readonly onSystemTables: (areReachable: boolean) => Promise<void>;
   /** Reports whether the group's files contain rollback or branch data that older versions cannot read. */
   readonly onGatedEntries: (areReachable: boolean) => void;

@@ -41,8 +41,8 @@ export class SettingsReader<Row> {
 
   /**
    * Rereads the rows if the settings changed. Call after each publish, before responding to clients. Also
-   * call on every tick to retry a failed read. Otherwise, outdated quotas could reject every write, and no
-   * further publish would trigger the retry.
+   * call on every tick to retry a failed read. Retrying only after a publish is not enough, because outdated
+   * quotas could reject every write, and then nothing would be published.
    */
   refresh(): void {
     const index = this.#changed();

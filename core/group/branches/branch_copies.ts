@@ -23,7 +23,10 @@ interface Failure {
 /** Delay before a failed copy is retried. It doubles after each failure. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
-/** Fraction of the Raft log's size limit that may be appended after a branch's entry while the copy runs. */
+/**
+ * Maximum growth of the Raft log after a branch's entry while the branch is being copied, as a fraction of
+ * the log's size limit.
+ */
 const HELD_SHARE_MAX = 3 / 4;
 
 /**
@@ -42,7 +45,8 @@ export class BranchCopies {
 
   stateOf(id: DatabaseId): CopyState {
     const branch = this.#deps.store.get(id);
-    // An uncommitted entry may differ from the leader's entry at the same index.
+    // Wait for the branch's entry to be published, because an uncommitted entry may differ from the leader's
+    // entry at the same index.
     if (branch === undefined || id > this.#deps.store.publishedIndex) return "copying";
     if (branch.origin === undefined) return "copied";
     return isDiskFull(this.#failures.get(branch)?.error) ? "no_room" : "copying";
@@ -77,7 +81,10 @@ export class BranchCopies {
     }
   }
 
-  /** Waits until no file is being written. Missing copies are made after the next restart. */
+  /**
+   * Waits until no file is being written. Branches that have not been copied yet are copied after the next
+   * restart.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running?.done;
@@ -96,8 +103,8 @@ export class BranchCopies {
   async #copy(branch: Database, source: Database): Promise<void> {
     const { disk, store, pool, checkpoints, clock, events, onPublished } = this.#deps;
     const startMs = clock.nowMs();
-    // Pin the Raft log, because the copy keeps reading pages from it even if the source is checkpointed up to
-    // the branch's entry in the meantime.
+    // Pin the Raft log, because the copy reads pages from the log until it finishes, even if the source is
+    // checkpointed up to the branch's entry in the meantime.
     const hold = source.holdLog({ holdsFrom: source.oldestPosition ?? Infinity });
     try {
       this.#requireFreeSpace(branch);

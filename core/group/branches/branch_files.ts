@@ -8,14 +8,17 @@ import { sumFile } from "../../pages/page_sums.ts";
 import { fileNameFor, removeFiles } from "../storage/checkpoints.ts";
 
 /**
- * Returns the temporary file name of a copy. The name cannot collide with a database name. Startup removes
- * any leftover file, because it has no metadata.
+ * Returns the temporary file name for a branch's copy. The name cannot collide with a database name. A
+ * leftover file with this name is removed at startup, because it has no metadata.
  */
 function draftName({ id }: Database): string {
   return `~${id}`;
 }
 
-/** Builds the request for the files that the source would have after a checkpoint at the branch's entry. */
+/**
+ * Builds the request to create a branch's files. They match the files that the source would have after a
+ * checkpoint at the branch's entry.
+ */
 export function orderBranch(branch: Database, source: Database): BranchOrder {
   return { ...orderCheckpoint(source, branch.id), into: draftName(branch) };
 }

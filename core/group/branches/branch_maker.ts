@@ -19,7 +19,7 @@ export interface BranchMakerDeps
   readonly copies: Pick<BranchCopies, "stateOf">;
 }
 
-/** A branch whose entry has been proposed but that is not yet visible under its name. */
+/** A branch that has been proposed but is not yet visible under its name. */
 interface Making {
   readonly key: string;
   readonly term: number;
@@ -27,8 +27,8 @@ interface Making {
 }
 
 /**
- * Fraction of the Raft log's size limit that may be appended before a majority has the copy. It is below the
- * fraction at which followers stop accepting entries.
+ * Maximum growth of the Raft log before a majority has copied the branch, as a fraction of the log's size
+ * limit. This is lower than the fraction at which followers stop accepting entries.
  */
 const HELD_SHARE_MAX = 1 / 2;
 /** The interval for polling the voters is a tenth of the elapsed time, clamped to these bounds. */
@@ -36,8 +36,8 @@ const ASK_MS_MIN = 5;
 const ASK_MS_MAX = 250;
 
 /**
- * Creates branches of a database's current state on the leader. It proposes the entry, waits until a majority
- * has copied the branch, and then makes the branch visible under its name.
+ * Runs on the leader and creates branches from a database's current state. It proposes the branch entry,
+ * waits until a majority has copied the branch, and then makes the branch visible under its name.
  */
 export class BranchMaker {
   readonly #deps: BranchMakerDeps;
@@ -150,8 +150,8 @@ export class BranchMaker {
   }
 
   /**
-   * Drops the staged branch as soon as the Raft log accepts the entry. If this node loses leadership, the
-   * next leader drops it.
+   * Drops the staged branch as soon as the Raft log can accept the drop entry. If this node loses leadership
+   * first, the next leader drops the branch.
    */
   async #abort(id: DatabaseId, term: number): Promise<void> {
     const { clock, store, writes: { catalog } } = this.#deps;

@@ -35,7 +35,7 @@ export class DiskRelief {
     if (!reserve.isFull || driver.role !== "leader" || clock.nowMs() < this.#nextMs) return;
     this.#nextMs = clock.nowMs() + this.#pauseMs;
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
-    // There may be no node that can take over.
+    // Ignore failures, because there may be no node that can take over.
     admin.transfer(undefined, clock.nowMs() + handOverMs).catch(() => {});
   }
 }

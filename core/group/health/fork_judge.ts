@@ -18,16 +18,16 @@ export interface ForkJudgeDeps
 }
 
 /**
- * Minimum interval between polls of the other nodes. Without it, every message from the leader would trigger
- * one.
+ * Minimum interval between polls of the other nodes. Without this limit, every message from the leader would
+ * trigger a poll.
  */
 const PAUSE_MS = 1_000;
 
 /**
- * Resolves forks. When two logs differ in a way that Raft rules out, one is corrupt, but neither node knows
- * which. This class asks every node for its entry at that index. Only a node that a majority contradicts
- * stops, whether it is the leader or a follower (promise 4). With too few responses no node stops, and the
- * next sign of the fork triggers another poll.
+ * Resolves forks. When two logs differ in a way that is impossible under Raft, one of them is corrupt, but
+ * neither node knows which. This class asks every node for its entry at the index where the logs differ. A
+ * node, whether leader or follower, stops only if a majority contradicts its entry (promise 4). If too few
+ * nodes respond, no node stops, and the next sign of the fork triggers another poll.
  */
 export class ForkJudge {
   readonly #deps: ForkJudgeDeps;
@@ -44,18 +44,18 @@ export class ForkJudge {
   }
 
   /**
-   * Compares the log found on disk at startup with the leader's log, once. Entries from a leader are checked
-   * on arrival, but an idle cluster would otherwise serve reads from the old log without ever checking it.
-   * Call on every tick.
-   * @param leader 0 if unknown
+   * Compares the log found on disk at startup with the leader's log, once per run. New entries from a leader
+   * are checked on arrival, but an idle cluster has none. Without this comparison, the node could serve reads
+   * from a log that was never checked. Call on every tick.
+   * @param leader the leader's id, or 0 if unknown
    */
   sweep(leader: NodeId): void {
     if (this.#unchecked === undefined || leader === 0) return;
     const { nodeId, log } = this.#deps;
     const { index, mark } = this.#unchecked;
     const now = this.mark(index);
-    // No check is needed on a leader, because its followers check its log. Nor is one needed after an entry
-    // was appended or replaced, because that already verified the preceding log.
+    // Skip the check on a leader, because its followers check its log. Also skip it if an entry was appended
+    // or replaced since startup, because accepting that entry verified the preceding log.
     if (leader === nodeId || log.lastIndex() > index || now === null || !isSame(now, mark)) {
       this.#unchecked = undefined;
     } else this.#start(() => this.#compare(leader, index, now));
@@ -68,11 +68,12 @@ export class ForkJudge {
     else if (contradicts(ours, theirs)) await this.#judge(index, "compared_after_start", leader);
   }
 
-  /** Handles a fork that the Raft core detected. The core ignored the message that revealed it. */
+  /** Handles a fork that the Raft core detected. The core ignored the message that revealed the fork. */
   suspect({ index, reason, leader }: Pick<Fork, "index" | "reason" | "leader">): void {
     switch (reason) {
       case "acknowledged_entries_missing":
-        // No comparison is needed, because this node itself acknowledged the entries to the leader.
+        // There is no need to poll other nodes, because this node's log lacks entries that the node itself
+        // acknowledged.
         return this.#deps.onFatal(
           new Error(
             `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it. Remove this node from the ` +

@@ -35,7 +35,7 @@ export interface RepairDeps {
   readonly onFatal: (error: Error) => void;
 }
 
-/** Delay before retrying a repair for which no node could supply the data. */
+/** Delay before retrying a repair if no node could supply the data. */
 const RETRY_MS = 5_000;
 
 export class Repair {
@@ -134,8 +134,8 @@ export class Repair {
   }
 
   /**
-   * Writes the fetched page, or returns false if it is not the version that was corrupted. No checkpoint may
-   * be running.
+   * Writes the fetched page. Returns false instead if the fetched page is a different version from the one
+   * that was corrupted. Must not be called while a checkpoint is running.
    */
   async #putPage(
     database: Database,
@@ -151,9 +151,10 @@ export class Repair {
     const sum = crc32(bytes);
     const file = disk.openFile(databaseFile(fileName), "write");
     try {
-      // A page from a different index than the checkpoint's is accepted only if it matches the stored
-      // checksum, or if it is from a later index and matches the bytes on disk. A match with a lagging node's
-      // page proves nothing, because a lost write could have left the same stale page on this node.
+      // If the fetched page's index differs from the checkpoint's index, the page must either match the
+      // stored checksum, or come from a later index and match the bytes on disk. A page from an earlier index
+      // proves nothing by matching the disk, because a lost write could have left the same stale page on this
+      // node.
       const isVerified = sum === expected || index === checkpoint.index ||
         (index > checkpoint.index && isAt(file, bytes, pageNumber));
       if (!isVerified) return false;

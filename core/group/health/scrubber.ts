@@ -21,7 +21,7 @@ export interface ScrubberDeps {
 
 /** The read rate: about 80 GB a day, or a thousandth of a disk's throughput. */
 const BYTES_PER_SECOND = 1024 * 1024;
-/** Bytes checked per step, which takes well under a millisecond on the main thread. */
+/** The number of bytes checked per step. One step takes well under a millisecond on the main thread. */
 const CHUNK_BYTES = 256 * 1024;
 /** Delay between full passes. */
 const REST_MS = 600_000;
@@ -109,7 +109,8 @@ export class Scrubber {
     const read = file.readAt(bytes, (pageNumber - 1) * database.pageSize);
     const expected = sums.get(pageNumber);
     if (read === bytes.length && crc32(bytes) === expected) return;
-    // An interrupted checkpoint may have written a newer page here. Readers get that page from the log.
+    // Skip a page that has a newer version in the log. An interrupted checkpoint may have written that
+    // version to the file, and readers get the page from the log anyway.
     if (database.feed.replaces(pageNumber)) return;
     this.#deps.repair.page(database.id, {
       place: "file",

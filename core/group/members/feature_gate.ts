@@ -12,12 +12,15 @@ export interface FeatureGateDeps
 }
 
 /**
- * Delay after the last branch or rollback before its entry is compacted away. If branches are created more
- * often than this, no early compaction happens and the log keeps its usual length.
+ * How long after the last branch or rollback its entry is compacted away. If branches are created at shorter
+ * intervals, this early compaction never happens and the log keeps its usual length.
  */
 const KEPT_MS = 600_000;
 
-/** Keeps rollback and branch entries away from older versions, which would crash on them. */
+/**
+ * Prevents rollback and branch entries (gated entries) from reaching nodes that run older versions, which
+ * would crash on them.
+ */
 export class FeatureGate {
   readonly #deps: FeatureGateDeps;
   /** The last gated entry and the time it arrived. Entries from before startup count as old. */
@@ -79,8 +82,8 @@ export class FeatureGate {
   }
 
   /**
-   * The index through which the log should be compacted, even if the log is short, so that older versions can
-   * open it again.
+   * The index through which the log should be compacted so that older versions can open it again. This
+   * applies even if the log is short.
    */
   get outdatedIndex(): LogIndex | undefined {
     const { index, sinceMs } = this.#last;

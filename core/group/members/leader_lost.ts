@@ -5,8 +5,8 @@ import type { GroupOptions } from "../group_options.ts";
 import { campaignPauseMs } from "./succession.ts";
 
 /**
- * Time allowed for another node's election, which needs two syncs and a few messages. After this, it is
- * assumed to have failed.
+ * Time allowed for another node's election, which needs two syncs and a few messages. An election that takes
+ * longer is assumed to have failed.
  */
 const ELECTION_MS = 250;
 
@@ -39,8 +39,8 @@ export class LeaderLost {
     driver.schedule();
     const { voters, members } = raft.membership;
     const heirs = members.filter(({ id }) => voters.includes(id));
-    // The leader may be alive and hold a lease despite the lost connection. All nodes wait equally long so
-    // that turns do not overlap.
+    // Wait for leases to expire, because the leader may be alive and hold one despite the lost connection.
+    // All nodes add the same wait so that their turns do not overlap.
     const pauseMs = raft.allFreeAfterMs +
       campaignPauseMs(heirs, { lost, self, term: driver.term }, random.next());
     this.#waitForTurn(raft.term, pauseMs);

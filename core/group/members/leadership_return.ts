@@ -2,18 +2,18 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
 /**
- * How long a lower-weight voter must stay caught up before it becomes the leader. This rules out a machine
- * that fails soon after every start.
+ * How long a lower-weight voter must stay caught up before it becomes the leader. The wait excludes a machine
+ * that keeps failing shortly after it starts.
  */
 const WELL_MS: Milliseconds = 60_000;
 /**
- * Minimum time between transfers, in multiples of `WELL_MS` (one hour). A machine that fails whenever it
- * leads then causes only two leader changes an hour.
+ * Minimum time between transfers, in multiples of `WELL_MS`, which comes to one hour. A machine that fails
+ * whenever it becomes the leader therefore causes only two leader changes an hour.
  */
 const REST_TIMES = 60;
 /**
- * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS` (ten minutes). No
- * transaction lasts longer (`transactionAloneMsMax`).
+ * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS`, which comes to ten
+ * minutes. No transaction lasts longer than that (see `transactionAloneMsMax`).
  */
 const HELD_TIMES = 10;
 

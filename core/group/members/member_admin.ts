@@ -34,7 +34,10 @@ export interface MemberAdminDeps extends
   readonly featureGate: Pick<FeatureGate, "heldBack">;
 }
 
-/** A learner within this many entries of the tip is promoted. It receives the rest while the change commits. */
+/**
+ * A learner is promoted once it is within this many entries of the log's tip. It receives the remaining
+ * entries while the promotion commits.
+ */
 const PROMOTION_LAG_MAX = 256;
 /** A node counts as reachable if it replied within this many ticks. */
 const UNRESPONSIVE_TICKS_MAX = 3;
@@ -94,9 +97,9 @@ export class MemberAdmin {
   }
 
   /**
-   * Removes a node. If that node is the leader, it first transfers leadership and fails with `not_leader`, so
-   * that the request is retried on the new leader. This avoids a leaderless period and a response over a
-   * connection that is closing.
+   * Removes a node. If the leader is asked to remove itself, it transfers leadership and fails with
+   * `not_leader`, so that the request is retried on the new leader. This avoids a period without a leader,
+   * and avoids sending the response over a connection that is closing.
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     await this.#handOffLeadership(id, deadlineMs);
@@ -105,8 +108,9 @@ export class MemberAdmin {
   }
 
   /**
-   * Changes a node's role, weight or failure domain. A leader that loses its vote first transfers leadership,
-   * as in `remove`. A future voter becomes a learner, and the call waits for its promotion.
+   * Changes a node's role, weight or failure domain. If the change would make the leader a nonvoter, the
+   * leader first transfers leadership, as in `remove`. A node that is to become a voter starts as a learner,
+   * and the call waits for its promotion.
    */
   async changeMember(id: NodeId, change: MemberChange, deadlineMs: Milliseconds): Promise<void> {
     const losesVote = change.role !== undefined && change.role !== "voter";
@@ -146,8 +150,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Omits the certificate name while any node is too old to read it. The node keeps announcing the name until
-   * it is recorded.
+   * Omits the certificate name while any member is too old to read it. The certificate's owner keeps
+   * announcing the name until it is recorded.
    */
   #readable(member: NewMember): NewMember {
     const { certificateName: _, ...readable } = member;
@@ -167,9 +171,9 @@ export class MemberAdmin {
   }
 
   /**
-   * Checks that the remaining voters can form a quorum, since the cluster could otherwise neither accept
-   * writes nor change its membership. Waits for fresh responses from a majority of them, because a node may
-   * have failed since its last response. Also returns if this node loses leadership.
+   * Checks that the remaining voters can form a quorum. Without one, the cluster could neither accept writes
+   * nor change its membership. Waits for fresh responses from a majority of those voters, because a node may
+   * have failed since its last response. Returns early if this node loses leadership.
    */
   async #requireQuorumWithout(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
@@ -362,7 +366,7 @@ export class MemberAdmin {
       }
       const changes = plan(driver.raft.membership);
       if (changes.length === 0) {
-        // The earlier entry that made this change unnecessary may not be committed yet.
+        // An earlier entry already made this change, but that entry may not be committed yet, so wait for it.
         await writes.barrier(deadlineMs);
         return [];
       }

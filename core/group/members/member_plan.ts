@@ -11,7 +11,7 @@ import {
 import type { AssignableRole, MembershipChange } from "../../raft/plan_change.ts";
 import type { MemberChange, NewMember, WantedRole } from "../../service/cluster.ts";
 
-/** Returns the members that are the same machine as the new node, judging by address or certificate. */
+/** Returns the members that run on the same machine as the new node, judging by address or certificate. */
 export function replacedMembers(
   { members }: Membership,
   { raftAddress, certificateName }: NewMember,
@@ -23,8 +23,8 @@ export function replacedMembers(
 }
 
 /**
- * Returns the change that adds a node, replaces earlier members of the same machine, and inherits their
- * settings.
+ * Returns the change that adds a node. The new node replaces any earlier members on the same machine and
+ * inherits their settings.
  */
 export function planAddMember(membership: Membership, member: NewMember): MembershipChange {
   const replaced = replacedMembers(membership, member);

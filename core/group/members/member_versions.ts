@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/ids.ts";
 import type { KeyTableName } from "../../sql/writer/key_table.ts";
 
-/** The first protocol version that finds the idempotency key table under both of its names. */
+/** The first protocol version that recognizes the idempotency key table under either of its two names. */
 const FINDS_HIDDEN_KEYS = 3;
 /**
  * The first protocol version that learns a peer's address from the connection. Older nodes need an
@@ -28,8 +28,8 @@ export class MemberVersions {
   keyTable: KeyTableName | undefined;
 
   /**
-   * @param mayGoBack whether the cluster started on version 0.1, so that all nodes may be downgraded to it
-   * together
+   * @param mayGoBack whether the cluster started on version 0.1, in which case the whole cluster may be
+   * downgraded to that version
    */
   constructor(mayGoBack = false) {
     this.#mayGoBack = mayGoBack;
@@ -63,8 +63,7 @@ export class MemberVersions {
   }
 
   /**
-   * Returns the reason why no system table may be created now, or undefined if all nodes support system
-   * tables.
+   * Returns the reason why system tables cannot be created now, or undefined if all nodes support them.
    * @param areReachable whether some database already has a system table. If so, nodes that have not
    * connected are assumed to support system tables, because an older version would fail to start
    */
@@ -73,16 +72,16 @@ export class MemberVersions {
   }
 
   /**
-   * Returns the reason why no rollback or branch entry may be logged now, or undefined if all nodes can read
-   * such entries.
-   * @param areReachable whether the log already has such an entry. If so, nodes that have not connected are
-   * known to have confirmed their support earlier
+   * Returns the reason why rollback and branch entries cannot be logged now, or undefined if all nodes can
+   * read them.
+   * @param areReachable whether the log already has such an entry. If so, nodes that have not connected must
+   * have confirmed their support earlier
    */
   featureGateRejection(areReachable: boolean): string | undefined {
     return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
   }
 
-  /** @param version the caller's version, for a node that is not participating yet */
+  /** @param version the version from the node's call, used if the node is not participating in Raft yet */
   lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
     return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
   }

@@ -30,7 +30,7 @@ Deno.test("the idempotency key table is hidden only while every node supports th
   await insert("c");
   deepStrictEqual(await seenTables(cluster), [["t"]]);
 
-  // The name does not change while a node is down, even if no running node has seen its version.
+  // The key table keeps its name while a node is down, even if no running node has seen that node's version.
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2]) await cluster.boot(id);
   await cluster.until(() => cluster.node(1).isReady());

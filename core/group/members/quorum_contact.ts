@@ -13,8 +13,8 @@ export interface QuorumContactDeps
 }
 
 /**
- * Minimum time without a majority before requests fail, which spares clients from waiting out their own
- * timeouts.
+ * Minimum time without a majority before requests fail. Failing them early saves clients from waiting for
+ * their own timeouts.
  */
 const SILENCE_MS_MIN = 2_500;
 /**
@@ -35,12 +35,12 @@ export class QuorumContact {
   readonly #heard = new Map<NodeId, number>();
   /** The tick of the last message from the most recent leader. */
   #leaderContact = 0;
-  /** The last tick by which a majority had responded. */
+  /** The last tick at which this node was in contact with a majority. */
   #responded = 0;
   #isLost = false;
   /**
-   * The time since which the leader has been expecting responses from each node. It is used only on the
-   * leader, because followers receive no responses from other nodes.
+   * For each node, the time at which the leader began expecting responses from it. Only the leader uses this
+   * map, because followers receive no responses from other nodes.
    */
   #expectedSince = new Map<NodeId, number>();
   /** Nodes that were logged as unreachable, with the tick at which they stopped responding. */
@@ -50,7 +50,7 @@ export class QuorumContact {
     this.#deps = deps;
   }
 
-  /** Records that a message arrived from this node. */
+  /** Records that a message arrived from `member`. */
   heard(member: NodeId): void {
     this.#heard.set(member, this.#tick);
   }
@@ -68,8 +68,8 @@ export class QuorumContact {
   }
 
   /**
-   * The leader logs each node that stops responding. It also logs when that node responds again, even if it
-   * is no longer the leader by then.
+   * Writes to the server log when a node stops responding to this leader, and again when the node recovers.
+   * The recovery is logged even if this node is no longer the leader by then.
    */
   #logReachability(): void {
     const { driver: { leader }, nodeId, known: { current: { members } }, events, tickMs } = this.#deps;
@@ -117,8 +117,8 @@ export class QuorumContact {
   }
 
   /**
-   * The number of ticks without contact that counts as a loss. Nonvoters do not campaign, so they wait long
-   * enough for an election to succeed on its second attempt.
+   * The number of ticks without contact after which the quorum is considered lost. Nonvoters get no responses
+   * because they do not campaign, so they wait long enough for an election to succeed on its second attempt.
    */
   get #timeoutTicks(): number {
     const { tickMs, electionTimeoutMs, known, nodeId } = this.#deps;

@@ -19,9 +19,9 @@ const SILENCE_MS = 5_000;
 
 /**
  * Detects that this node was removed while it was unreachable, in which case it receives no further messages.
- * After a long time without a leader, this node asks the other nodes in turn whether it is still a member.
- * Because it may not know the current leader, any node can respond, after first catching up to the commit
- * index. Ids are never reused, so removal is permanent and a removed node exits.
+ * After a long time without a leader, this node asks the other nodes in turn whether it is still a member. It
+ * may not know the current leader, so any node may respond once that node has caught up to the commit index.
+ * Ids are never reused, so removal is permanent and a removed node exits.
  */
 export class RemovalCheck {
   readonly #deps: RemovalCheckDeps;
@@ -56,7 +56,7 @@ export class RemovalCheck {
         ),
       );
     } catch (error) {
-      // If the node is unreachable or has no leader, the next check asks another node.
+      // If the node that was asked is unreachable or has no leader, the next check asks another node.
       if (!(error instanceof NodeError)) onFatal(error as Error);
     }
   }

@@ -6,8 +6,8 @@ import type { LogIndex, Milliseconds, NodeId, Term, Unsigned64 } from "../../bas
 import type { MemberTraits } from "../../raft/membership.ts";
 
 /**
- * The gap between turns. It exceeds one election (two round trips and a sync), so a candidate wins before the
- * next one starts.
+ * The gap between the nodes' turns to campaign. It is longer than one election (two round trips and a sync),
+ * so a candidate wins before the next candidate starts.
  */
 const STEP_MS = 40;
 /** Maximum random jitter. Clock and network timing vary by about this much anyway. */
@@ -25,9 +25,9 @@ export interface Voter extends Pick<MemberTraits, "weight"> {
 
 /**
  * Returns how long a node waits before it campaigns to replace a leader whose process is gone. Nodes take
- * turns, because a split vote costs an election timeout. Lower weights go first. Among equal weights the
- * order rotates each term, so a node that cannot win does not delay the others twice. Pre-vote makes a
- * mistaken campaign harmless.
+ * turns, because a split vote costs an election timeout. Nodes with lower weights go first. Among nodes with
+ * equal weights, the order rotates each term, so a node that cannot win does not delay the others twice.
+ * Pre-vote makes a mistaken campaign harmless.
  * @param voters the voters, in the same order on every node
  * @param random a number in [0, 1)
  */
@@ -61,9 +61,10 @@ export interface Successor extends MemberTraits {
 }
 
 /**
- * Chooses the target of a leadership transfer, or returns undefined if there are no candidates. Among voters
- * near the tip, it prefers the lowest weight, then a different failure domain (the leader's domain is often
- * the reason for the transfer), and then the longest log. If no voter is near the tip, the longest log wins.
+ * Chooses the target of a leadership transfer, or returns undefined if there are no candidates. Voters near
+ * the log's tip are ranked by lowest weight, then by being outside the leader's failure domain, and then by
+ * longest log. The domain matters because a problem in the leader's domain is often the reason for the
+ * transfer. If no voter is near the tip, the voter with the longest log is chosen.
  * @param candidates the reachable voters
  */
 export function chooseSuccessor(
@@ -81,8 +82,9 @@ export function chooseSuccessor(
 }
 
 /**
- * Chooses the voter that a healthy leader should yield to: the one near the tip with the lowest weight, if
- * that is below the leader's weight. Ties go to the lowest id so that the choice is stable as the logs grow.
+ * Chooses the voter that a healthy leader should yield to. This is the lowest-weight voter near the log's
+ * tip, provided that its weight is below the leader's. Ties go to the lowest id so that the choice is stable
+ * as the logs grow.
  * @param candidates the reachable voters
  * @param weight the leader's weight
  */

@@ -6,7 +6,7 @@ import type { Database } from "../../pages/database.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import { TokenBucket } from "./token_bucket.ts";
 
-/** The limits of one database. Undefined means unlimited. */
+/** The limits of one database. A limit that is undefined does not apply. */
 export interface Quota {
   readonly sizeBytes?: number | undefined;
   readonly writesPerSecond?: number | undefined;
@@ -57,8 +57,8 @@ export class Quotas {
   }
 
   /**
-   * Charges a write, a transaction or all writes of a bundle to the rate limit. @throws NodeError
-   * `rate_limited`
+   * Counts a write, a transaction or all writes of a bundle against the rate limit.
+   * @throws NodeError `rate_limited`
    */
   countWrite(database: Database, count = 1): void {
     const { writesPerSecond } = this.of(database.name);

@@ -3,11 +3,11 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 
 const ASK_EVERY_MS = 1_000;
-/** Timeout of one probe. A node that is further behind cannot determine the age of its data. */
+/** Timeout of one probe. A node that needs longer than this to catch up cannot determine the age of its data. */
 const ASK_MS_MAX = 10_000;
 /** Maximum data age of a ready node. Older data means that the node lacks entries or cannot accept them. */
 const READY_MS_MAX = 5_000;
-/** Maximum time that a query waits for a fresh probe when the known age exceeds its limit. */
+/** If the known data age exceeds a query's limit, the query waits at most this long for a new probe. */
 const QUERY_WAIT_MS_MAX = 500;
 
 /**

@@ -63,8 +63,8 @@ async function* chunksOf(view: PageView): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * Closes the view however the iteration ends. A generator that is abandoned before its first step never runs
- * its `finally` block, and a leaked view blocks checkpoints of its database.
+ * Closes the view no matter how the iteration ends. A `finally` block is not enough, because it never runs if
+ * the generator is abandoned before its first step. A leaked view would block checkpoints of its database.
  */
 export function closing<T>(chunks: AsyncGenerator<T>, view: Pick<View, "close">): AsyncIterableIterator<T> {
   let isOpen = true;

@@ -11,7 +11,8 @@ const SCAN_BYTES = 1024 * 1024;
 
 /**
  * Returns the index of the last published entry whose time is at most `wallMs`. An entry's time is the latest
- * wall-clock time recorded up to that entry. The sampled timestamps narrow the range, which is then scanned.
+ * wall-clock time recorded up to that entry. The search uses sampled timestamps to narrow the range and then
+ * scans the entries in that range.
  * @throws NodeError `view_expired` if the whole log is newer than `wallMs`
  */
 export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIndex {

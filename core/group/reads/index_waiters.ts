@@ -9,7 +9,10 @@ interface Waiter {
   readonly late: () => NodeError;
 }
 
-/** Reads that wait for this node to publish a log index, regardless of which entry ends up at that index. */
+/**
+ * Tracks the reads that are waiting for this node to publish a log index. It does not matter which entry ends
+ * up at that index.
+ */
 export class IndexWaiters {
   /** Sorted by ascending index. */
   #waiters: Waiter[] = [];

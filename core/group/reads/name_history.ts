@@ -5,9 +5,9 @@ import type { PageStore } from "../../pages/page_store.ts";
 /**
  * Whether a token must be denied access to the database that had this name at `index`, because the name was
  * dropped before the token was created. A dropped database normally disappears from the Raft log's history.
- * However, a database that a rollback renamed stays readable under its former name, even after that name was
- * dropped and reused.
- * @param tokenCreatedMs undefined for an admin
+ * However, if a rollback renamed a database, its history stays readable under the former name, even after
+ * that name is dropped and reused.
+ * @param tokenCreatedMs when the token was created, or undefined for an admin
  */
 export function isHiddenInLog(
   store: PageStore,

@@ -20,7 +20,10 @@ interface Waiter {
 
 /** Delay before a rejected round is retried. An election takes several times this long. */
 const RETRY_MS = 25;
-/** Initial timeout of a round. After it, the round's messages are assumed to be lost and the round is retried. */
+/**
+ * Initial timeout of a round. When it expires, the round's messages are assumed to be lost and the round is
+ * retried.
+ */
 const ROUND_TIMEOUT_MS_MIN = 500;
 /**
  * Maximum timeout of a round. The timeout doubles each time a round times out, because the messages may
@@ -60,8 +63,8 @@ export class ReadGate {
   }
 
   /**
-   * A read index that needs no round because this node holds a lease or is the sole voter. If undefined, call
-   * `confirm`.
+   * A read index that is available without a round because this node holds a lease or is the sole voter.
+   * Otherwise undefined, in which case the caller must use `confirm`.
    */
   get confirmed(): LogIndex | undefined {
     if (this.#closed !== undefined) return undefined;

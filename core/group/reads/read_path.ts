@@ -30,7 +30,7 @@ export interface ReadPathDeps {
 
 const HAS_MODULES = `SELECT 1 FROM sqlite_schema WHERE name = '${MODULE_TABLE.name}'`;
 
-/** A placeholder for a database that does not exist yet. No log entry has its id. */
+/** A placeholder for a database that does not exist yet. No log entry refers to its id. */
 export const NOTHING = new Database(0, "", 4_096, true);
 
 /** Serves queries at the requested consistency level on any node. */
@@ -230,8 +230,8 @@ export class ReadPath {
   }
 
   /**
-   * Returns the log index of a point in time. @throws NodeError if the client may not read the database that
-   * had the name then
+   * Returns the log index of a point in time.
+   * @throws NodeError if the client may not read the database that had this name at that time
    */
   async moment(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log } = this.#deps;

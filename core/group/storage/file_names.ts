@@ -11,15 +11,16 @@ import { sumFile } from "../../pages/page_sums.ts";
 import { removeFiles } from "./checkpoints.ts";
 
 /**
- * Gives files their plain names where those names have become free. Nothing may read the files meanwhile, so
- * call it only at startup and shutdown. `finishRenames` completes any rename that a crash interrupts.
+ * Renames each database's files to the plain database name if that name has become free. Call only at startup
+ * and shutdown, because nothing may read the files during a rename. `finishRenames` completes any rename that
+ * a crash interrupts.
  */
 export async function settleFileNames(disk: Disk, store: PageStore): Promise<void> {
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
-    // At startup, this node may not know yet that the last entries are committed, even though the files
-    // already have their new name.
+    // Skip a database whose rename is not published yet. At startup, its files may already have the new name
+    // although this node does not know yet that the rename is committed.
     if (database.isBeingRenamed) return;
     removeFiles(disk, to);
     await disk.syncDirectory("db");
@@ -56,8 +57,8 @@ export async function finishRenames(disk: Disk): Promise<void> {
 }
 
 /**
- * Completes renames to `NAME~ID`. If such a file has no `.meta` file under that name, it belongs to the
- * `.meta` file that has the same id and lacks a data file.
+ * Completes interrupted renames to `NAME~ID`. A data file with such a name may lack a matching `.meta` file.
+ * Its `.meta` file is then the one that records the same id and has no data file.
  */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));

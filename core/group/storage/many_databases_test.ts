@@ -1,6 +1,6 @@
 /**
- * Checks that work stays constant, or at most linear, in the number of databases. The tests count operations
- * instead of timing them.
+ * Checks that the amount of work stays constant, or grows at most linearly, as the number of databases grows.
+ * The tests count operations instead of timing them.
  */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";

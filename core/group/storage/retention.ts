@@ -27,8 +27,8 @@ export interface RetentionDeps {
   /** Maximum size of the log. It is enforced even if readers or followers still need the oldest entries. */
   readonly logBytesMax: number;
   /**
-   * On the leader, returns the index of the snapshot being sent to a node. The node will need the log from
-   * there on.
+   * On the leader, returns the index of the snapshot being sent to a node. That node will need the log
+   * entries after this index.
    */
   readonly snapshotIndexFor: (member: NodeId) => LogIndex | undefined;
   readonly onFatal: (error: Error) => void;
@@ -44,10 +44,7 @@ const KEPT_SHARE = 1 / 4;
  * checkpoint.
  */
 const FORCED_SHARE = 3 / 4;
-/**
- * On a full disk, a new segment is started once the current one reaches this size, so that the current one
- * can be deleted too.
- */
+/** On a full disk, the current segment is closed once it reaches this size, so that it can be deleted too. */
 const FILE_BYTES_MIN = 1024 * 1024;
 const FILE_PAUSE_MS = 1_000;
 /**
@@ -60,8 +57,8 @@ const WINDOW_STEP_MS = 1_000;
 
 /**
  * Decides how much of the Raft log to keep. Segments are deleted oldest first, once they are fully
- * checkpointed and no open view, retention window or lagging node needs them. At the size limit, checkpointed
- * segments are deleted even if they are still needed for those purposes.
+ * checkpointed and are not needed for an open view, the retention window or a lagging node. When the log
+ * reaches its size limit, checkpointed segments are deleted even if they are still needed.
  */
 export class Retention {
   readonly #deps: RetentionDeps;
@@ -98,7 +95,8 @@ export class Retention {
 
   /**
    * Frees space on a full disk by deleting every segment that no open view or reachable node needs. Segments
-   * are checkpointed one at a time, because each frees more space than its checkpoint uses.
+   * are checkpointed and deleted one at a time. Deleting a segment frees more space than checkpointing it
+   * uses.
    */
   #makeSpace(): void {
     const { log, store, checkpoints } = this.#deps;
@@ -204,7 +202,10 @@ export class Retention {
     return allowed;
   }
 
-  /** Returns the first entry that some follower lacks and can still be sent. Spares receive no entries. */
+  /**
+   * Returns the first entry that some follower lacks and that the log still has. Spares are ignored because
+   * they receive no entries.
+   */
   #neededByMembers(unresponsiveTicksMax = Infinity): LogIndex {
     const { raft, log, snapshotIndexFor } = this.#deps;
     let needed = Infinity;
@@ -226,16 +227,16 @@ export class Retention {
   }
 
   /**
-   * Compacts the log. The catalog and the new base must be durable before any segment is deleted, or the
-   * shortened log is unreadable.
+   * Compacts the log. The catalog and the new base must be durable before any segment is deleted. Otherwise,
+   * the shortened log would be unreadable.
    */
   #trim(through: LogIndex): void {
     const { log, hardState, raft, events, reserve, onFatal } = this.#deps;
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {
-      // The base may already be saved. An earlier attempt may have saved it while the log had yet to record
-      // that the next segment is durable.
+      // An earlier attempt may have saved the base without deleting the segments. That happens if the log had
+      // not yet recorded that the next segment is durable.
       if ((hardState.base?.index ?? 0) < through) {
         await this.#saveCatalog();
         await hardState.saveBase({ index: through, term, hash, membership: raft.committedMembership() });

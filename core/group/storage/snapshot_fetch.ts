@@ -38,8 +38,8 @@ export interface SnapshotFetchDeps {
     request: GroupMethods[M]["request"],
   ) => Promise<GroupMethods[M]["answer"]>;
   /**
-   * Whether the local `.db` file matches the snapshot, possibly after a checkpoint, and no other database
-   * needs its name.
+   * Whether the local `.db` file can be kept: it matches the snapshot, possibly after a checkpoint, and no
+   * other database needs its file name.
    */
   readonly isCurrent: (database: SnapshotDatabase) => Promise<boolean>;
   /** Opens this node's pages of the database, if it has any. The caller closes them. */
@@ -185,7 +185,7 @@ export class SnapshotFetch {
   }
 }
 
-/** The lowercase names that several visible databases share when case is ignored. */
+/** Returns, in lowercase, the names of visible databases that differ from each other only in case. */
 function ambiguousNames(databases: readonly SnapshotDatabase[]): Set<string> {
   const [seen, ambiguous] = [new Set<string>(), new Set<string>()];
   for (const { name, visibleFrom } of databases) {

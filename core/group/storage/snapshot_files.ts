@@ -107,8 +107,8 @@ async function placeFiles(disk: Disk, { name, ...meta }: StagedDatabase): Promis
   const { databaseId } = meta;
   if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
   if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
-  // This syncs the directory, which also makes the two renames durable. Until then, the manifest covers all
-  // three files.
+  // Writing the `.meta` file syncs the directory, which also makes the two renames durable. After a crash
+  // before that point, the manifest allows all three steps to be redone.
   await writeCheckpointMeta(disk, name, meta);
 }
 

@@ -37,8 +37,8 @@ const ATTEMPTS_MAX = 20;
 const ATTEMPT_PAUSE_MS = 200;
 
 /**
- * Installs a snapshot on a node that needs entries that the leader has already compacted away. The node keeps
- * serving its old state while it fetches the databases, and then switches over in one step.
+ * Installs a snapshot on this node when the leader has already compacted away entries that the node needs.
+ * The node keeps serving its old state while it fetches the databases, and then switches over in one step.
  */
 export class SnapshotInstall {
   readonly #deps: SnapshotInstallDeps;
@@ -114,7 +114,10 @@ export class SnapshotInstall {
     return database?.published === 0 || database?.origin !== undefined ? undefined : database;
   }
 
-  /** Checkpoints the database first, because the install discards the local log. */
+  /**
+   * Whether the local file already matches the snapshot. The database is checkpointed first, because the
+   * install discards the local log.
+   */
   async #isCurrent(database: SnapshotDatabase): Promise<boolean> {
     const own = this.#own(database);
     if (own === undefined || own.published !== database.index) return false;
@@ -122,7 +125,7 @@ export class SnapshotInstall {
   }
 
   #ownPages(database: SnapshotDatabase): OwnPages | undefined {
-    // A branch shares most of its pages with its source.
+    // For a branch that has not been copied yet, use its source, which has mostly the same pages.
     const own = this.#own(this.#deps.store.get(database.id)?.origin?.source ?? database);
     if (own === undefined) return undefined;
     const view = own.openView();
@@ -149,8 +152,9 @@ export class SnapshotInstall {
 
   /**
    * Whether the snapshot is unnecessary because this node has since received the snapshot's last entry from
-   * another leader. If the log has a different entry at that index, it is discarded even if it is longer,
-   * because nothing from that entry on was committed (Raft paper, section 7).
+   * another leader. If the log has a different entry at that index, the snapshot is still needed. The log is
+   * then discarded even if it is longer, because neither that entry nor any later one was committed (Raft
+   * paper, section 7).
    */
   #holds({ index, term }: SnapshotMetadata): boolean {
     const { log, store } = this.#deps;
@@ -158,8 +162,8 @@ export class SnapshotInstall {
   }
 
   /**
-   * Writing the manifest is the point of no return. After a later failure, the next startup completes the
-   * install.
+   * Writing the manifest is the point of no return. If anything fails after that, the next startup completes
+   * the install.
    */
   async #put(manifest: Manifest): Promise<void> {
     const { disk, driver, log, hardState, store, pool, onPublished, events } = this.#deps;

@@ -13,9 +13,9 @@ interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
 }
 
 /**
- * Views of all databases as published when this object is created. Opening 100,000 views in one turn could
- * stall a leader long enough to lose its term, so they are opened in batches. A database that is about to
- * change is opened first.
+ * Views of all databases, at the index that was published when this object was created. The views are opened
+ * in batches, because opening 100,000 in one event loop turn could stall a leader long enough to lose
+ * leadership. If a database is about to change, its view is opened immediately.
  */
 export class SnapshotViews {
   readonly #store: PageStore;
@@ -33,8 +33,8 @@ export class SnapshotViews {
 
   /**
    * Call once, in the same turn as the constructor. Always call `close` afterward, even on failure.
-   * @param isOlder whether the receiver runs a version without rollbacks. Such a version would keep and
-   * overwrite the files of a renamed database, so a rename is reported to it as a change
+   * @param isOlder whether the receiver runs a version without rollbacks. If so, a renamed database is
+   * reported as changed, because that version would otherwise keep the database's files and overwrite them
    * @throws NodeError if the snapshot should be retried
    */
   async open(clock: Clock, isOlder: boolean): Promise<SnapshotDatabase[]> {
@@ -83,7 +83,7 @@ export class SnapshotViews {
 /** An uncopied branch with no writes is read from its source. A branch with writes must be copied first. */
 function openPresent(database: Database): Opened {
   const { id, origin, published } = database;
-  // The entry that drops the branch is committed, but this node has not relearned that since its restart.
+  // The entry that drops the branch is committed, but this node has restarted and does not know that yet.
   if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
   const source = published === 0 ? origin?.source : undefined;
   const view = source === undefined ? database.openView() : source.openView(id);

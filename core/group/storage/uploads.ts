@@ -26,12 +26,16 @@ export interface RestoredFile {
 }
 
 /**
- * What an upload does with an existing database of the same name. Given an index, it replaces the database
- * only if the database has not changed since that index. Given `keepAs`, it renames the database.
+ * How an upload treats an existing database with the same name. Given an index, the upload replaces the
+ * existing database only if that database has not changed since the index. Given `keepAs`, the existing
+ * database is kept under that name.
  */
 export type Replacing = LogIndex | { readonly keepAs: string };
 
-/** Called when the file is complete. It calls `store` to replicate the file, unless an earlier attempt has done so. */
+/**
+ * A callback that runs when the file is complete. It must call `store` to replicate the file, unless an
+ * earlier attempt already did.
+ */
 export type Storing<Result> = (store: (commit: Commit) => Promise<RestoredFile>) => Promise<Result>;
 
 /** Maximum concurrent entries per upload. Pipelining hides latency, and the limit bounds memory. */
@@ -53,8 +57,8 @@ export class Uploads {
 
   /**
    * Receives a file, validates it and atomically replaces the database. Nothing changes on failure. The
-   * timeout applies to each replication step, because a large file may take a long time to receive and
-   * validate.
+   * timeout applies to each replication step instead of the whole call, because a large file may take a long
+   * time to receive and validate.
    */
   async restore<Result>(
     name: string,
@@ -93,7 +97,7 @@ export class Uploads {
     }
   }
 
-  /** Returns a path for a temporary file. Any file still there is removed at the next startup. */
+  /** Returns a path for a temporary file. If the file is left behind, it is removed at the next startup. */
   newPath(): string {
     this.#deps.disk.makeDirectory(UPLOAD_DIRECTORY);
     return `${UPLOAD_DIRECTORY}/upload-${this.#nextUpload++}.db`;
@@ -159,7 +163,10 @@ export class Uploads {
   }
 }
 
-/** Each upload occupies disk space until it ends, so concurrent uploads could fill the disk despite the quota. */
+/**
+ * Returns the error that rejects a concurrent upload. Each upload occupies disk space until it ends, so
+ * concurrent uploads could fill the disk despite the quota.
+ */
 function oneAtATime(name: string): NodeError {
   return new NodeError(
     "queue_full",

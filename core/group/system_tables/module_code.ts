@@ -20,8 +20,8 @@ const MARK =
   `UPDATE ${TABLE} SET unused_ms = iif(${IS_USED}, NULL, ?) WHERE ${IS_USED} = (unused_ms IS NOT NULL)`;
 const REMOVE = `DELETE FROM ${TABLE} WHERE unused_ms < ?`;
 /**
- * Deletes a database's oldest unused code once the database exceeds its byte allowance. The system table list
- * is read only in that case.
+ * Deletes a database's oldest unused code if the database exceeds its byte allowance. The statement reads the
+ * system table list only if the allowance is exceeded.
  */
 const REMOVE_SURPLUS = `DELETE FROM ${TABLE} WHERE rowid IN (
   SELECT id FROM (

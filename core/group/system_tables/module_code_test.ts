@@ -12,7 +12,7 @@ import { SETTINGS_DATABASE } from "../../base/settings.ts";
 const STEP_MS = 5;
 const SETTINGS = { database: SETTINGS_DATABASE };
 
-/** Returns an incompressible module about the size of one that bundles a library. */
+/** Returns an incompressible module that is about as large as a module with a bundled library. */
 function longModule(seed: number): string {
   const random = new SeededRandom(seed);
   const library = Array.from({ length: 8_000 }, () => random.word().toString(36)).join();

@@ -51,8 +51,8 @@ export interface SystemTableListDeps extends ModuleCodeDeps {
   /** On the leader, drops a database's empty system tables. */
   readonly tidy: (database: string, deadlineMs: Milliseconds) => Promise<unknown>;
   /**
-   * Reports whether any database has system tables. While one does, older versions must not open this node's
-   * data.
+   * Reports whether any database has system tables. If so, older versions must not open this node's data
+   * directory.
    */
   readonly onSystemTables: (areReachable: boolean) => Promise<void>;
 }
@@ -66,7 +66,10 @@ export class SystemTableList {
   readonly #deps: SystemTableListDeps;
   readonly #reader: SettingsReader<readonly [string]>;
   readonly code: ModuleCode;
-  /** The sorted table names listed for each database, where they are known with certainty. */
+  /**
+   * Caches the sorted table names that are listed for each database. A database is included only if its rows
+   * are known with certainty.
+   */
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
   /** Serializes the changes to each database's rows. */
   readonly #changing = new Map<string, Promise<void>>();
@@ -76,8 +79,8 @@ export class SystemTableList {
   #tidyAtMs: Milliseconds | undefined;
   #isTidying = false;
   /**
-   * Called on the leader after a change commits, with the database's current system tables. Their rows may
-   * have changed.
+   * Called on the leader after a change commits, with the names of the database's current system tables. The
+   * contents of those tables may have changed.
    */
   onChanged: (database: string, names: readonly string[]) => void = () => {};
 
@@ -159,7 +162,7 @@ export class SystemTableList {
 
   /**
    * Periodically removes stale rows, which would block a downgrade. A row becomes stale when a job queue
-   * empties or a leader crashes before removing it. Call on every tick on the leader.
+   * becomes empty, or when a leader crashes before it can remove the row. Call on every tick on the leader.
    */
   sweep(): void {
     const nowMs = this.#deps.clock.nowMs();

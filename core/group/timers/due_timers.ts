@@ -40,7 +40,7 @@ const LATE_MS = 10_000;
 export class DueTimers {
   readonly #deps: DueTimersDeps;
   readonly #events: EventSink;
-  /** The total and failed numbers of timer runs since this node started. */
+  /** The total number of timer runs and the number of failed runs since this node started. */
   count = 0;
   failedCount = 0;
 
@@ -72,7 +72,7 @@ export class DueTimers {
     return { index, hasRun, next: next && { ...next, waitMs: Math.max(0, nextMs - clock.nowMs()) } };
   }
 
-  /** Reads the timers. A stale read is safe, because claiming a run that has already happened fails. */
+  /** Reads the timers. A stale read is safe, because a run that has already happened cannot be claimed again. */
   async #timersOf(
     database: string,
   ): Promise<{ readonly timers: readonly Timer[]; readonly index: LogIndex }> {
@@ -100,7 +100,7 @@ export class DueTimers {
     if (lateMs >= LATE_MS) this.#events.event("timer_late", { ...about, lateMs });
     const failure = await this.#failureOf(database, timer);
     if (failure !== undefined) {
-      // Consume the run anyway. A retry would fail again and delay the other timers.
+      // Claim the run even though it failed. A retry would fail again and delay the other timers.
       await this.#take(database, timer, failure);
       this.failedCount++;
       if (failedBefore === null) this.#events.event("timer_failed", { ...about, error: failure });
@@ -122,8 +122,8 @@ export class DueTimers {
   }
 
   /**
-   * Claims the scheduled run. @param error the procedure's failure to record, or undefined to run the
-   * procedure
+   * Claims the scheduled run.
+   * @param error if set, this failure is recorded instead of running the procedure
    */
   async #take(database: string, timer: Timer, error: string | undefined): Promise<void> {
     const { module, procedure, moment } = timer;
@@ -147,8 +147,8 @@ function hasGone({ code, details }: NodeError): boolean {
 }
 
 /**
- * Returns how long the timer must wait. The due time may come from another leader's clock, or the clock may
- * have been reset, so a due time more than two intervals ahead counts as missed.
+ * Returns the time until the timer is due. A due time more than two intervals in the future is treated as
+ * overdue, because it may come from another leader's clock or from before a clock reset.
  */
 export function waitOf({ due_ms, every_ms }: Schedule, wallMs: Milliseconds): Milliseconds {
   const waitMs = due_ms - wallMs;

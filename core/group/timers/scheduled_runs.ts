@@ -12,7 +12,7 @@ export interface ScheduledRunsDeps {
   readonly writes: Pick<WritePath, "changeSettings">;
 }
 
-/** A database's next timer as of an index. It is valid until the database changes again. */
+/** A database's next timer run, as of a log index. The record is valid until the database changes again. */
 export interface ScheduledRun extends Schedule {
   readonly index: LogIndex;
 }
@@ -36,12 +36,15 @@ const WORTH_MS = 600_000;
  * databases.
  */
 const PAUSE_MS = 10_000;
-/** Maximum records per write, which is about 100 KB of JSON and a few milliseconds in SQLite. */
+/**
+ * Maximum number of records per write. This many records are about 100 KB of JSON and take a few milliseconds
+ * in SQLite.
+ */
 const BATCH_SIZE_MAX = 1_000;
 
 /**
- * Records each database's next timer in the settings database if it is far in the future. A new leader can
- * then skip the databases that have not changed since.
+ * If a database's next timer run is far in the future, records that run in the settings database. A new
+ * leader then need not read the timers of databases that have not changed since their run was recorded.
  */
 export class ScheduledRuns {
   readonly #deps: ScheduledRunsDeps;

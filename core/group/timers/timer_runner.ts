@@ -34,8 +34,9 @@ const RETRY_MS_MAX = 60_000;
 const SLOW_MS = 1_000;
 
 /**
- * Tracks each database's next timer on the leader and runs it when it is due. An idle database costs nothing
- * until then. A new leader checks the databases in the system table list (`core/group/system_tables/`).
+ * Runs on the leader, tracks each database's next timer, and runs the timer when it is due. An idle database
+ * costs nothing until then. A new leader finds the timers by checking the databases in the system table list
+ * (`core/group/system_tables/`).
  */
 export class TimerRunner {
   readonly #deps: TimerRunnerDeps;

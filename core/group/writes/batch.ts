@@ -25,7 +25,10 @@ import {
 } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
-/** Pages that a DELETE may add on a full disk, because its idempotency key is stored before any space is freed. */
+/**
+ * Maximum number of pages by which a DELETE may grow a database on a full disk. The allowance is needed
+ * because the idempotency key is stored before any space is freed.
+ */
 const KEY_PAGES_MAX = 4;
 
 /**
@@ -75,9 +78,9 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Handles a batch that failed before anything was logged. If a batch with a single write crashed its
-   * executor or timed out, that write fails. If the batch had several writes, the culprit is unknown, so each
-   * write is retried alone. A batch that was only waiting for the executor is retried as a whole.
+   * Handles a batch that failed before anything was logged. If the batch crashed its executor or timed out
+   * and had a single write, that write fails. If it had several writes, the culprit is unknown, so each write
+   * is retried alone. A batch that was still waiting for the executor is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
     if (error instanceof NodeError) this.#fail(error);
@@ -135,8 +138,8 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Every response, including errors and reads, waits until the state that the statement saw is committed.
-   * The session runs on the uncommitted tip, and none of that state may leak before then.
+   * Every response, even an error or a read result, waits until the state that the statement saw is
+   * committed. The session sees the log's uncommitted tip, and clients must never observe uncommitted state.
    */
   #waiterFor(
     write: PendingWrite,
@@ -192,7 +195,10 @@ export class Batch implements WriteLockHolder {
     }
   }
 
-  /** @param again writes that changed nothing and are retried, unless they were cancelled in the meantime */
+  /**
+   * @param again the writes to retry because they changed nothing; any that were cancelled in the meantime
+   * are not retried
+   */
   #leave(again: readonly PendingWrite[], oneByOne = false): void {
     for (const write of again) {
       if (this.#cancelled.has(write)) write.reject(cancelledByOthers("Write stopped"));

@@ -108,7 +108,10 @@ export class CatalogChanges {
     return database;
   }
 
-  /** Throws `database_not_found` after confirming that no newer leader could have the database. */
+  /**
+   * Throws `database_not_found`, but first confirms leadership, because a newer leader could have created the
+   * database.
+   */
   async notFound(name: string, deadlineMs: Milliseconds): Promise<never> {
     await this.confirmTip(deadlineMs);
     throw new NodeError("database_not_found", `There is no database ${name}`);
@@ -132,7 +135,8 @@ export class CatalogChanges {
   async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<boolean> {
     const { store, writers } = this.#deps;
     if (database.tipPageCount > 0) return true;
-    // Only the leader that created a database knows whether it was created for a write.
+    // If an earlier leader created the database, it may still be empty and unused. Only that leader knew
+    // whether the database was created for a write.
     if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
     // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
@@ -247,7 +251,8 @@ export class CatalogChanges {
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.requireLeadership();
     const { name } = this.stagedOrThrow(databaseId);
-    // Settings may still be being copied into the upload, and no write may follow the drop.
+    // Close the writer first, because a write may still be copying settings into the upload, and no write may
+    // follow the drop.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was aborted`));
     const dropped = this.#proposeDrop(databaseId);
     // Append immediately, so that a concurrent retry finds the upload closed instead of activating it after
@@ -313,7 +318,10 @@ export class CatalogChanges {
   }
 }
 
-/** Whether the error means that an upload was activated or abandoned. Leaders of all versions use this wording. */
+/**
+ * Whether the error means that an upload was already activated or abandoned. Matching on the message is safe,
+ * because leaders of all versions use this wording.
+ */
 export function isUploadClosed(error: unknown): boolean {
   return error instanceof NodeError && error.code === "timeout" &&
     error.message.includes("is not open any more");

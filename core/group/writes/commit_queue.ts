@@ -21,9 +21,15 @@ export interface Committed {
 /** A caller that is waiting for an entry to commit. */
 export interface CommitWaiter {
   readonly deadlineMs: Milliseconds;
-  /** The waiting write. Omitted if the waiter belongs to an operation that `activity` already lists. */
+  /**
+   * The write that is waiting. Omitted if the waiter belongs to an operation that `NodeService.activity`
+   * already lists.
+   */
   readonly write?: PendingWrite;
-  /** Called once, with the commit or with an error that explains why it failed or is in doubt. */
+  /**
+   * Called once, either with the successful commit or with an error that explains why the commit failed or
+   * why its outcome is unknown.
+   */
   readonly settle: (fate: Committed | NodeError) => void;
 }
 
@@ -47,7 +53,7 @@ export interface StageTotals {
   writes: number;
   queueMs: Milliseconds;
   sqliteMs: Milliseconds;
-  /** The part of `sqliteMs` that excludes the round trip to the executor. */
+  /** The part of `sqliteMs` that was spent in the executor, excluding the round trip. */
   executorMs: Milliseconds;
   logMs: Milliseconds;
   fsyncMs: Milliseconds;
@@ -106,8 +112,8 @@ export class CommitQueue {
   }
 
   /**
-   * Returns a database's writes that are waiting for a commit, either of their own entry or of the state that
-   * they read.
+   * Returns a database's writes that are waiting for a commit. A write waits either for its own entry or for
+   * the state that it read.
    */
   active(database: string): ActiveStatement[] {
     return this.#queue.flatMap(({ waiters, times }) =>
@@ -123,10 +129,7 @@ export class CommitQueue {
     );
   }
 
-  /**
-   * Returns a database's writes that are waiting for a commit. A write waits either for its own entry or for
-   * the state that it read.
-   */
+  /** Call when the entries up to `index` have been written to the log file. */
   appended(index: LogIndex): void {
     this.#note("loggedMs", index);
   }

@@ -34,12 +34,11 @@ interface PointInTime {
 }
 
 /**
- * A transaction that has only read so far, as started by a plain BEGIN. It blocks no writer and runs on any
- * node. Its queries see the database as of the first query, and its commit is local.
- *
- * Its first write queues for the write lock. If the database has changed in the meantime, its queries are
- * rerun on the new state. If every result matches what the client saw, the transaction is equivalent to one
- * that started now and continues as a write transaction.
+ * A transaction that was started by a plain BEGIN and has not written yet. It blocks no writer and runs on
+ * any node. Its queries see the database as of the first query, and its commit is local. Its first write
+ * queues for the write lock. If the database has changed in the meantime, the transaction's queries are rerun
+ * on the new state. If every result matches what the client saw, the transaction is equivalent to one that
+ * started just now, so it continues as a write transaction.
  */
 export class DeferredTransaction implements Transaction {
   readonly #name: string;
@@ -188,8 +187,8 @@ export class DeferredTransaction implements Transaction {
    */
   async #revalidateReads({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
-    // Wait until everything that the writer sees is published. Even if that outcome is unknown, this
-    // transaction has definitely written nothing.
+    // Wait until everything that the writer sees is published. If the wait fails, do not report an unknown
+    // outcome, because this transaction has definitely written nothing.
     try {
       await writes.barrier(deadlineMs);
     } catch (error) {
@@ -218,7 +217,10 @@ export class SeenResults {
   #queryBytes = 0;
   #responseBytes = 0;
 
-  /** Whether the queries or results are too large to keep, or to rerun while other writes wait. */
+  /**
+   * Whether the queries or results are too large to keep in memory, or too large to rerun while other writes
+   * wait.
+   */
   get isTooMuch(): boolean {
     return this.#queryBytes > LIMITS.transactionReadsBytesMax ||
       this.#responseBytes > LIMITS.transactionAnswersBytesMax;

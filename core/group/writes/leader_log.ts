@@ -38,11 +38,11 @@ export class LeaderLog {
   }
 
   /**
-   * Proposes a transaction's changed pages. On a full disk, they must not grow the database. A transaction
-   * that does not fit is rejected up front, because a partial append would stall this node until space is
-   * freed.
+   * Proposes a transaction's changed pages. On a full disk, the pages must not grow the database. A
+   * transaction that does not fit on the disk is rejected up front, because a partial append would stall this
+   * node until space is freed.
    * @param pageCount the database's page count before the transaction
-   * @throws NodeError if none of the pages take effect
+   * @throws NodeError if the proposal fails, in which case none of the pages take effect
    */
   proposePages(bodies: readonly Uint8Array[], pageCount: number): EntryAt {
     if (bodies.length === 0) return this.tip();
@@ -59,7 +59,7 @@ export class LeaderLog {
 
   /**
    * Proposes consecutive entries and returns the position of the last one.
-   * @throws NodeError if none of them were logged
+   * @throws NodeError if the proposal fails, in which case none of the entries were logged
    */
   propose(...bodies: readonly Uint8Array[]): EntryAt {
     return this.#add(bodies, false);
@@ -124,8 +124,8 @@ export class LeaderLog {
   }
 
   /**
-   * Resolves when it is safe to return the result of a statement that logged nothing. That requires that the
-   * tip the statement saw is committed and that this node's leadership is confirmed.
+   * Resolves when it is safe to return the result of a statement that logged nothing. The log entries that
+   * the statement saw must be committed, and this node's leadership must be confirmed.
    */
   async confirmed(at: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { raft } = this.#driver;

@@ -16,9 +16,9 @@ import { describePending, type PendingMount } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
- * Holds a database's write lock while an external SQLite has mounted it. That SQLite caches pages, so no
- * other client may write. Other writes fail immediately with an error that names the holder. No session is
- * open during the mount, and the next session reads the changes from the log.
+ * Holds a database's write lock while an external SQLite instance has the database mounted. That instance
+ * caches pages, so no other client may write. Other writes fail immediately with an error that names the lock
+ * holder. No session is open during the mount, and the next session reads the changes from the log.
  */
 export class MountedWriter implements PageWriter, WriteLockHolder {
   readonly requestCount = 1;
@@ -160,8 +160,8 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     if (this.#end !== undefined) return;
     this.#end = end;
     const { database, deps: { systemTables } } = this.#writer;
-    // The client may have copied in a file with system tables. If this check fails, the next system table
-    // change repeats it.
+    // The client may have copied in a file that has system tables, so add them to the list. If that fails, it
+    // is retried at the next system table change.
     if (this.#hasCommitted) systemTables.addFrom(database).catch(() => {});
     this.#writer.leave();
   }

@@ -19,17 +19,16 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
   stop: () => void;
-  /** Undefined if no caller is waiting for the step. */
+  /** Receives the step's outcome. Undefined if no caller is waiting for the step. */
   readonly settle: ((outcome: Outcome<EncodedFields> | NodeError) => void) | undefined;
 }
 
 /**
- * An interactive transaction, from acquiring the write lock to its end. It runs one step at a time, and no
- * other work is sent to the database's writer in the meantime.
- *
- * The session runs on the uncommitted tip, so the first response waits until that tip is committed and this
- * node is confirmed to have been the leader when the transaction began. Later responses reflect only that
- * state and the transaction's own changes.
+ * An interactive transaction, from the time it acquires the write lock until it ends. It runs one step at a
+ * time, and no other work is sent to the database's writer in the meantime. The session sees the log's
+ * uncommitted tip, so the first response waits until that tip is committed and this node's leadership at the
+ * start of the transaction is confirmed. Later responses need not wait, because they reflect only that state
+ * and the transaction's own changes.
  */
 export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
@@ -132,7 +131,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     );
   }
 
-  /** Runs a step and retries it if the executor lacked a module's code. Such a step has changed nothing. */
+  /**
+   * Runs a step and retries it if the executor lacked a module's code. The retry is safe because the failed
+   * step changed nothing.
+   */
   async #runStep(step: TransactionStep): Promise<Outcome<EncodedFields>> {
     const outcome = await this.#step(step);
     const { database: { groupId }, deps: { pool } } = this.#writer;
@@ -268,8 +270,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   /**
-   * Handles a session that was lost or could not be opened. If the transaction has not been returned to the
-   * client yet, it is retried, unless it caused the loss.
+   * Handles a session that was lost or could not be opened. A transaction that has not been returned to the
+   * client yet is retried, unless it caused the session to be lost.
    */
   #onLost(error: Error): void {
     if (this.#phase === "over") return;

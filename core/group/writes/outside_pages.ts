@@ -20,9 +20,9 @@ export interface CheckedPages {
 }
 
 /**
- * Validates the pages written by an external SQLite's transaction and completes them for the log. It checks
- * page numbers, page sizes and the header on page 1, so that the pages can be read as a file. It does not
- * check their contents, which would take an `integrity_check`.
+ * Validates the pages that a transaction in an external SQLite instance wrote, and adds any missing pages
+ * that the log needs. It checks page numbers, page sizes and the header on page 1, so that the pages can be
+ * read as a file. It does not check page contents, which would require an `integrity_check`.
  * @param first the previous version of page 1
  * @throws NodeError
  */
@@ -49,14 +49,16 @@ export function checkOutsidePages(
   // A database's first write must store page 1 even if SQLite did not change it, because clients have already
   // seen that page.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
-  // SQLite omits pages that it added but does not use. Write zeros to replace any older versions in the log.
+  // SQLite does not write pages that it allocated but left unused. Write zeros for them, to replace any older
+  // versions in the log.
   for (let added = tipPageCount + 1; added <= pageCount; added++) {
     if (!frames.has(added)) frames.set(added, new Uint8Array(pageSize));
   }
   const inside: Frame[] = [];
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
-    // A transaction that shrank the database may have written pages beyond the new end first.
+    // A page beyond the end is valid only if page 1 changed, because a transaction may write a page and then
+    // shrink the database.
     else if (changed === undefined) {
       throw rejected(`there is no page ${pageNumber} in a database of ${pageCount} pages`);
     }

@@ -11,7 +11,7 @@ export interface WriteResult {
   readonly fields: EncodedFields;
   /** Whether the idempotency key was already known. If so, this is the original result and nothing was written. */
   readonly replayed: boolean;
-  /** Whether the bundle was cancelled. If so, its requests that have no response must not be resent. */
+  /** Whether the bundle was cancelled. If so, requests in the bundle that got no response must not be resent. */
   readonly isCancelled?: boolean;
 }
 
@@ -48,7 +48,7 @@ export interface PendingTransaction
   readonly holder?: never;
 }
 
-/** An external SQLite that is waiting for the write lock to commit its own pages. */
+/** An external SQLite instance that is waiting for the write lock so that it can commit its own pages. */
 export interface PendingMount extends Turn<PageWriter> {
   readonly request?: never;
   readonly activityId?: never;
@@ -87,7 +87,7 @@ export function countOf({ request }: PendingWrite): number {
   return request.bundle?.count ?? 1;
 }
 
-/** Maximum number of statements shown per write. That is enough to recognize it. */
+/** Maximum number of statements shown per write. This many are enough to recognize the write. */
 const TEXTS_MAX = 8;
 
 /** Returns the SQL of a write's first statements, for display. */

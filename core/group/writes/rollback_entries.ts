@@ -28,8 +28,8 @@ export interface RollbackEntriesDeps {
 }
 
 /**
- * Performs a rollback on the leader with a single entry that moves a name to another database and keeps the
- * original under a new name.
+ * Performs a rollback on the leader. A single log entry reassigns a name to another database and keeps the
+ * original database under a new name.
  */
 export class RollbackEntries {
   readonly #deps: RollbackEntriesDeps;
@@ -39,8 +39,8 @@ export class RollbackEntries {
   }
 
   /**
-   * Validates a rollback before its history is copied, to avoid wasted work. @throws NodeError if `swap`
-   * would fail now
+   * Validates a rollback before the earlier state is copied, to avoid wasted work.
+   * @throws NodeError if `swap` would fail now
    */
   async check(names: RollbackNames, deadlineMs: Milliseconds): Promise<void> {
     const { log } = this.#deps;
@@ -79,7 +79,7 @@ export class RollbackEntries {
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
     // Both databases accepted writes until the rollback entry, so check their system tables again. If this
-    // check fails, the next system table change repeats it.
+    // check fails, it is retried at the next system table change.
     await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
@@ -116,8 +116,8 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    // Skip the quota check if `keepAs` is the default name, so that the default quota cannot block the
-    // rollback of a database that exceeds it.
+    // Skip the quota check if `keepAs` is the default name. Otherwise, a database that is larger than the
+    // default quota could not be rolled back.
     if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }

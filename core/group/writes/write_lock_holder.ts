@@ -56,11 +56,15 @@ export interface HeldWriter {
   /**
    * Records system table changes and delivers module code to executors that lack it. Call with a session's
    * results before proposing its pages.
-   * @returns the results, with calls whose code is now available marked as `unfinished`
+   * @returns the results. If a call failed because code was missing and that code is now available, the call
+   * is added to `unfinished` so that it is retried.
    * @throws NodeError if the system table list cannot be updated, in which case the results must be discarded
    */
   noted<R extends ToNote>(results: R): R | Promise<R>;
-  /** Proposes the pages that the lock holder changed. @throws NodeError if none of them take effect */
+  /**
+   * Proposes the pages that the lock holder changed.
+   * @throws NodeError if the proposal fails, in which case none of the pages take effect
+   */
   propose(bodies: readonly Uint8Array[], sparePages?: number): EntryAt;
   /**
    * Releases the write lock to the next request.
@@ -76,12 +80,15 @@ export interface WriteLockHolder {
   readonly requestCount: number;
   /** Whether a leader change would abort the holder through no fault of its client. */
   readonly needsLeader: boolean;
-  /** Returns the error for other requests while the lock is held. If this method is absent, they wait instead. */
+  /**
+   * Returns the error with which other requests are rejected while the lock is held. If this method is
+   * absent, other requests wait for the lock instead.
+   */
   refusal?(): NodeError;
   begin(): void;
   /**
-   * Called when the writer is closed. Anything that the holder has not logged is discarded, and it must not
-   * call `leave`.
+   * Called when the writer is closed. Anything that the holder has not logged is discarded. The holder must
+   * not call `leave` afterward.
    */
   lose(error: NodeError): void;
   /** Enforces the holder's time limits. @param isAlone whether no other request is waiting for the lock */

@@ -143,8 +143,8 @@ export class WritePath {
   }
 
   /**
-   * Drops the database if the failed write created it. Returns the error to throw, which mentions the
-   * database if it may still exist.
+   * Drops the database if it was created for the failed write. Returns the error to throw. If the empty
+   * database may still exist, the error mentions that.
    */
   async #afterFailure(database: Database, error: unknown, deadlineMs: Milliseconds): Promise<unknown> {
     const isClean = await this.catalog.dropUnused(database, deadlineMs);

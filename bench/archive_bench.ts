@@ -12,7 +12,7 @@ import { NODE_FLAGS } from "./cluster_lines.ts";
 import { markdownTable } from "./report.ts";
 import { cpuMs, metricIn } from "./usage.ts";
 
-/** Enough rows that each insert touches a different index page, as in a mature database. */
+/** The table is large enough that each insert touches a different index page, as in a mature database. */
 const ROWS = 100_000;
 const STEP_MS = 20;
 const SAMPLE_STEPS = 10;
@@ -22,7 +22,7 @@ export interface ArchiveBenchOptions {
   /** Writes per second across all databases. */
   readonly rate: number;
   readonly databases: number;
-  /** The value of `--archive`. Its credentials go in `environment`. */
+  /** The value of `--archive`. The object store's credentials go in `environment`. */
   readonly url: string;
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -32,7 +32,7 @@ export interface ArchiveCost {
   readonly plainCpuMs: number;
   readonly archivingCpuMs: number;
   /**
-   * Archive lag, sampled five times per second. If all nodes failed, the writes from this period would be
+   * Archive lag, sampled five times per second. If all nodes failed, any writes made within the lag would be
    * lost.
    */
   readonly medianBehindSeconds: number;
@@ -101,7 +101,7 @@ async function load(
   const endMs = performance.now() + seconds * 1_000;
   let count = 0;
   for (let step = 0; performance.now() < endMs; step++) {
-    // Alternate the order, because it affects how each cluster batches writes.
+    // Alternate which cluster is written to first, because the order affects how each cluster batches writes.
     const inTurn = step % 2 === 0 ? leaders : leaders.toReversed();
     const names = Array.from({ length: Math.ceil(rate * STEP_MS / 1_000) }, () => `d${count++ % databases}`);
     const writes = names.flatMap((name) => inTurn.map((leader) => insert(leader, name)));

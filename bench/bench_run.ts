@@ -18,8 +18,8 @@ export interface RunOptions {
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
   /**
-   * Selects measurements. It is matched against `lifecycle` and against `SYSTEM/WORKLOAD`, such as
-   * `walraft/insert_append`.
+   * A pattern that selects the measurements to run. The pattern is matched against the word `lifecycle` and
+   * against names of the form `SYSTEM/WORKLOAD`, such as `walraft/insert_append`.
    */
   readonly only: RegExp;
   readonly kills: number;
@@ -79,7 +79,8 @@ export async function runBench(
       only: (id: WorkloadId) => id.startsWith("read_linearizable") && wants(`walraft, leases/${id}`),
     };
     lines.push(...await measureCluster({ ...options, ...leased }, onLine));
-    // Measure the baseline again, so that background load does not make it look slower than it is.
+    // Measure the baseline again, so that a burst of background load does not make the baseline look too
+    // slow.
     const again = native(options);
     drift = driftBetween(baseline, again);
     baseline = fasterOf(baseline, again);

@@ -26,8 +26,8 @@ export interface ClusterBenchOptions {
   /** Selects the workloads to run. */
   readonly only?: (id: WorkloadId) => boolean;
   /**
-   * Defaults to the current version. Multiple versions are measured alternately, and each result is the
-   * median of several rounds.
+   * The versions to measure, by default only the current version. Multiple versions are measured alternately,
+   * and each result is the median of several rounds.
    */
   readonly versions?: readonly Version[];
   /** Extra node options. The results are labeled by appending `variant` to the version's name. */
@@ -144,8 +144,8 @@ export async function prepareTables(leader: NodeProcess, rows: number): Promise<
 }
 
 /**
- * Returns the number of steps that makes the analytical query take its target time on this machine, without
- * other load.
+ * Returns how many steps the analytical query needs in order to run for its target duration on this machine
+ * when there is no other load.
  */
 async function calibrate(node: NodeProcess): Promise<number> {
   let fastestMs = Infinity;

@@ -53,7 +53,10 @@ export interface FunctionTime {
   readonly us: number;
 }
 
-/** Returns the microseconds spent in each stage. Time inside Deno is attributed to the caller. */
+/**
+ * Returns the microseconds spent in each stage. Time spent inside Deno is attributed to the stage that called
+ * Deno.
+ */
 export function timeByStage(profile: CpuProfile): Map<Stage, number> {
   const parents = new Map<number, ProfileNode>();
   for (const node of profile.nodes) for (const child of node.children ?? []) parents.set(child, node);

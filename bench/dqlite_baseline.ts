@@ -37,7 +37,7 @@ export interface DqliteOptions {
 
 const NODES = 3;
 const DATABASE = "bench";
-/** Mean delay before retrying a rejected write. The maximum is twice this value. */
+/** Mean delay before retrying a rejected write. The maximum delay is twice the mean. */
 const RETRY_MS = 1;
 const LATE_MS_MAX = 10_000;
 
@@ -229,7 +229,10 @@ async function load(client: DqliteClient, run: Run): Promise<void> {
   }
 }
 
-/** On a slow machine, the run is extended by up to LATE_MS_MAX until at least one call has completed. */
+/**
+ * Whether the run should continue. If no call has completed yet, as on a slow machine, the run is extended by
+ * up to LATE_MS_MAX.
+ */
 function continues(run: Run, nowMs: number): boolean {
   return nowMs < run.endMs || (run.latency.count === 0 && nowMs < run.endMs + LATE_MS_MAX);
 }

@@ -1,8 +1,8 @@
 /**
  * An HTTP/1.1 load generator on raw sockets. Each connection sends a prepared request and waits for the full
- * response before sending the next. Because the generator shares CPUs with the server, it avoids promises and
- * uses callbacks and one buffer per connection. A call costs it 14 µs, compared with 21 µs for `Deno.connect`
- * and far more for `fetch`.
+ * response before sending the next request. The generator shares CPUs with the server, so it saves CPU time
+ * by using callbacks instead of promises and by keeping one buffer per connection. Each call costs the
+ * generator 14 µs, compared with 21 µs for `Deno.connect` and far more for `fetch`.
  */
 import { connect, type Socket } from "node:net";
 
@@ -26,7 +26,7 @@ export interface LoadResult {
   readonly requestsPerSecond: number;
   /** Latency of successful requests. */
   readonly latency: LatencyHistogram;
-  /** Response counts by status. Status 0 counts broken connections. */
+  /** Response counts by HTTP status. Broken connections are counted under status 0. */
   readonly statuses: ReadonlyMap<number, number>;
   /** Number of results other than status 200 or 201. */
   readonly failures: number;
@@ -164,7 +164,7 @@ async function runConnection(options: LoadOptions, run: LoadRun, id: number): Pr
   }
 }
 
-/** On a slow machine, the run is extended until it has at least one result. */
+/** Whether the run should continue. On a slow machine, the run is extended until it has at least one result. */
 function continues(run: LoadRun): boolean {
   return performance.now() < run.endMs || run.statuses.size === 0;
 }
@@ -180,7 +180,7 @@ class LoadConnection {
   readonly #onEnd: (failure: string | undefined) => void;
   readonly #socket: Socket;
   #sentMs = 0;
-  /** Buffered response bytes: incomplete headers, or all of an error response. */
+  /** Buffered response bytes. These are either incomplete headers or an entire error response. */
   #kept: Uint8Array = NOTHING;
   #status = 0;
   /** Number of response bytes still expected, or undefined until the headers are complete. */
@@ -254,7 +254,8 @@ class LoadConnection {
       run.requestsInAll++;
       if (sentMs >= run.startMs) run.latency.record(performance.now() - sentMs);
     } else {
-      // Successful responses never close the connection, so only failures are decoded and checked.
+      // The server never closes the connection after a successful response, so only failed responses need to
+      // be decoded and checked.
       const text = decoder.decode(this.#kept);
       closes = /\r\nconnection: close\r\n/i.test(text);
       run.firstFailure ??= text.slice(text.indexOf("\r\n\r\n") + 4);

@@ -5,7 +5,7 @@ import { V8_FLAGS } from "../net/cli/self_command.ts";
 import { NODE_FLAGS } from "./cluster_lines.ts";
 import { Inspector } from "./inspector.ts";
 
-/** A cluster node that was restarted with the inspector enabled and made the leader. */
+/** A cluster node that was restarted with the inspector enabled and then became the leader. */
 export class InspectedNode {
   readonly node: NodeProcess;
   readonly inspector: Inspector;

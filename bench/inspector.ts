@@ -50,7 +50,7 @@ export class Inspector {
       socket.onerror = reject;
     });
     const inspector = new Inspector(socket);
-    // Existing workers are reported before the second call returns.
+    // The inspector reports all existing workers before the second call returns.
     await inspector.#call(MAIN, "NodeWorker.enable", { waitForDebuggerOnStart: false });
     await inspector.#call(MAIN, "Profiler.enable");
     return inspector;
@@ -73,8 +73,8 @@ export class Inspector {
   }
 
   /**
-   * Returns the URLs of files with a function that the main thread calls at least `leastCalls` times during
-   * `work`.
+   * Returns the URLs of the busy source files. A file is busy if the main thread calls one of its functions
+   * at least `leastCalls` times during `work`.
    */
   async filesRun(leastCalls: number, work: () => Promise<void>): Promise<string[]> {
     await this.#call(MAIN, "Profiler.startPreciseCoverage", { callCount: true, detailed: false });

@@ -32,7 +32,10 @@ export interface LoadOutcome {
   readonly firstFailure: string | null;
 }
 
-/** @param seed the first connection's seed, which must differ between jobs to avoid writing the same keys */
+/**
+ * @param seed the first connection's seed. Each job needs a different seed, or the jobs would write the same
+ * keys.
+ */
 async function run(load: Load, seed: number): Promise<LoadOutcome> {
   const senders = Array.from(
     { length: load.connections },

@@ -12,7 +12,7 @@ import { type Entry, EntryType } from "../core/raft/message.ts";
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 
-/** Number of syncs on one log before switching to the other. */
+/** The number of times that one log is synced before the benchmark switches to the other log. */
 const ROUND_SYNCS = 50;
 
 export interface LogBenchLine {
@@ -146,9 +146,9 @@ async function syncedAppends(
 }
 
 /**
- * Measures whether it pays to write zeros ahead of the log's end, counting the time spent writing them. Two
- * logs are measured alternately, so that both see the same disk conditions. The mean exceeds the median
- * because of a few slow syncs, including those that write zeros.
+ * Measures whether writing zeros ahead of the log's end saves time overall, including the time spent writing
+ * the zeros. Two logs are measured alternately, so that both see the same disk conditions. The mean exceeds
+ * the median because of a few slow syncs, including the syncs that write zeros.
  */
 async function fillAhead(root: string, bytes: number, syncs: number): Promise<LogBenchLine[]> {
   const kinds = [{ name: "none", fillAheadBytes: 0 }, { name: "1 MiB", fillAheadBytes: 1024 * 1024 }];

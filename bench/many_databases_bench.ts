@@ -34,7 +34,7 @@ export type Step = keyof typeof STEPS;
 
 const CONNECTIONS = 32;
 const WRITES_PER_MINUTE = 1_000;
-/** A prime stride visits every database before repeating one. */
+/** The stride is prime, so every database is visited before any database is visited again. */
 const STRIDE = 7_919;
 const COLD_QUERIES = 300;
 const SAMPLE_MS = 1_000;
@@ -98,7 +98,7 @@ async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions):
   return { created, perSecond: created / ms * 1_000, cpuMsEach: used() / created };
 }
 
-/** Updates one row in each of 1,000 different databases per minute. */
+/** Updates one row per database, at a rate of 1,000 different databases per minute. */
 async function write(cluster: ProcessCluster, { databases, seconds }: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
   const used = cpuMsSinceNow([leader]);

@@ -30,9 +30,9 @@ const COUNT =
  */
 const ROWS = { usual: 5_000, larger: 50_000 };
 const LARGER_EVERY = 10;
-/** An executor runs for seconds, so sampling at this interval finds every executor. */
+/** Each executor lives for several seconds, so sampling at this interval does not miss any. */
 const SAMPLE_MS = 100;
-/** Both limits keep a mistyped option from making the machine unusable. */
+/** These two limits prevent a mistyped option from making the machine unusable. */
 const BUSY_MAX = 64;
 const SECONDS_MAX = 300;
 

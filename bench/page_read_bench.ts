@@ -128,7 +128,7 @@ if (import.meta.main) {
   const smoke = Deno.args.includes("--smoke");
   const sizes = smoke
     ? { pages: 200, reads: 200, rounds: 1 }
-    // At 64 MiB all checksums fit in a reader's cache; at 512 MiB only half do.
+    // With a 64 MiB database, all checksums fit in a reader's cache. With 512 MiB, only half of them fit.
     : [16_384, 131_072].map((pages) => ({ pages, reads: 100_000, rounds: 5 }));
   for (const each of [sizes].flat()) {
     console.log(`${each.pages} pages`);

@@ -16,7 +16,7 @@ const ITEMS = 1_000;
 
 type Way = "procedure" | "transaction" | "batch";
 
-/** The measured cost of one method. */
+/** The measured cost of one of the three methods. */
 interface Cost {
   readonly perSecond: number;
   /** CPU time per purchase across all nodes. */

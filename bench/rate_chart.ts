@@ -51,7 +51,10 @@ function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
   }));
 }
 
-/** Configurations that can lose commits on power failure are not comparable, so they appear only in the table. */
+/**
+ * Configurations that can lose commits on power failure are not comparable with durable ones, so they appear
+ * in the table but not in the chart.
+ */
 function isDurable(system: string): boolean {
   return !system.endsWith(" NORMAL");
 }

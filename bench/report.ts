@@ -52,7 +52,10 @@ export function targetTable(results: readonly TargetResult[]): string {
   return markdownTable(["what", "target", "measured", "met"], rows, 4);
 }
 
-/** @param textColumns the number of leading, left-aligned columns; the rest are right-aligned numbers */
+/**
+ * @param textColumns the number of leading columns that hold left-aligned text; the remaining columns hold
+ * right-aligned numbers
+ */
 export function markdownTable(
   head: readonly string[],
   rows: readonly (readonly string[])[],

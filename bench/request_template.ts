@@ -9,8 +9,8 @@ const SPACE = 0x20;
 const ZERO = 0x30;
 
 /**
- * An encoded HTTP request whose values are overwritten in place, so that building a request only writes
- * digits. Each connection needs its own template, because the buffer is reused.
+ * An encoded HTTP request whose values are overwritten in place, so that building the next request only
+ * requires writing a few digits. Each connection needs its own template, because the buffer is reused.
  */
 export class RequestTemplate {
   readonly #bytes: Uint8Array;

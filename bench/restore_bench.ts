@@ -17,7 +17,7 @@ import { markdownTable, whole } from "./report.ts";
 const [mebibytes = 200, rounds = 3] = Deno.args.map(Number);
 /** Approximate size of a row, including its index entry. */
 const ROW_BYTES = 200;
-/** Number of files after the first. Each changes 1% of the rows. */
+/** The number of archive files after the first. Each of these files changes 1% of the rows. */
 const CHANGES = 3;
 
 using directory = temporaryDirectory();
@@ -48,7 +48,10 @@ async function replicate(path: string, replica: string): Promise<number> {
   return Deno.statSync(path).size;
 }
 
-/** Returns the CPU time of this process and its exited children, which excludes the node and MinIO. */
+/**
+ * Returns the CPU time of this process and its exited children. The node and MinIO are still running, so they
+ * are not included.
+ */
 function ownCpuSeconds(): number {
   const ticks = Deno.readTextFileSync("/proc/self/stat").split(") ")[1]?.split(" ").slice(11, 15) ?? [];
   return ticks.reduce((sum, each) => sum + Number(each), 0) / 100;
@@ -68,7 +71,7 @@ for (const [place = "", url = "", options = ""] of places) {
     "walraft, into a file": async () => {
       using source = await ArchiveSource.open(url, capturedContext({ environment }));
       using fetched = await source.fetch("shop", undefined);
-      // Sync the file, because Litestream does.
+      // Sync the file for a fair comparison, because Litestream also syncs its output.
       using file = await Deno.open(fetched.path);
       await file.sync();
     },

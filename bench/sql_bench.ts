@@ -158,7 +158,7 @@ class EngineBench {
     return reader.query(query).fields.bytes;
   }
 
-  /** Each instance reads one row, so that its working memory is included. */
+  /** Each instance reads one row, so that the measurement includes the instance's working memory. */
   async #openInstances(): Promise<void> {
     (globalThis as { gc?: () => void }).gc?.();
     const before = processMemory(Deno.pid).resident;

@@ -26,7 +26,7 @@ export interface StageProfile {
   readonly syncsPerCall: number;
   /** Time to sync one page on the nodes' disk, measured separately. */
   readonly syncMs: number;
-  /** This field and the following ones are measured without the profiler. */
+  /** This field and all later fields are measured without the profiler. */
   readonly meanMs: number;
   readonly plainP50Ms: number;
   /** Undefined for read-only workloads. */
@@ -46,7 +46,7 @@ export interface ProfileOptions {
   readonly warmupMs: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
-  /** Selects the workloads to run. All of them are sent to the leader. */
+  /** Selects the workloads to run. All of their requests are sent to the leader. */
   readonly only: (id: WorkloadId) => boolean;
 }
 

@@ -26,8 +26,9 @@ const COUNT =
 const SAMPLE_ROWS = 300_000;
 
 /**
- * @param seconds the duration of each of the two measurements, and of the longest statement
- * @param program the node's `main.ts`; defaults to this source tree's
+ * @param seconds how long each of the two measurements runs, which is also the duration of the longest
+ * statement
+ * @param program the node's `main.ts`; defaults to the `main.ts` in this source tree
  */
 export async function benchTenants(
   databases: number,

@@ -82,7 +82,7 @@ function allocatedBytes(): number {
   return heapUsed + external;
 }
 
-/** Runs `work` in rounds for `runMs`. Rounds with a garbage collection are excluded from the allocation figure. */
+/** Runs `work` in rounds for `runMs`. The allocation figure excludes any round in which garbage collection ran. */
 function measure(
   runMs: number,
   work: () => void,

@@ -70,8 +70,8 @@ export async function delaysOf(node: NodeProcess): Promise<Delays> {
 }
 
 /**
- * Subtracts one histogram from another. `longestMs` is the maximum since startup, so that delay may have
- * occurred before the measured interval.
+ * Subtracts one histogram from another. `longestMs` is the longest delay since startup, so it may predate the
+ * measured interval.
  */
 function since(before: Delays, after: Delays): Delays {
   const atMost = [...after.atMost].map(([bound, count]) =>

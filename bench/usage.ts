@@ -34,7 +34,8 @@ export function cpuMs(processIds: readonly number[]): number | null {
 
 /**
  * Returns the bytes sent on open connections at these ports according to `ss -i`, or null if `ss` is missing.
- * `sport` counts the listening side and `dport` the connecting side. Closed connections are not counted.
+ * Use `sport` to count the bytes sent by the listening side, and `dport` for the connecting side. Closed
+ * connections are not counted.
  */
 export async function bytesSentAtPorts(
   ports: readonly number[],

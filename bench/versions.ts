@@ -31,8 +31,8 @@ export function versionsOf(before: string | undefined): readonly Version[] {
 }
 
 /**
- * Measures the systems in turn for several rounds. Returns each system's median result, with its errors from
- * all rounds.
+ * Measures the systems in turn for several rounds. Returns each system's median result, together with that
+ * system's errors from all rounds.
  */
 export async function inTurns<T>(
   systems: readonly T[],
@@ -51,8 +51,8 @@ export async function inTurns<T>(
 }
 
 /**
- * Returns a table of the current version's results relative to the earlier version's, or nothing if only one
- * was measured.
+ * Returns a table that compares the current version's results with the earlier version's. Returns no lines if
+ * only one version was measured.
  */
 export function comparison(lines: readonly BenchLine[]): string[] {
   const rows = lines.flatMap((line) => {

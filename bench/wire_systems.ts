@@ -6,7 +6,7 @@ export const LEASE_FLAGS = ["--lease-ms", "200"];
 /** A server that implements dqlite's client protocol. */
 export interface WireSystem {
   readonly name: string;
-  /** Number of consecutive ports per node. Clients connect to the first. */
+  /** Number of consecutive ports per node. Clients connect to the first port. */
   readonly portsPerNode: number;
   /** IDs of the workloads to run. The default is all of them. */
   readonly workloads?: readonly string[];

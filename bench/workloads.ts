@@ -42,12 +42,12 @@ export interface Workload {
   readonly rowsPerRequest: number;
   /** Overrides the requested connection counts. */
   readonly connections?: readonly number[];
-  /** A background request that one extra connection sends repeatedly. */
+  /** A background request, which is sent repeatedly on one extra connection. */
   readonly beside?: RequestShape;
 }
 
 export interface WorkloadSizes {
-  /** Number of rows in the point read table. The indexed table starts with the same number. */
+  /** Number of rows in the table used for point reads. The indexed table starts with the same number of rows. */
   readonly rows: number;
   readonly rowsPerBatch: number;
   /** Number of rows per bulk load statement. */
@@ -69,21 +69,22 @@ export const SCHEMA: readonly string[] = [
 ];
 
 export const KEY_BELOW = 1_000_000_000;
-/** The prefix and suffix around a row's number. The full text is 44 characters long. */
+/** The text that comes before and after the row number in each row. The full value is 44 characters long. */
 export const ROW_TEXT = ["row ", " with some text, as rows have"] as const;
 export const SLOT_WIDTH = 11;
 
 /** Rows per statement when filling a table. The transaction must be small enough for every system. */
 const FILL_STEP = 10_000;
 
-/** Returns the statements that fill the point read table. */
+/** Returns the statements that fill the table used for point reads. */
 export function fillPoint(rows: number): string[] {
   return fill(rows, "INSERT INTO point", "SELECT i, 'value ' || i FROM n");
 }
 
 /**
- * Returns the statements that fill the indexed table. The keys have the same distribution as the measured
- * inserts, so that the number of pages that an insert touches does not depend on earlier measurements.
+ * Returns the statements that fill the indexed table. These keys have the same distribution as the keys that
+ * the benchmark inserts later. As a result, earlier measurements do not affect how many pages an insert
+ * touches.
  */
 export function fillIndexed(rows: number): string[] {
   const key = `1 + (i * 2654435761) % ${KEY_BELOW - 1}`;
@@ -106,7 +107,10 @@ export const UPDATE_HOT = "UPDATE hot SET n = n + 1 WHERE id = 1";
 export const SELECT_POINT = "SELECT v FROM point WHERE id = ?1";
 /** Inserts many rows from a single JSON parameter: `[[k, "v"], …]`. */
 export const INSERT_BULK_JSON = "INSERT INTO bulk (k, v) SELECT value ->> 0, value ->> 1 FROM json_each(?1)";
-/** An analytical query that looks up keys in scattered order. Its parameter, the step count, sets its duration. */
+/**
+ * An analytical query that looks up keys in scattered order. Its parameter is the number of steps, which
+ * determines how long the query runs.
+ */
 export const ANALYSIS = `WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ?1)
   SELECT sum(length(v)) FROM s JOIN point ON point.id = 1 + (s.i * 7919) % (SELECT max(id) FROM point)`;
 

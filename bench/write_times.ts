@@ -25,7 +25,7 @@ export async function metricsOf(cluster: ProcessCluster, leaderPort: number): Pr
   return await Promise.all(nodes.map(async (node) => (await node.request("GET", "/metrics")).body as string));
 }
 
-/** Takes two results of `metricsOf`, and returns undefined if nothing was written between them. */
+/** Compares two results of `metricsOf`. Returns undefined if nothing was written between the two samples. */
 export function writeTimes(before: readonly string[], after: readonly string[]): WriteTimes | undefined {
   const grown = (name: string, node = 0): number =>
     (metricIn(after[node] ?? "", name) ?? 0) - (metricIn(before[node] ?? "", name) ?? 0);

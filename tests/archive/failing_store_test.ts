@@ -79,7 +79,7 @@ class FaultyProxy implements Disposable {
     try {
       end.close();
     } catch {
-      // The connection was already closed by its stream.
+      // The connection was already closed when its stream ended.
     }
   }
 

@@ -20,7 +20,7 @@ interface Place {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** A timestamp, and a log index that had been archived by then. */
+/** A timestamp, and a log index that had been archived by that time. */
 interface PointInTime {
   readonly time: string;
   readonly index: number;

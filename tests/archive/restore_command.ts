@@ -18,7 +18,7 @@ export interface Ended {
   readonly err: string;
 }
 
-/** @param stopAt simulates Ctrl-C when the output matches this pattern */
+/** @param stopAt if the output matches this pattern, Ctrl-C is simulated */
 export async function restore(
   cluster: ProcessCluster,
   words: readonly string[],

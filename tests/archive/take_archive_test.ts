@@ -1,4 +1,7 @@
-/** Tests reclaiming an archive after a node started from a copied data directory has written to the archive. */
+/**
+ * Tests reclaiming an archive after another node has written to it. That node was started from a copy of a
+ * data directory.
+ */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";

@@ -46,7 +46,7 @@ export async function withBuiltExecutable(
   }
 }
 
-/** Creates a directory that contains only links to the tools, for use as the entire PATH. */
+/** Creates a directory that contains only links to the tools. The directory is used as the entire PATH. */
 export async function toolDirectory(directory: string, tools: readonly string[] = TOOLS): Promise<string> {
   await Deno.mkdir(directory, { recursive: true });
   for (const tool of tools) {

@@ -37,8 +37,8 @@ Deno.test(
       env,
     );
 
-    // The README's examples need the tutorial's cluster, so they must run before the tutorial's last block
-    // stops it.
+    // The README's examples need the tutorial's cluster, so they must run before the tutorial's last block,
+    // which stops the cluster.
     const tutorial = await commandsOf("docs/getting-started.md");
     const readme = await commandsOf("README.md");
     ok(readme.length > 0, "the README has no examples");

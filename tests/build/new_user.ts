@@ -7,11 +7,11 @@ const ROOT = new URL("../../", import.meta.url).pathname;
 /** Provides the system programs that npm, git and shells need. */
 const SYSTEM_PATH = "/usr/bin:/bin";
 /**
- * Environment variables to remove: the current user's directories and walraft settings. The others are kept
- * because npm may need them to reach a registry.
+ * Matches the environment variables to remove, which hold the current user's directories and walraft
+ * settings. All other variables are kept, because npm may need them to reach a registry.
  */
 const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
-/** Only a hung process takes this long to start or exit. */
+/** The maximum wait for a process to start or exit. Only a hung process takes this long. */
 const WAIT_MS_MAX = 60_000;
 
 interface Result {
@@ -120,7 +120,7 @@ export async function copyOfRepository(user: NewUser): Promise<string> {
   });
   for (const path of out.split("\0").filter((each) => each !== "")) {
     await Deno.mkdir(`${copy}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-    // The copy fails for a tracked file whose deletion is not committed yet.
+    // Copying fails if a tracked file was deleted and the deletion is not committed yet.
     await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
   }
   await user.run("git", ["init", "--quiet"], copy);

@@ -52,8 +52,8 @@ Deno.test(
 );
 
 /**
- * Runs the demo in a pseudo-terminal from `script`, and checks with `stty` that it restores the terminal
- * settings.
+ * Runs the demo in a pseudo-terminal created by `script`, and uses `stty` to check that the demo restores the
+ * terminal settings.
  */
 async function demo(user: NewUser, walraft: string): Promise<void> {
   const port = freePorts(6);
@@ -83,7 +83,10 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
   await user.untilAlone();
 }
 
-/** Checks the errors for no network, Windows and musl Linux. The last two are simulated by patching `process`. */
+/**
+ * Checks the errors that are reported without a network, on Windows and on musl Linux. The two platforms are
+ * simulated by patching `process`.
+ */
 async function rejections(user: NewUser, walraft: string): Promise<void> {
   const home = `${user.folder}/second-home`;
   await Deno.mkdir(home);
@@ -118,7 +121,7 @@ async function failedBuilds(user: NewUser, walraft: string, copy: string): Promi
   await Deno.remove(`${copy}/dist`, { recursive: true });
   await Deno.writeTextFile(script, `throw new Error("broken build");`);
   await fails(/Cannot build the program \(exit code 1\).*npm run prepare[^]*broken build/);
-  // A package installed from a Git URL contains no source.
+  // Simulate a package that was installed from a Git URL, which contains no source code.
   await Deno.remove(script);
   await fails(/Reinstall it with --ignore-scripts=false/);
 }

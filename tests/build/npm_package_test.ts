@@ -1,6 +1,6 @@
 /**
- * Tests the client as users install it: the npm package in an empty project, with `tsc`, a bundler, Node and
- * a browser.
+ * Tests the client as users install it. The npm package is installed in an empty project, and then used with
+ * `tsc`, a bundler, Node and a browser.
  */
 import assert from "node:assert/strict";
 import { buildPackage, TSC } from "../../net/cli/packaging/build_package.ts";
@@ -52,7 +52,7 @@ await import("./bundle.js").catch((error) => printed += error.stack);
 await fetch("/printed", { method: "POST", body: printed });
 </script>`;
 
-/** Only a hung page takes this long. */
+/** The maximum wait for the page. Only a hung page takes this long. */
 const PAGE_MS_MAX = 30_000;
 
 async function run(command: string, args: readonly string[], cwd = "."): Promise<string> {
@@ -151,8 +151,8 @@ Deno.test({
 });
 
 /**
- * Opens PAGE in a browser and returns its output. The page's server proxies API requests to keep them
- * same-origin.
+ * Opens PAGE in a browser and returns the page's output. The server that hosts the page also proxies API
+ * requests, so that they are same-origin.
  */
 async function printedByPage(browser: string, directory: string, url: string): Promise<string> {
   const printed = Promise.withResolvers<string>();
@@ -170,8 +170,8 @@ async function printedByPage(browser: string, directory: string, url: string): P
     return new Response();
   };
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, serve);
-  // The browser exits when its debugging pipe closes, and the pipe closes no matter how the test ends. A
-  // signal would not work, because it would reach only Debian's wrapper script.
+  // The browser exits when its debugging pipe closes, which happens no matter how the test ends. Sending a
+  // signal would not stop the browser, because the signal would reach only Debian's wrapper script.
   const child = new Deno.Command("sh", {
     args: [
       "-c",

@@ -12,7 +12,7 @@ const PAGE = new URL("../../docs/getting-started.md", import.meta.url);
 const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
   console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
 
-/** Installs Node and npm from the registry, and returns the user's PATH with them prepended. */
+/** Installs Node and npm from the registry. Returns the user's PATH with the new programs at the front. */
 async function installNpm(user: NewUser, version: string): Promise<string> {
   const directory = `${user.folder}/npm-${version}`;
   await Deno.mkdir(directory);

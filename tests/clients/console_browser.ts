@@ -3,7 +3,7 @@ import { type Browser, type ElementHandle, launch, type Page } from "puppeteer-c
 import { hasProgram } from "./foreign_programs.ts";
 
 const PROGRAM = "chromium-headless-shell";
-/** Only a broken page takes this long. */
+/** The maximum wait for the page. Only a broken page takes this long. */
 const WAIT_MS_MAX = 15_000;
 
 /** Whether the browser is installed. A notice is printed if it is not. */
@@ -148,8 +148,8 @@ export class ConsolePage {
   }
 
   /**
-   * Waits for a visible, enabled element whose name starts with `name`. Prefers controls over cells, then the
-   * shortest name.
+   * Waits for a visible, enabled element whose name starts with `name`. If several match, controls are
+   * preferred to table cells, and shorter names to longer names.
    */
   async #find(selector: string, name: string): Promise<ElementHandle> {
     const find = (selector: string, name: string) => {

@@ -1,4 +1,4 @@
-/** Browser tests for the console's Code and jobs view. */
+/** Browser tests for the console's "Code and jobs" view. */
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
@@ -214,7 +214,7 @@ Deno.test({
       });
       await jobs.add("sms");
       await eventually("the page has polled the cluster status", () => Promise.resolve(asked.cluster >= 12));
-      // One last poll each for modules, timers and jobs may already have been scheduled.
+      // Three polls may already have been scheduled: one for modules, one for timers and one for jobs.
       ok(asked.jobs <= 3, `${asked.jobs} questions`);
       await page.page.evaluate(
         `delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`,

@@ -54,7 +54,8 @@ Deno.test({
     await using browser = await ConsoleBrowser.start();
     const opened = await browser.open(`http://localhost:${first!.httpPort}/`);
     const { page } = opened;
-    // The sign-in field has the focus, so a blocked request does not reload the page.
+    // Because the sign-in field has the focus, the console does not reload the page when a request is
+    // blocked.
     await opened.see("Token");
     match(page.url(), /\/console\/$/);
 

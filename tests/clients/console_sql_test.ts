@@ -117,7 +117,7 @@ Deno.test({
         await write(page, sql);
         await page.click(sql.includes(";") ? "Run all" : "Run");
         await page.see(effect);
-        // Cancel has the focus, so pressing Enter again destroys nothing.
+        // The Cancel button has the focus, so pressing Enter again does not destroy any data.
         await page.page.keyboard.press("Enter");
         await page.see("Canceled: the");
         equal(await count(), 3, sql);

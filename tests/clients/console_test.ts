@@ -17,7 +17,7 @@ function clientOf(cluster: ProcessCluster) {
   return connect(cluster.nodes.map(({ url }) => url), { token: TOKEN });
 }
 
-/** Formats a time such as `2026-11-21T10:00:00` in the local time zone, which the browser shares. */
+/** Formats a time in the form `2026-11-21T10:00:00`. It uses the local time zone, as the browser does. */
 function localTime(time: Date): string {
   return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
@@ -29,7 +29,7 @@ async function leaderOf(cluster: ProcessCluster): Promise<NodeProcess> {
   return leader;
 }
 
-/** Matches the node table's row for this node when it is the leader. */
+/** Matches this node's row in the node table, but only if the row shows the node as the leader. */
 const leads = (id: number) => new RegExp(`Node ${id}\\s+\\S+\\s+Leader`);
 
 Deno.test({
@@ -61,7 +61,7 @@ Deno.test({
     await page.see(/Node \d was elected leader in term \d+[^]*This page got no response from node/);
     await page.see("which served this page, is unreachable");
     await page.see("2 of 3 nodes online");
-    // The console itself keeps working.
+    // The console keeps working even though the node that served it is down.
     await page.click("Database");
     await page.click("New database");
     await page.fill("Name", "shop", "dialog");

@@ -43,12 +43,15 @@ Deno.test({
     await change(shop, `DELETE FROM "<b>item</b>" WHERE id > 2`);
     const endMs = Date.now() + 1_000;
     const page = await open(TOKEN);
-    /** The URL of a state. It keeps identifying that state after the list has merged changes. */
+    /**
+     * The URL of one database state. The URL must still identify that state after the list has merged some
+     * changes.
+     */
     let beforeDelete = "";
 
     await test.step("each change shows its rows, with markup escaped", async () => {
       await page.see("Browse rows");
-      // Pin the end time, because the live list merges these changes as they age.
+      // Search with a fixed end time, because the live list merges these changes as they get older.
       await eventually("the end time has passed", () => Promise.resolve(Date.now() > endMs));
       await page.fill("Changes before", toLocalInput(new Date(endMs)));
       await page.click("Search");
@@ -136,7 +139,8 @@ Deno.test({
     await test.step("the Cluster view shows archive lag and upload failures", async () => {
       await page.click("Cluster");
       await page.see(/Changes\s+all archived/);
-      // A file blocks the path of the new database's archive directory.
+      // Put a file where the new database's archive directory would go, so that the directory cannot be
+      // created.
       await Deno.writeTextFile(`${archive}/blocked`, "");
       await client.database("blocked").execute("CREATE TABLE t (a)");
       await page.see(/Changes are not being archived: [^]*Changes\s+cannot be archived/);

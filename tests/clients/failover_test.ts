@@ -1,4 +1,7 @@
-/** Tests that single-address clients survive a node failure behind the HAProxy setup in `docs/deployment.md`. */
+/**
+ * Tests that clients that know only one address survive a node failure when they connect through HAProxy,
+ * configured as in `docs/deployment.md`.
+ */
 import { ok, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
@@ -23,7 +26,7 @@ async function killEach(cluster: ProcessCluster, use: (killed: string) => Promis
 
 Deno.test({
   name: "clients behind HAProxy fail over when their node is killed",
-  // CI installs HAProxy, so in CI the test fails instead of being skipped if HAProxy is missing.
+  // CI installs HAProxy, so a missing HAProxy fails the test in CI instead of skipping it.
   ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
   fn: async () => {
     await using cluster = await MysqlCluster.of(3);

@@ -1,4 +1,7 @@
-/** Runs external programs for the client tests, and reports when a missing one causes a skip. */
+/**
+ * Runs external programs for the client tests, and prints a notice when a test is skipped because a program
+ * is missing.
+ */
 
 /** Returns the program's stdout. If it fails, throws an error with its stderr. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {

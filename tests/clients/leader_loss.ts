@@ -2,7 +2,7 @@ import { eventually } from "../cluster/process_cluster.ts";
 import type { MysqlCluster } from "./mysql_cluster.ts";
 
 /**
- * Writes strings in sequence through an application while the leader is killed.
+ * Writes strings one after another through an application, and kills the leader partway through.
  * @returns the strings whose writes were acknowledged
  */
 export async function writeWhileTheLeaderDies(

@@ -32,7 +32,7 @@ async function useClient(client: Client): Promise<void> {
     { sql: "INSERT INTO book VALUES (?, ?)", args: [1, "The Dispossessed"] },
     { sql: "INSERT INTO book VALUES (?, ?)", args: [1, "The Lathe of Heaven"] },
   ], "write");
-  // Rebuilding a table with foreign keys off must not delete the rows that reference it.
+  // When foreign keys are off, rebuilding a table must not delete the rows that reference that table.
   await client.migrate([
     "CREATE TABLE author_new (id INTEGER PRIMARY KEY, name TEXT UNIQUE, born INTEGER)",
     "INSERT INTO author_new SELECT id, name, 1929 FROM author",
@@ -63,8 +63,8 @@ async function useClient(client: Client): Promise<void> {
 }
 
 /**
- * Checks that a read-then-write transaction blocks no other client, and fails only if the data that it read
- * has changed.
+ * Checks that a transaction that reads and then writes does not block other clients, and that it fails only
+ * if the data that it read has changed.
  */
 async function assertNonBlocking(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";
@@ -141,7 +141,7 @@ async function useServerless(url: string): Promise<void> {
   await db.close();
 }
 
-/** Sends the requests of DBeaver's JDBC driver, which posts each transaction's statements to the base URL. */
+/** Sends the same requests as DBeaver's JDBC driver, which posts each transaction's statements to the base URL. */
 async function useDBeaverRequests(url: string): Promise<void> {
   const send = async (...statements: unknown[]): Promise<[number, string]> => {
     const headers = { "content-type": "application/json" };

@@ -218,7 +218,8 @@ Deno.test("frameworks can migrate their schemas", async (test) => {
     ignore: !await hasProgram("mysqldump", "mariadb-client"),
     fn: async () => {
       const server = ["-h", HOST, "-P", String(port), "-u", USER];
-      // Timestamps written by SQLite have no fractional seconds, but reloaded ones end in six zeros.
+      // Timestamps written by SQLite have no fractional seconds, but they end in six zeros once they are
+      // reloaded from a dump.
       const dump = async (name: string) =>
         (await run("mysqldump", ...server, "--skip-comments", name)).replaceAll(".000000'", "'");
       const before = await dump("typeorm");

@@ -198,7 +198,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     };
     await killed(`${endless} SELECT count(*) FROM n`);
     await killed(`INSERT INTO number ${endless} SELECT i FROM n`);
-    // Repeat inside a transaction, which runs on the leader.
+    // Repeat the test inside a transaction, because transactions run on the leader.
     await victim.beginTransaction();
     await victim.query("INSERT INTO number VALUES (1)");
     await killed(`${endless} SELECT count(*) FROM n`);

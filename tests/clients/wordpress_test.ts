@@ -113,7 +113,7 @@ const installed = await installWordPress();
 
 Deno.test({
   name: "WordPress installs, writes, searches, and survives a failover during writes",
-  // CI installs the programs, so in CI the test fails instead of being skipped if one is missing.
+  // CI installs these programs, so a missing program fails the test in CI instead of skipping it.
   ignore: (!hasProxy || installed === undefined) && Deno.env.get("CI") !== "true",
   fn: async () => {
     ok(installed !== undefined, "WordPress could not be installed");

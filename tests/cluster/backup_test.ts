@@ -61,7 +61,7 @@ async function contentsOf(cluster: ProcessCluster): Promise<unknown[]> {
 async function fill(node: NodeProcess): Promise<void> {
   const write = async (database: string, ...statements: string[]) => {
     const body = { statements: statements.map((sql) => ({ sql })) };
-    // Use an idempotency key, so that the backup includes the idempotency table.
+    // Use an idempotency key, so that the backup includes the table of idempotency keys.
     const headers = { "idempotency-key": "filled" };
     const response = await node.request("POST", `/v1/databases/${database}/batch`, body, headers);
     strictEqual(response.status, 200, JSON.stringify(response.body));

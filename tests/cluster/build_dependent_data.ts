@@ -1,6 +1,6 @@
 /**
- * Data that passes an integrity check only if the SQLite build evaluates indexed expressions exactly like the
- * build that wrote it. It covers real numbers formatted as JSON, and LIKE on blobs.
+ * Data that passes an integrity check only if the SQLite build that checks it evaluates indexed expressions
+ * exactly like the build that wrote it. The expressions format real numbers as JSON and apply LIKE to blobs.
  */
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import type { NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -15,7 +15,7 @@ const SCHEMA: readonly string[] = [
 ];
 const INSERT =
   "INSERT INTO j (r, b) VALUES (524070.74581621727, x'616263'), (0.5, 'abc'), (1e300 / 7, x'61')";
-/** Whether this blob passes the CHECK constraint depends on the build. */
+/** This blob passes the CHECK constraint on some SQLite builds and fails it on others. */
 const INSERT_DOUBTFUL = "INSERT OR IGNORE INTO j (r, b) VALUES (0.1, x'7a7a7a')";
 /** These statements look up and replace the existing entries of every index, and delete the oldest row. */
 const CHANGES: readonly string[] = [

@@ -15,9 +15,12 @@ const CLIENTS = 40;
 const LONG_RESPONSE = `SELECT hex(zeroblob(${25 * MIB}))`;
 /** A value just below the request body limit. The values from all clients add up to 640 MB. */
 const LARGE = "x".repeat(LIMITS.requestBodyBytesMax - 1_000);
-/** Allows for the `ClientMemory` budgets, plus the two or three short-lived copies of some of those bytes. */
+/**
+ * This limit covers the `ClientMemory` budgets, plus the two or three short-lived copies that are made of
+ * some of the buffered data.
+ */
 const MEMORY_MIB_MAX = 1_500;
-/** Memory use counts as stable after this long without growth. */
+/** Memory use is considered stable once it has not grown for this long. */
 const REST_MS = 5_000;
 
 interface Visitor {

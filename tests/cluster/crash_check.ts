@@ -20,8 +20,8 @@ async function backupOf(node: NodeProcess, database: string): Promise<Backup> {
 }
 
 /**
- * Returns one backup per node, all at the same index. Retries because a write delayed on a slow node can
- * still commit between two backups.
+ * Returns one backup per node, all at the same index. Several attempts may be needed, because a write that
+ * was delayed on a slow node can still commit between two backups.
  */
 async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Promise<Backup[]> {
   let backups: Backup[] = [];
@@ -51,7 +51,7 @@ function readContent(path: string): DatabaseContent {
   }
 }
 
-/** Runs a query on the node, to exercise its own read path and SQLite build. */
+/** Runs a query on the node itself, to exercise the node's read path and SQLite build. */
 async function queryNode(node: NodeProcess, database: string, sql: string): Promise<unknown[][]> {
   const { status, body } = await node.request("POST", `/v1/databases/${database}/query`, { sql });
   if (status !== 200) fail(`${node.name}: ${sql}: ${JSON.stringify(body)}`);

@@ -65,7 +65,7 @@ export class CrashConnection {
   readonly #client: Client;
   /** One client per node, each pinned to that node. */
   readonly #nodes: readonly Client[];
-  /** Groups whose insert was acknowledged and that have not been deleted. */
+  /** The row groups that were inserted successfully and have not been deleted. */
   readonly #held: Group[] = [];
   readonly #keyedCalls: KeyedCall[] = [];
   #keyNumber = 0;
@@ -132,7 +132,8 @@ export class CrashConnection {
     try {
       await database.batch(statements, { idempotencyKey: false, signal });
     } catch (error) {
-      // The batch can never commit, so even a transient error means that it changed nothing.
+      // The batch can never commit, so the batch is known to have changed nothing even if the error is
+      // transient.
       if (isWalraftError(error, "constraint_failed") || isTransient(error)) {
         group.insert = "refused";
         model.tally.refused++;
@@ -192,8 +193,8 @@ export class CrashConnection {
   }
 
   /**
-   * Checks that a read on any node, at the index of the last response, sees all rows that were acknowledged
-   * up to that index.
+   * Reads on any node at the index of the last response, and checks that the read sees all rows that were
+   * acknowledged up to that index.
    */
   async #readGroup(): Promise<void> {
     const { random } = this.#options;

@@ -3,13 +3,13 @@ import type { CrashLoad } from "./crash_load.ts";
 import type { RoundPlan } from "./crash_plan.ts";
 import { eventually, type NodeProcess, type ProcessCluster } from "./process_cluster.ts";
 
-/** Number of acknowledged writes that shows that the cluster is available. */
+/** The cluster is considered available once it has acknowledged this many writes. */
 const SERVING_WRITES = 10;
 /** A round stops waiting for a checkpoint after this many writes. */
 const CHECKPOINT_WRITES_MAX = 300;
 /**
- * Amount written while a follower is down. At the minimum log size (16 MiB), this forces the follower to
- * catch up from a snapshot.
+ * The amount of data to write while a follower is down. With the minimum log size (16 MiB), this amount
+ * forces the follower to catch up from a snapshot.
  */
 const AWAY_MEGABYTES = 14;
 
@@ -80,7 +80,7 @@ export class CrashFaults {
     for (const node of this.#cluster.nodes) this.#start(node);
   }
 
-  /** Fails the test if a node exited without being killed, which means that it detected or hit a bug. */
+  /** Fails the test if a node exited without being killed. Such an exit indicates a bug. */
   failIfEnded(): void {
     for (const node of this.#cluster.nodes) {
       if (!node.endedByItself) continue;
@@ -90,7 +90,7 @@ export class CrashFaults {
     }
   }
 
-  /** Returns the nodes to kill, starting with the first target. */
+  /** Returns the nodes to kill. The fault's main target comes first. */
   async #chooseVictims(plan: RoundPlan): Promise<NodeProcess[]> {
     const { nodes } = this.#cluster;
     const leader = await this.#cluster.leader();
@@ -145,8 +145,8 @@ export class CrashFaults {
   }
 
   /**
-   * Separates the starts with delays. Waiting for writes would not work, because none is acknowledged without
-   * a majority.
+   * Starts the nodes one at a time, with a delay before each. Waiting for writes between the starts would not
+   * work, because no write is acknowledged without a majority.
    */
   async #startInTurn(plan: RoundPlan, nodes: readonly NodeProcess[]): Promise<void> {
     const order = plan.choice % 5 < 2 ? nodes : [...nodes].reverse();
@@ -254,7 +254,7 @@ class DirectoryWatch {
 
   async #first(node: NodeProcess): Promise<NodeProcess> {
     for await (const { kind } of this.#watcher) if (kind !== "access") return node;
-    // The watcher was closed, so this promise is no longer awaited.
+    // The watcher was closed, so no caller is waiting for this promise any longer.
     return await new Promise(() => {});
   }
 

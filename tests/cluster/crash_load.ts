@@ -9,7 +9,10 @@ interface Waiter {
   readonly resolve: () => void;
 }
 
-/** Maximum wait for a round's acknowledged writes. Nodes are always restarted, so exceeding it is a failure. */
+/**
+ * The maximum time to wait for a round's writes to be acknowledged. Killed nodes are always restarted, so a
+ * longer wait is a failure.
+ */
 const PROGRESS_MS_MAX = 60_000;
 
 const SCHEMA: readonly string[] = [
@@ -69,7 +72,7 @@ export class CrashLoad {
     for (const name of DATABASES) await client.database(name).batch(SCHEMA);
   }
 
-  /** Grows the Raft log by about this many megabytes, but each database by only one megabyte. */
+  /** Grows the Raft log by about `megabytes`, while each database grows by only one megabyte. */
   async growLog(megabytes: number): Promise<void> {
     const client = connect(this.#urls);
     for (let i = 0; i < megabytes; i++) {
@@ -110,7 +113,10 @@ export class CrashLoad {
     return Promise.race([promise, this.#failed.promise]);
   }
 
-  /** Resolves after `count` more acknowledged writes, or with the value of `or` if it resolves first. */
+  /**
+   * Resolves after `count` more writes are acknowledged. If the promise `or` resolves first, returns its
+   * value instead.
+   */
   async moreAcknowledged<T = never>(count: number, or?: Promise<T>): Promise<T | undefined> {
     const target = this.acknowledged + count;
     const reached = Promise.withResolvers<undefined>();

@@ -16,7 +16,7 @@ export interface Group {
   removal: Outcome | undefined;
 }
 
-/** A counter that requests increment by one. Each request returns the new value. */
+/** A counter that each request increments by one. The request returns the new value. */
 interface Counter {
   done: number;
   unknown: number;
@@ -32,15 +32,15 @@ export interface DatabaseContent {
 }
 
 /**
- * The `keyed` counter is used by single increments that have an idempotency key. Their outcome is always
- * known, so that counter's value must be exact.
+ * The `keyed` counter is used by standalone increments that have an idempotency key. The outcome of these
+ * increments is always known, so the model knows this counter's exact value.
  */
 export const COUNTERS = ["keyed", "plain", "batches"] as const;
 export type CounterName = typeof COUNTERS[number];
 export const ACCOUNT_COUNT = 8;
 export const ACCOUNT_START = 1_000;
 const PROBLEMS_LISTED_MAX = 20;
-/** One in this many groups has rows that need overflow pages. */
+/** One group in every `LARGE_EVERY` has rows that are large enough to need overflow pages. */
 const LARGE_EVERY = 40;
 const LARGE_LENGTH = 9_000;
 
@@ -60,7 +60,10 @@ export class CrashModel {
     return this.#groups.size;
   }
 
-  /** Registers a group that is about to be inserted. It may be present or absent until its outcome is recorded. */
+  /**
+   * Registers a group that is about to be inserted. Until the outcome of the insert is recorded, the group
+   * may be either present or absent.
+   */
   newGroup(database: string, size: number): Group {
     const id = this.#groups.size + 1;
     const group: Group = { id, database, size, insert: "unknown", removal: undefined };
@@ -182,8 +185,8 @@ function groupProblem(group: Group, places: readonly number[]): string | undefin
 }
 
 /**
- * Makes an unknown outcome final once its effect is observed. An unobserved write stays unknown, because it
- * may still be pending on a slow node.
+ * Records that a write with an unknown outcome committed, once its effect is observed. If the effect is not
+ * observed, the outcome stays unknown, because the write may still be pending on a slow node.
  */
 function settle(group: Group, isPresent: boolean): void {
   if (isPresent) group.insert = "done";

@@ -17,12 +17,15 @@ export interface RoundPlan {
   readonly writesBefore: number;
   /** Additional delay, so that the kill does not always directly follow a response. */
   readonly delayMs: number;
-  /** Whether the fault waits for a checkpoint, detected by a change to the node's `.db` files. */
+  /**
+   * Whether to delay the fault until a checkpoint runs. A checkpoint is detected by a change to the node's
+   * `.db` files.
+   */
   readonly atCheckpoint: boolean;
-  /** When the node restarts: immediately, once the others accept writes, or after `downMs`. */
+  /** When to restart the node: immediately, once the other nodes accept writes, or after `downMs`. */
   readonly restart: "at_once" | "after_failover" | "after_pause";
   readonly downMs: number;
-  /** Delays between start and kill, for `starting` and `away` faults. */
+  /** The delays between starting a node and killing it, for the `starting` and `away` faults. */
   readonly startingMs: readonly number[];
   /** A random number that selects among nodes and fault variants. */
   readonly choice: number;

@@ -134,7 +134,10 @@ class CrashRun {
     };
   }
 
-  /** Kills the nodes, keeps their data directories, and returns an error that gives their location. */
+  /**
+   * Kills the nodes but keeps their data directories, and returns an error that gives the location of the
+   * directories.
+   */
   async #failure(cause: unknown): Promise<Error> {
     this.#load.fail(cause);
     await this.#faults.end();

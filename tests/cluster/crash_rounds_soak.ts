@@ -2,8 +2,8 @@ import { ok } from "node:assert/strict";
 import { runCrashRounds } from "./crash_rounds.ts";
 
 /**
- * This many rounds take two to three minutes on two cores shared with another test file. Use `deno task
- * crash` for more rounds or other seeds.
+ * These rounds take two to three minutes on two cores when another test file runs concurrently. Use `deno
+ * task crash` for more rounds or other seeds.
  */
 const ROUNDS = 100;
 const SEED = 20_261_121;

@@ -88,8 +88,8 @@ Deno.test("load reads back what export wrote", async (test) => {
   const database = connect(url, { database: "shop", discover: false });
 
   /**
-   * Checks the round trip in every format that `export` does not warn about. Returns the formats with
-   * warnings.
+   * Checks the round trip in every format for which `export` prints no warning. Returns the formats that did
+   * produce a warning.
    */
   async function roundTrip({ definition, rows }: Table): Promise<string[]> {
     const insert = (row: readonly SqlValue[]) => ({

@@ -83,7 +83,7 @@ async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
   }
 }
 
-/** How long a node waits for an unresponsive peer if no new leader replaces it. */
+/** How long a node waits for an unresponsive peer, unless a new leader replaces that peer first. */
 const SILENCE_MS = 5_000;
 
 const CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)";
@@ -202,8 +202,8 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     const writers = new Writers(cluster, 6);
     await writers.acknowledgedReaches(100);
     const leader = await cluster.leader();
-    // The leader can still connect to the other nodes, but they cannot connect to it. This is harder to
-    // handle than a two-way partition.
+    // The leader can still connect to the other nodes, but they cannot connect to the leader. This one-way
+    // partition is harder to handle than a two-way partition.
     proxies[cluster.nodes.indexOf(leader)]!.cut();
     await eventually("the other nodes elect a new leader", async () => {
       for (const node of cluster.nodes) {

@@ -4,7 +4,7 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 interface PointInTime {
   readonly index: number;
-  /** A time at or after this write and before the next one. */
+  /** A time that is no earlier than this write but earlier than the next write. */
   readonly time: Date;
   readonly rows: number;
 }
@@ -15,8 +15,8 @@ function at(node: NodeProcess): Database {
 }
 
 /**
- * Reads the current time and returns it once the clock has moved on, so that later writes get a later
- * timestamp.
+ * Reads the current time, waits for the clock to advance, and returns the time that was read. Subsequent
+ * writes therefore get a later timestamp.
  */
 async function tickOfClock(): Promise<Date> {
   const time = new Date();

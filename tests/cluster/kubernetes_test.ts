@@ -1,6 +1,6 @@
 /**
- * Emulates the manifest from `walraft service --kubernetes` by starting three local processes with its
- * arguments.
+ * Emulates the manifest from `walraft service --kubernetes` by starting three local processes with the
+ * arguments in the manifest.
  */
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
@@ -68,7 +68,10 @@ function expand(text: string, variables: Readonly<Record<string, string>>): stri
   return text.replace(/\$\$|\$\((\w+)\)/g, (all, name) => all === "$$" ? "$" : variables[name] ?? all);
 }
 
-/** Returns pod `i`'s arguments, with loopback addresses for host names and local directories for volumes. */
+/**
+ * Returns the arguments of pod `i`, replacing host names with loopback addresses and volumes with local
+ * directories.
+ */
 function argumentsOf(spec: PodSpec, i: number, directory: string): string[] {
   const [{ args, volumeMounts }] = spec.containers;
   return args.map((arg) => {

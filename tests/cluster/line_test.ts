@@ -94,7 +94,8 @@ Deno.test("the line protocol supports pipelining, half-closed connections and re
   );
   deepStrictEqual([rejected?.status, others], ["413 body_too_large", []]);
 
-  // A read with commitCount sees the client's own write on another node, even after quorum is lost.
+  // A read that specifies `commitCount` sees the client's earlier write, even on another node and after
+  // quorum is lost.
   const [insert] = await nc(port, `Query: INSERT INTO note VALUES (7, 'mine')\n${token}\n`);
   await nc(ports.get(other!), `Query: SELECT 1\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`);
   // If a read requests an index that no node has reached yet, it waits instead of ignoring the index.

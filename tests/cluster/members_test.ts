@@ -39,8 +39,8 @@ class Writer {
   constructor(node: NodeProcess, acknowledged: number[]) {
     this.#acknowledged = acknowledged;
     this.#countBefore = acknowledged.length;
-    // Save the error for later, because an unhandled rejection would abort the tests and leave the nodes
-    // running.
+    // Save the error for later, because an unhandled rejection would abort the tests and leave the node
+    // processes running.
     this.#done = this.#run(node).catch((error) => void (this.#failure = error));
   }
 
@@ -53,7 +53,7 @@ class Writer {
     }
   }
 
-  /** Waits until this writer has written `count` more rows; ends early when a write failed. */
+  /** Waits until this writer has written `count` more rows. Returns early if a write fails. */
   async writes(count: number): Promise<void> {
     const target = this.#acknowledged.length + count;
     await eventually("more writes succeed", () => {
@@ -69,7 +69,7 @@ class Writer {
     ok(this.#acknowledged.length > this.#countBefore, "nothing was written");
   }
 
-  /** Stops the writer even if a step fails, so that it does not write during the next step. */
+  /** Stops the writer even if a test step fails, so that the writer does not keep running during the next step. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopped = true;
     await this.#done;
@@ -159,7 +159,8 @@ Deno.test("no write is lost while members join, leave, move and rejoin", async (
     await writer.writes(20);
     const removed = await first.request("DELETE", `/v1/cluster/members/${id}`);
     strictEqual(removed.status, 200, JSON.stringify(removed.body));
-    // The removed node is not notified. It stops receiving messages, asks about its status, and exits.
+    // The removed node is not notified. When it stops receiving messages, it asks whether it is still a
+    // member and then exits.
     const { code, output } = await fourth.ended();
     strictEqual(code, 1, output);
     match(output, new RegExp(`Node ${id} was removed from the cluster`));

@@ -1,4 +1,7 @@
-/** A child process that uses its parent's node over stdin and stdout. Run by `node_client_test.ts`. */
+/**
+ * A child process that accesses the node in its parent process over stdin and stdout. `node_client_test.ts`
+ * runs this script.
+ */
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import process from "node:process";
 import { ProcessPipe } from "../../core/host/process_pipe.ts";

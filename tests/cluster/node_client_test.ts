@@ -7,7 +7,7 @@ import { NodeCluster } from "../support/node_cluster.ts";
 
 const PROGRAM = new URL("./node_client.ts", import.meta.url).pathname;
 
-/** Starts a child process and serves the node to it. */
+/** Starts a child process and gives it access to the node. */
 function start(
   cluster: NodeCluster,
   scenario: string,

@@ -1,4 +1,4 @@
-/** Tests released clients and released data directories against the current version. */
+/** Tests the current version with clients and data directories from earlier releases. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";

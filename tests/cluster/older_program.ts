@@ -1,7 +1,10 @@
 /** Extracts older versions from this repository's Git history. */
 import { fail } from "node:assert/strict";
 
-/** The released commits, oldest first. Tests upgrade a cluster from each one and downgrade it again. */
+/**
+ * The commits of all releases, oldest first. Tests upgrade a cluster from each release and then downgrade the
+ * cluster again.
+ */
 export const RELEASES: readonly string[] = [
   "e4ba31a8c4ee87bb5da9cd273acaa4c22901f282",
   "d8f59a3de960a67902263e694d3df98a9c0d0be4",
@@ -18,9 +21,9 @@ const GIT_MS_MAX = 60_000;
 const REPOSITORY = new URL("../..", import.meta.url).pathname;
 
 /**
- * Extracts the program, or other paths, at a commit into `directory`. A shallow clone fetches the commit
- * first. In CI, a missing commit fails the test.
- * @param commit the full 40-digit hash, because Git servers reject abbreviated ones
+ * Extracts the program's files, or other given paths, from a commit into `directory`. In a shallow clone, the
+ * commit is fetched first. In CI, a missing commit fails the test.
+ * @param commit the full 40-digit hash, because Git servers reject abbreviated hashes
  * @returns the reason for a failure, or undefined on success
  */
 export async function writeOlderProgram(

@@ -40,7 +40,7 @@ Deno.test("the node survives a misbehaving procedure, and the next call works (p
   for (const kind of ["execute", "query"] as const) {
     // On a busy machine, the executor may be killed before it notices the timeout.
     await ends(kind, "CALL m.sql()", /^(statement_timeout|engine_failed)$/, 500);
-    // This built-in loop can be stopped only by killing its executor.
+    // This loop runs inside a built-in function, so it can be stopped only by killing the executor.
     await ends(kind, "CALL m.inside()", /^(timeout|engine_failed)$/, 500);
   }
   await node.stop();

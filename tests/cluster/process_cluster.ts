@@ -20,7 +20,10 @@ export class NodeProcess {
   /** Tests may change the ports before starting the node. */
   httpPort: number;
   raftPort: number;
-  /** The port advertised to peers if it differs from the listening port, as with a proxy. */
+  /**
+   * The port that is advertised to peers. It is set only if it differs from the listening port, for example
+   * behind a proxy.
+   */
   announcedRaftPort: number | undefined;
   /** The CA certificate in PEM format, or undefined if the node does not use TLS. */
   authority: string | undefined;
@@ -33,7 +36,7 @@ export class NodeProcess {
   #firstStart: readonly string[];
   readonly extra: string[];
   #child: Deno.ChildProcess | undefined;
-  /** Whether the process has exited, in which case signaling it would throw. */
+  /** Whether the process has exited. Sending a signal to an exited process would throw. */
   #hasEnded = false;
   #output: Promise<string> = Promise.resolve("");
 
@@ -59,7 +62,7 @@ export class NodeProcess {
     return this.#child !== undefined && this.#hasEnded;
   }
 
-  /** Resolves to the last process's stderr once it exits. */
+  /** Resolves to the stderr output of the most recently started process, once that process exits. */
   get printed(): Promise<string> {
     return this.#output;
   }
@@ -70,7 +73,10 @@ export class NodeProcess {
     return at < 0 ? {} : { authorization: `Bearer ${this.extra[at + 1]}` };
   }
 
-  /** If true, stdin is a pipe, which the OS closes however the test process dies. */
+  /**
+   * If true, the node's stdin is a pipe. The OS closes the pipe no matter how the test process ends, and the
+   * node then exits.
+   */
   get #endsWithParent(): boolean {
     return this.extra.includes("--exit-with-parent");
   }
@@ -117,7 +123,7 @@ export class NodeProcess {
     this.#output = new Response(child.stderr).text();
   }
 
-  /** Starts the node with `--join`, however it was first started. Its data directory must be empty. */
+  /** Starts the node with `--join`, regardless of how it was first started. Its data directory must be empty. */
   restartAsJoiner(member: NodeProcess): void {
     this.#firstStart = ["--join", `127.0.0.1:${member.raftPort}`];
     this.start();
@@ -141,8 +147,8 @@ export class NodeProcess {
   }
 
   /**
-   * Waits for the process to exit and returns its exit code and output. On timeout, kills it and fails the
-   * test.
+   * Waits for the process to exit and returns its exit code and output. On timeout, kills the process and
+   * fails the test.
    */
   async ended(): Promise<{ code: number; output: string }> {
     const child = this.#child ?? fail(`${this.name} is not running`);
@@ -307,7 +313,7 @@ export class ProcessCluster {
   }
 }
 
-/** Polls until the condition holds. An exception counts as false. */
+/** Polls until the condition holds. If the condition throws, it is treated as false. */
 export async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {
   const untilMs = performance.now() + CONDITION_MS_MAX;
   let last: unknown;

@@ -1,4 +1,4 @@
-/** Tests writes that are acknowledged when queued, and looking up their outcome by key. */
+/** Tests writes that are acknowledged as soon as they are queued, and the lookup of their outcome by key. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";

@@ -102,7 +102,7 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
         body: JSON.stringify({ sql: "DELETE FROM t" }),
       });
     for (const node of cluster.nodes) {
-      // Even on a slow machine, 30 concurrent writes exceed one per second.
+      // Even on a slow machine, 30 concurrent writes exceed the quota of one write per second.
       const responses = await Promise.all(Array.from({ length: 30 }, () => write(node)));
       const bodies = await Promise.all(responses.map((response) => response.json()));
       const at = responses.findIndex(({ status }) => status === 429);
@@ -127,8 +127,8 @@ Deno.test("quota errors give the quota's name and value under any leader, and ot
       await assertNeighborWorks();
       await long;
       const { code, limit } = body.error;
-      // No quota applied: either this query ran before the long query, or the node had not received the quota
-      // yet.
+      // The quota was not enforced this time. Either this query ran before the long query, or the node had
+      // not received the quota yet.
       if (limit === undefined) return false;
       deepStrictEqual([status, code, limit], [504, "timeout", { name: "executor_percent", value: 1 }]);
       return true;

@@ -28,7 +28,7 @@ Deno.test("recover turns one node into a new cluster that old members cannot joi
     "the new cluster accepts writes",
     async () => (await second.execute("INSERT INTO t VALUES (9)")).status === 200,
   );
-  // An old member is rejected with its old data directory, but can join with an empty one.
+  // A former member is rejected if it uses its old data directory, but it can join with an empty directory.
   first.start();
   await eventually(
     "the old member has started",
@@ -41,7 +41,7 @@ Deno.test("recover turns one node into a new cluster that old members cannot joi
     async () => (await third.request("GET", "/readyz")).status === 200,
   );
   const { body } = await third.request("GET", "/v1/cluster");
-  // Node IDs are never reused, even those of lost members.
+  // Node IDs are never reused, not even the IDs of lost nodes.
   deepStrictEqual(body.members.map((member: { id: number }) => member.id), [id, 4]);
   strictEqual(body.cluster_id === oldId, false);
   deepStrictEqual((await third.query("SELECT count(*) FROM t")).body.rows, [[6]]);

@@ -18,7 +18,8 @@ export async function walraft(
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
-    // An empty variable counts as unset. This keeps tests away from the developer's own cluster.
+    // An empty variable is treated as unset. Clearing WALRAFT_URL keeps tests from connecting to the
+    // developer's own cluster.
     env: { NO_COLOR: "1", WALRAFT_URL: "", ...options.env },
   }).spawn();
   const writer = child.stdin.getWriter();

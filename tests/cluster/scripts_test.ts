@@ -85,8 +85,8 @@ class Scene implements AsyncDisposable {
   }
 
   /**
-   * An `empty` database does not exist yet. A `full` database has an AUTOINCREMENT table in which a row was
-   * inserted and then deleted.
+   * With state `empty`, the database does not exist yet. With state `full`, it has an AUTOINCREMENT table in
+   * which a row was inserted and then deleted.
    */
   async database(name: string, state: "empty" | "full"): Promise<Database> {
     const db = connect(this.url, { database: name });
@@ -286,8 +286,9 @@ Deno.test("an older leader does not silently ignore a batch's foreign key option
       member.start();
       await cluster.ready();
       strictEqual(await cluster.leader(), leader);
-      // Each call uses a new client, which has not discovered the leader. If the client contacted an older
-      // leader directly, that leader would reject the field.
+      // Each call uses a new client, which has not discovered the leader and therefore goes through the
+      // follower. If the client contacted the leader directly, the leader's older version would reject the
+      // unknown field.
       const through = () => connect(member.url, { database: "main", discover: false });
       const db = through();
       await db.batch(FAMILY);

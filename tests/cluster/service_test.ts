@@ -1,11 +1,14 @@
-/** Tests the unit from `walraft service` by running its command directly, and under systemd if available. */
+/**
+ * Tests the systemd unit that `walraft service` generates. The unit's command is run directly, and also under
+ * systemd if systemd is available.
+ */
 import { match, strictEqual } from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";
 import { eventually } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const UNITS = "/run/systemd/system";
-/** Overrides the unit's user, which may not exist on this machine, and points it at the local Deno cache. */
+/** Overrides the unit's user, which may not exist on this machine, and points the unit at the local Deno cache. */
 const HERE = `[Service]
 User=root
 CacheDirectory=

@@ -61,7 +61,7 @@ Deno.test("CSV is imported atomically from files and pipes into new and existing
     ]],
   );
 
-  // This input is large enough to be built as a local database file.
+  // This input is so large that the CLI first builds a local database file from it.
   const many = `id,text\n${Array.from({ length: 90_000 }, (_, i) => `${i},${"x".repeat(100)}`).join("\n")}\n`;
   match(
     (await walraft(["load", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,

@@ -61,7 +61,7 @@ async function useClient(cluster: TlsCluster, trusting: Fetch): Promise<void> {
 }
 
 /**
- * Connects to the leader, the only node that runs SQL over dqlite's protocol.
+ * Connects to the leader, because only the leader runs SQL over dqlite's protocol.
  * @param name the name on the client certificate
  */
 async function openDqlite(cluster: TlsCluster, authority: TestAuthority, name: string): Promise<WireClient> {

@@ -1,6 +1,6 @@
 /**
- * Tests the databases in which a rollback keeps the undone state. Patterns skip them, and they are still
- * marked as undone after a restore.
+ * Tests undone databases, in which a rollback saves the state that it replaced. Name patterns skip these
+ * databases, and a restore keeps them marked as undone.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -104,7 +104,8 @@ Deno.test("restore --all keeps the mark and the paused timers, from an archive a
     deepStrictEqual(await items(client, "team-kept"), kept);
   }
 
-  // A copy under another name is an ordinary database. So is an undone database that a rollback brings back.
+  // An undone database becomes an ordinary database if it is copied under another name or brought back by a
+  // rollback.
   strictEqual((await restore(cluster, ["copy", `${archive}/team-kept`])).code, 0);
   await client.database("team-a").rollback({ to: "team-kept", keepAs: "team-c" });
   await addItem(client, "team-kept", "new");

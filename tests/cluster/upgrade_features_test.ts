@@ -81,7 +81,8 @@ async function upgrade(release: string): Promise<void> {
       node.program = PRESENT_PROGRAM;
       node.start();
       await cluster.ready();
-      // In a mixed cluster, each version must continue the archive that the other has written.
+      // In a mixed-version cluster, each version must be able to continue an archive that the other version
+      // wrote.
       for (const leader of new Set([node, cluster.nodes[2]!])) {
         const { body: { node_id: to } } = await leader.request("GET", "/v1/cluster");
         await eventually(

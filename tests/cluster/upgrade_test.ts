@@ -12,11 +12,14 @@ import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from ".
 
 const NODE_COUNT = 3;
 const CONNECTION_COUNT = 3;
-/** Number of writes after each node is replaced, so that the mixed cluster runs under load. */
+/**
+ * The number of writes to wait for after each node is replaced, so that the mixed-version cluster runs under
+ * load.
+ */
 const WRITES_BETWEEN = 100;
 /**
- * This is more than the smallest log retains, so a node that misses these writes gets a snapshot from a node
- * that runs the other version.
+ * This is more data than the smallest Raft log retains. A node that misses these writes must therefore
+ * receive a snapshot, which comes from a node that runs the other version.
  */
 const MISSED_MEGABYTES = 14;
 const FLAGS = [
@@ -38,7 +41,7 @@ interface Version {
 /** The only release that does not encrypt peer traffic, and that accepts UTF-16 databases by default. */
 const [FIRST_RELEASE] = RELEASES;
 
-/** Registers one test per release. The body receives an empty cluster and the release's program. */
+/** Registers one test per release. The test body receives an empty cluster and the release's program. */
 function fromEachRelease(
   name: string,
   flags: readonly string[],
@@ -121,13 +124,19 @@ function start(node: NodeProcess, { program, flags }: Version): void {
   node.start();
 }
 
-/** Waits until all nodes are ready. If a node exits instead, fails with its output rather than a timeout. */
+/**
+ * Waits until all nodes are ready. If a node exits instead, the test fails with that node's output rather
+ * than with a timeout.
+ */
 async function ready(cluster: ProcessCluster): Promise<void> {
   const ended = cluster.nodes.map(async ({ name, printed }) => fail(`${name} ended: ${await printed}`));
   await Promise.race([cluster.ready(), ...ended]);
 }
 
-/** Sends the same keyed write through every node, and checks that it is applied only once. */
+/**
+ * Sends the same write with the same idempotency key through every node, and checks that the write is applied
+ * only once.
+ */
 async function writeOnce(cluster: ProcessCluster, database: string, isDone: boolean): Promise<void> {
   for (const [i, node] of cluster.nodes.entries()) {
     const { status, body } = await node.request("POST", `/v1/databases/${database}/execute`, {

@@ -1,6 +1,6 @@
 /**
- * Tests write options in a mixed-version cluster. A node must reject an option that it does not support, not
- * ignore it.
+ * Tests write options in a mixed-version cluster. A node must reject an unsupported option instead of
+ * ignoring it.
  */
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { connect } from "../../net/client/client.ts";
@@ -77,7 +77,7 @@ async function assertOptionsRespected(
         match(`${status} ${code} ${message}`, /^400 statement_refused .*older version/);
       }
     }
-    // The client tries the leader first, regardless of its version.
+    // The client tries the leader first, regardless of which version the leader runs.
     const db = connect(present.url, { database: "main" });
     await rejects(db.execute("DELETE FROM t", [], { guard: true }), {
       code: "statement_refused",

@@ -8,7 +8,10 @@ import { MemoryPages } from "../support/memory_pages.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { batchJob, job, queryJson } from "../support/sql_database.ts";
 
-/** Nodes of one cluster may run different engines, so each engine must work with pages that the other wrote. */
+/**
+ * Nodes in one cluster may run different engines, so each engine must work with pages that another engine
+ * wrote.
+ */
 
 const ports = {
   clock: new ManualClock(),

@@ -1,4 +1,7 @@
-/** The behavior required of every Transport. `transport_contract_test.ts` runs it against each implementation. */
+/**
+ * Tests the behavior required of every Transport. `transport_contract_test.ts` runs these tests against each
+ * implementation.
+ */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
@@ -153,7 +156,7 @@ export function transportContract(name: string, newHarness: () => TransportHarne
   lossContract(withPair);
 }
 
-/** Sends heartbeats until one arrives, then waits for all that are in flight. */
+/** Sends heartbeats until one arrives, and then waits for the heartbeats that are still in flight. */
 async function untilHeard(
   harness: TransportHarness,
   sender: Transport,
@@ -197,7 +200,7 @@ function messageContract(withPair: WithPair): void {
     one.send(append(1, 2, 0, 100_000));
     await harness.until("the append arrives", () => heardByTwo.messages.length === 1);
     await settle(harness, one.call(2, "echo", new Uint8Array(10_000), 1_000));
-    // The call's body is echoed back. Framing adds a small overhead to each count.
+    // The call's body is echoed back. Framing adds a small overhead to each byte count.
     isAbout(one.traffic.sentBytes - before.sent, 110_000);
     isAbout(two.traffic.receivedBytes - before.received, 110_000);
     isAbout(two.traffic.sentBytes, 10_000);

@@ -177,9 +177,9 @@ Deno.test({
 });
 
 /**
- * The benchmark starts its own dqlite node and asks it for the cluster members. This prepares that node's
- * directory as if it had already bootstrapped a single-node cluster, with the walraft nodes listed as the
- * targets for statements.
+ * The benchmark starts its own dqlite node and asks that node for the cluster members. This function prepares
+ * the node's directory as if the node had already bootstrapped a single-node cluster. It lists the walraft
+ * nodes as the servers that receive the statements.
  */
 async function prepareBenchmark(directory: string, own: string, addresses: readonly string[]): Promise<void> {
   await Deno.mkdir(`${directory}/${own}`, { recursive: true });

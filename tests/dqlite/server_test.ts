@@ -82,7 +82,8 @@ Deno.test("values keep their types, and declared types identify times and boolea
     [integer, float, blob, iso8601, boolean, text],
     [integer, float, blob, unixTime, boolean, text],
     [nothing, nothing, nothing, nothing, nothing, nothing],
-    // Values that do not match the declared type use their storage class. Text with a NUL is sent as a blob.
+    // A value that does not match the declared type is sent with its own storage class. Text that contains a
+    // NUL is sent as a blob.
     [blob, float, text, float, text, blob],
     [nothing, nothing, nothing, text, nothing, nothing],
   ]);
@@ -321,8 +322,9 @@ Deno.test("an invalid frame closes the connection only after the response to the
     sql: "INSERT INTO t VALUES (1)",
     parameters: tupleOf([]),
   };
-  // The first request completes asynchronously, the second completes immediately, and the third closes the
-  // connection. The server reads the invalid frame that follows while no code is awaiting it.
+  // Each of these requests is followed by an invalid frame, which the server reads while no code is awaiting
+  // the frame. The first request completes asynchronously, the second completes immediately, and the third
+  // closes the connection.
   for (
     const first of [insert, { kind: "client", clientId: 1 }, {
       kind: "connect",

@@ -8,8 +8,8 @@ import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
 /**
- * A query may need many runs before it runs inline, because the main thread opens at most one session per
- * second.
+ * A query may have to be repeated many times before it runs inline, because the main thread opens at most one
+ * session per second.
  */
 const RUNS_MAX = 10_000;
 

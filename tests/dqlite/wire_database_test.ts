@@ -212,7 +212,8 @@ Deno.test("WireDatabase detects a stock dqlite server and rejects invalid addres
   const serving = (async () => {
     for await (const socket of listener) {
       await socket.read(new Uint8Array(64)).catch(() => null);
-      // Failure 1005 "unknown", which is how dqlite rejects an unknown request type.
+      // A failure response with code 1005 and the message "unknown". This is how dqlite rejects an unknown
+      // request type.
       const bytes = Uint8Array.fromHex("0200000000000000" + "ed03000000000000" + "756e6b6e6f776e00");
       await socket.write(bytes).catch(() => 0);
       await socket.read(new Uint8Array(64)).catch(() => null);

@@ -18,7 +18,7 @@ import { WireClient } from "./wire_client.ts";
 export class WireNode {
   readonly node: Node;
   readonly server: DqliteServer;
-  /** The HTTP port that the node advertises. A test that needs HTTP starts its own server on it. */
+  /** The HTTP port that the node advertises. A test that needs HTTP starts its own server on this port. */
   readonly httpPort: number;
   /** The internal errors that the server reported. */
   readonly failures: string[] = [];

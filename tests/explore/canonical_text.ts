@@ -18,7 +18,7 @@ export const RENAMINGS: readonly Renaming[] = [
 const named = (plain: readonly string[], priv: readonly string[]): ReadonlySet<string> =>
   new Set([...plain, ...priv.map((name) => OPENED + name)]);
 
-/** Fields that hold a node id, and maps keyed by one. */
+/** The fields that hold a node ID, and the maps that are keyed by node ID. */
 const NODE_IDS = named(
   ["id", "from", "to", "vote", "leader", "leaderId", "transferTarget", "durableVote"],
   ["leader"],
@@ -34,7 +34,10 @@ const SKIPPED = named(
   ["random", "hooks", "options", "log", "state", "shared"],
 );
 
-/** Fields that hold the sequence number of an output. Only the distance from the last durable output matters. */
+/**
+ * The fields that hold the sequence number of an output. Only the difference between that number and the last
+ * durable output's number matters.
+ */
 const SEQUENCES = named(["sequence"], ["sequence", "persisted"]);
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -54,8 +57,8 @@ export function nodeText(node: unknown, renaming: Renaming): string {
     Number.isInteger(frame.sequence),
     "The core's output counter was moved or renamed; update canonical_text.ts",
   );
-  // Serialize the state separately. The `state` field is always skipped, because the leader has a
-  // back-reference with the same name.
+  // Serialize the node's state separately. `textOf` always skips fields named `state`, because the leader has
+  // a back-reference with that name.
   return textOf(node, frame) + textOf(state, frame);
 }
 
@@ -107,7 +110,7 @@ function renameId(id: number, renaming: Renaming): number {
 
 /** Serializes the kinds of objects in which only some fields matter. */
 function specialText(object: Fields, frame: Frame): string | undefined {
-  // The running hash covers the data, the type and all earlier entries.
+  // The running hash covers the entry's data and type, as well as all earlier entries.
   if ("hash" in object && "type" in object) return `${object["index"]}/${object["term"]}/${object["hash"]}`;
   if ("votersOutgoing" in object) return membershipText(object, frame);
   if (`${OPENED}indexes` in object && `${OPENED}start` in object) return windowText(object);
@@ -128,7 +131,8 @@ function membershipText(membership: Fields, { renaming }: Frame): string {
 
 /**
  * Serializes the pending part of an output that is waiting for its sync. The messages are sorted, because
- * their order depends on node IDs. The order does not matter, because the network reorders messages anyway.
+ * their original order depends on node IDs. Sorting loses no information, because the network reorders
+ * messages anyway.
  */
 function outstandingText(output: Fields, frame: Frame): string {
   const { sequence, hardState, entries, sendAfterSync, commitIndex } = output;

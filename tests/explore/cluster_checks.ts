@@ -13,7 +13,10 @@ export function checkCluster(nodes: readonly NodeFacts[], commits: readonly Comm
   return checkMajority(nodes, commits) ?? checkLeaders(nodes, commits) ?? checkLogs(nodes);
 }
 
-/** Checking the last committed entry is enough, because its hash covers all earlier ones. */
+/**
+ * Checks that committed entries are durable on a majority. Checking the last committed entry is enough,
+ * because its hash covers all earlier entries.
+ */
 function checkMajority(nodes: readonly NodeFacts[], commits: readonly Commit[]): string | undefined {
   const index = commits.length;
   const hash = commits[index - 1]?.hash;

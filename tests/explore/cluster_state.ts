@@ -22,8 +22,8 @@ export function use(used: number, name: keyof Budget): number {
 }
 
 /**
- * Returns the messages after adding `sent` and removing the message at position `removed`. If `removed` is
- * -1, no message is removed.
+ * Returns the list of messages that results from adding `sent` and removing the message at position
+ * `removed`. If `removed` is -1, no message is removed.
  */
 export function messagesAfter(
   messages: readonly number[],

@@ -7,10 +7,13 @@ import { assert } from "../../core/base/assert.ts";
 import { editedSource, type SourceEdit } from "../support/source_edit.ts";
 import { isTest } from "../tidy/import_rules.ts";
 
-/** The test driver module, which imports the core. The copy has the same types as the original. */
+/**
+ * The type of the test driver module, which imports the core. The instrumented copy has the same types as the
+ * original.
+ */
 export type Core = typeof import("../support/raft_node.ts");
 
-/** The prefix that replaces `#` in private names. No name in the core starts with it. */
+/** The prefix that replaces `#` in private names. No existing name in the core starts with this prefix. */
 export const OPENED = "opened_";
 
 const DRIVER = "tests/support/raft_node.ts";

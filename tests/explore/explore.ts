@@ -6,7 +6,7 @@ import { reportLines } from "./path_report.ts";
 import { type Budget, BUDGET_MAX, BUDGET_NAMES, type Scope, SCOPES, TWO_TERMS } from "./scope.ts";
 import { World } from "./world.ts";
 
-/** This depth takes a few seconds. */
+/** Exploring to this depth takes a few seconds. */
 const DEPTH_DEFAULT = 20;
 
 const HELP = `Explores the Raft core breadth first and checks its invariants in every state.

@@ -11,8 +11,8 @@ import { World } from "./world.ts";
 const STATES_MAX = 500_000;
 
 /**
- * The scopes in which the canonical serialization is verified. These scopes change the nodes' state the most.
- * Verifying every scope would take twice as long.
+ * The scopes in which the canonical serialization is verified. They were chosen because they change the
+ * nodes' state the most. Verifying every scope would take twice as long.
  */
 const TEXTS_PROVED: ReadonlySet<string> = new Set(["divergence", "heartbeats", "duplicates", "transfer"]);
 

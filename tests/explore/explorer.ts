@@ -1,4 +1,4 @@
-/** A breadth-first search, so any violation is found on a shortest path. */
+/** Explores states breadth-first, so that any violation is reached by a shortest path. */
 import { type ClusterEvent, decodeEvent, encodeEvent } from "./cluster_event.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import { Frontier } from "./frontier.ts";
@@ -35,8 +35,8 @@ export interface Bounds {
   readonly depthMax: number;
   readonly statesMax: number;
   /**
-   * Whether states that differ only by a permutation of node IDs count as one state. Only tests of this
-   * symmetry reduction turn it off.
+   * Whether states that differ only by a permutation of node IDs count as one state. This option is turned
+   * off only to test the symmetry reduction itself.
    */
   readonly symmetric?: boolean;
   /** Called for each new state. */
@@ -89,7 +89,7 @@ export class Explorer {
     return undefined;
   }
 
-  /** Records a state. If it is new, checks it and returns any violation. */
+  /** Records a state. If the state is new, checks its invariants and returns any violation. */
   #visit(state: ClusterState, parent: number, event: number): string | undefined {
     const { high, low } = this.#hasher.hashOf(state);
     const id = this.#seen.add(high, low, parent, event);

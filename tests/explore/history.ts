@@ -8,7 +8,7 @@ import { PartHashes } from "./part_hashes.ts";
 interface Commit {
   readonly hash: number;
   readonly term: Term;
-  /** The term of the first node that saw the commit. Leaders of later terms must have the entry. */
+  /** The current term of the first node that saw the entry commit. Leaders of later terms must have the entry. */
   readonly committedIn: Term;
 }
 
@@ -17,7 +17,7 @@ interface History {
   readonly leaders: readonly NodeId[];
   /** The committed entries, starting at index 1. */
   readonly commits: readonly Commit[];
-  /** For each read, the commit index when it began, or -1 once it has completed. */
+  /** For each read, the commit index at the time that the read began, or -1 once the read has completed. */
   readonly readFloors: readonly LogIndex[];
 }
 
@@ -45,8 +45,8 @@ export class Histories {
   }
 
   /**
-   * Records a node's step to the state in `facts`. Returns the new history's ID, or a description of a
-   * violation.
+   * Records that a node has moved to the state described by `facts`. Returns the new history's ID, or a
+   * description of a violation.
    */
   observe(id: number, facts: NodeFacts, { responses }: Transition): number | string {
     const history = this.#list[id]!;

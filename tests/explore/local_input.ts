@@ -18,8 +18,8 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
   const { raft } = node;
   switch (input.kind) {
     case "deliver":
-      // Assume that the election timeout has passed when a vote request arrives. Otherwise the node would
-      // ignore the request, which has the same effect as the network losing the request.
+      // When a vote request arrives, assume that the election timeout has passed. Otherwise the node would
+      // ignore the request, and that case is already covered by the network losing the request.
       if (input.message.kind === "vote" && input.message.term >= raft.term) raft.forgetLeader();
       raft.step(input.message);
       break;
@@ -30,7 +30,8 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
       campaign(node, input.preVote);
       break;
     case "propose":
-      // Two bytes exceed the one-byte message limit, so each entry is sent alone.
+      // Each entry has two bytes, which exceeds the one-byte message limit, so each entry is sent in its own
+      // message.
       raft.propose(Uint8Array.of(input.value, 0));
       break;
     case "read":

@@ -44,7 +44,7 @@ interface Path {
 }
 
 export interface LocalStart {
-  /** The terms of the entries after the first. */
+  /** The terms of all log entries except the first. */
   readonly terms: readonly number[];
   readonly term: number;
   /** Kinds of messages that the network loses. */
@@ -62,7 +62,7 @@ const KINDS: readonly LocalInput["kind"][] = [
   "transfer",
 ];
 
-/** The limits are small so that a few entries reach them. */
+/** The limits are so small that a few entries are enough to reach them. */
 const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
   electionTicks: 2,
   heartbeatTicks: 1,
@@ -73,8 +73,8 @@ const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
 };
 
 /**
- * Interns the states of individual nodes and memoizes their transitions. Cluster states are composed of
- * these, so the core runs only once for each pair of local state and input.
+ * Interns the states of individual nodes and memoizes their transitions. Cluster states are composed of these
+ * local states, so the core runs only once for each combination of local state and input.
  */
 export class LocalStates {
   readonly #core: Core;
@@ -127,9 +127,9 @@ export class LocalStates {
   }
 
   /**
-   * Verifies the canonical serialization by reaching each state along a second path and repeating its
-   * transitions. If the serialization omits relevant state, the core behaves differently.
-   *
+   * Verifies the canonical serialization by reaching each state along a second path and repeating the state's
+   * transitions. If the serialization omitted a relevant field, the two paths would produce different
+   * results.
    * @returns a description of the first difference, or undefined if there is none
    */
   proveTexts(): string | undefined {
@@ -172,7 +172,10 @@ export class LocalStates {
     return { input, to, sent, responses, isNothing, violation };
   }
 
-  /** Recreates a state by replaying its inputs. The core cannot be cloned, but it is deterministic. */
+  /**
+   * Recreates a state by replaying its inputs. The core cannot be cloned, but replaying works because the
+   * core is deterministic.
+   */
   #replay(state: Pick<LocalState, "root" | "path">): RaftNode {
     const node = this.#newNode(state.root);
     const inputs: LocalInput[] = [];

@@ -4,8 +4,8 @@ import { messageText, RENAMINGS } from "./canonical_text.ts";
 import { PartHashes } from "./part_hashes.ts";
 
 /**
- * An upper bound on message IDs, used to pack input keys. An exploration runs out of memory long before
- * reaching it.
+ * An upper bound on message IDs, used to pack an input into a numeric key. An exploration runs out of memory
+ * long before it reaches this bound.
  */
 export const MESSAGES_MAX = 1 << 20;
 

@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { Role } from "../../core/raft/output.ts";
 import type { MemoryLog, RaftNode } from "../support/raft_node.ts";
 
-/** The state of one node that the invariants check. */
+/** The parts of a node's state that the invariants examine. */
 export interface NodeFacts {
   readonly id: NodeId;
   readonly role: Role;

@@ -1,6 +1,6 @@
 import { RENAMINGS } from "./canonical_text.ts";
 
-/** Each part has one 64-bit hash, stored as two halves, for each permutation of node IDs. */
+/** Each part has one 64-bit hash for each permutation of node IDs. A hash is stored as two 32-bit halves. */
 const WIDTH = 2 * RENAMINGS.length;
 
 /**
@@ -12,7 +12,7 @@ export class PartHashes {
   #values = new Int32Array(WIDTH * 64);
   #count = 0;
 
-  /** @param textOf the part's text under one renaming */
+  /** @param textOf returns the part's serialization under a given permutation of node IDs */
   push(textOf: (renaming: readonly number[]) => string): void {
     const start = this.#count++ * WIDTH;
     if (start === this.#values.length) {
@@ -38,7 +38,7 @@ export function newSums(): Int32Array {
   return new Int32Array(WIDTH);
 }
 
-/** Murmur3's mixing over UTF-16 units. */
+/** Hashes the text's UTF-16 code units with Murmur3's mixing function. */
 function hashOf(text: string, seed: number): number {
   let hash = seed;
   for (let at = 0; at < text.length; at++) {

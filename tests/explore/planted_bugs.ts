@@ -5,7 +5,10 @@ import type { Budget, LostKind } from "./scope.ts";
 export interface PlantedBug {
   readonly name: string;
   readonly scope: string;
-  /** Overrides for the scope's budget, for bugs that the default budget would find slowly or not at all. */
+  /**
+   * Overrides for the scope's budget. They are needed if the default budget would find the bug slowly or not
+   * at all.
+   */
   readonly budget?: Partial<Budget>;
   readonly lost?: readonly LostKind[];
   readonly depthMax?: number;

@@ -13,7 +13,7 @@ export interface Budget {
   readonly ticks: number;
   /** A crash at any point in the pending writes, followed by a restart. */
   readonly crashes: number;
-  /** A message is delivered and also stays in flight. */
+  /** A message is delivered, but a copy of it stays in flight. */
   readonly duplicates: number;
   /** The leader starts a leadership transfer. */
   readonly transfers: number;
@@ -32,7 +32,7 @@ export const BUDGET_NAMES = [
 /** Each count has three bits in the packed budget. */
 export const BUDGET_MAX = 7;
 
-/** A kind of message, or heartbeats that carry no read. */
+/** A message kind, or `idle_heartbeat` for heartbeats that carry no read. */
 export type LostKind = Message["kind"] | "idle_heartbeat";
 
 export function isLost(message: Message, lost: readonly LostKind[]): boolean {
@@ -45,17 +45,20 @@ export interface Scope {
   /** A one-line description of the scope. */
   readonly story: string;
   readonly start: {
-    /** The terms of the entries after the first, for nodes 1, 2 and 3. */
+    /** For nodes 1, 2 and 3, the terms of all log entries except the first. */
     readonly logs: readonly (readonly Term[])[];
     /** The initial term of every node. No node has voted in this term. */
     readonly term: Term;
     /**
-     * The initial leader, or 0 for none. It has won the term after `term`, and all of its messages have been
-     * delivered.
+     * The initial leader, or 0 if there is none. This leader has won the election for `term + 1`, and all of
+     * its messages have been delivered.
      */
     readonly leader: NodeId;
   };
-  /** Whether campaigns start with a pre-vote. If not, they behave as in a leadership transfer. */
+  /**
+   * Whether campaigns start with a pre-vote. If false, a campaign behaves like one that is triggered by a
+   * leadership transfer.
+   */
   readonly preVote: boolean;
   /** The network loses every message of these kinds. */
   readonly lost: readonly LostKind[];

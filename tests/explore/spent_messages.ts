@@ -5,9 +5,9 @@ import type { MessageTable } from "./message_table.ts";
 import type { NodeFacts } from "./node_facts.ts";
 
 /**
- * Discards messages that can no longer affect their receiver, so that states that differ only in such
- * messages are merged. Whether a message can be discarded is guessed from the receiver's term. A bug in the
- * core could make a guess wrong, so every guess is recorded and verified against the core afterward.
+ * Discards messages that can no longer affect their receiver. This merges states that differ only in such
+ * messages. The class uses the receiver's term to guess whether a message can be discarded. A bug in the core
+ * could make a guess wrong, so every guess is recorded and later verified against the core.
  */
 export class SpentMessages {
   readonly #messages: MessageTable;
@@ -28,10 +28,10 @@ export class SpentMessages {
   }
 
   /**
-   * Delivers each discarded message in every state that its receiver reached afterward. If any delivery had
-   * an effect, the first such delivery would start from an explored state, so this check is complete.
-   *
-   * @returns a description of a wrong guess, or undefined if all were correct
+   * Verifies the guesses by delivering each discarded message in every state that its receiver reached
+   * afterward. This check is complete: on any path on which a discarded message has an effect, the first such
+   * delivery starts from a state that was explored.
+   * @returns a description of a wrong guess, or undefined if all guesses were correct
    */
   prove(): string | undefined {
     for (const [id, locals] of this.#guesses.entries()) {
@@ -58,8 +58,9 @@ export class SpentMessages {
 }
 
 /**
- * Whether the message is older than the receiver's durable term, or is a vote in a decided election. Stale
- * appends and reads are excluded because they still get a response.
+ * Whether the message's term is older than the receiver's durable term, or the message is a vote in an
+ * election that is already decided. Stale appends and reads do not qualify, because they still get a
+ * response.
  */
 function mayBeSpent(message: Message, { term, diskTerm, role }: NodeFacts): boolean {
   switch (message.kind) {

@@ -19,7 +19,10 @@ export type Step =
 
 const NOTHING: Step = { kind: "nothing" };
 
-/** The model's transition rules: which events are possible in each cluster state, and their results. */
+/**
+ * The model's transition rules, which define the events that are possible in each cluster state and the
+ * result of each event.
+ */
 export class World {
   readonly scope: Scope;
   readonly messages = new MessageTable();
@@ -114,8 +117,8 @@ export class World {
     const localKind = kind === "duplicate" ? "deliver" : kind;
     const transition = this.locals.step(from, localKind, argument, () => this.#inputOf(from, event));
     if (transition.violation !== undefined) return { kind: "violation", text: transition.violation };
-    // Delivering a message that has no effect is equivalent to losing it. The model already covers lost
-    // messages by never delivering them.
+    // Delivering a message that has no effect is equivalent to losing the message. The model already covers
+    // that case, in the paths on which the message is never delivered.
     if (transition.isNothing) return NOTHING;
     const { to, sent } = transition;
     const before = kind === "read" ? this.histories.readBegins(state.history, argument) : state.history;

@@ -1,6 +1,6 @@
 /**
- * Golden files for the JSON API. Any change to the bytes of a response or value changes API version 1. To
- * accept an intended change, run with UPDATE_FORMATS=1 and review the diff.
+ * Golden files for the JSON API. Any change to the bytes of a response or value is a change to version 1 of
+ * the API. To accept an intended change, run with UPDATE_FORMATS=1 and review the diff.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -29,7 +29,7 @@ interface ResponseCase {
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string;
   };
-  /** An error for the node to throw, in cases where the request itself is valid. */
+  /** An error that the node should throw. It is used in cases where the request itself is valid. */
   readonly failure?: {
     readonly code: "commit_unknown" | "constraint_failed" | "view_expired";
     readonly statement_index?: number;
@@ -60,7 +60,7 @@ function toSql({ storage, value }: ValueCase) {
   }
 }
 
-/** The parameter that binds the value with its storage class. */
+/** Returns a parameter that binds the value with the value's storage class. */
 function toParameter(value: ValueCase): SqlParameter {
   const sql = toSql(value);
   const looksLikeInteger = Number.isInteger(sql) && !Object.is(sql, -0);
@@ -141,7 +141,7 @@ function storageOf(value: SqlParameter | undefined): readonly [string, unknown] 
   return typeof value === "object" && value !== null ? ["real", value.real] : [typeof value, value];
 }
 
-/** Returns the cases with the current implementation's responses. */
+/** Runs the cases and returns them with the responses that the current implementation gave. */
 async function respond(cases: readonly ResponseCase[]): Promise<ResponseCase[]> {
   const seen: ResponseCase[] = [];
   for (const each of cases) {

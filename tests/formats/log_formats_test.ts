@@ -1,7 +1,7 @@
 /**
- * Golden log files for format version 1, which must stay readable forever. A later format gets its own golden
- * files. Running this file with `deno run -A` and `--update` regenerates them, which is allowed only before a
- * format is released.
+ * Golden log files for format version 1, which must stay readable forever. Any later format gets its own
+ * golden files. To regenerate the golden files, run this file with `deno run -A` and `--update`. Do so only
+ * before the format is released.
  */
 import assert from "node:assert/strict";
 import { HARD_STATE_PATH, HardStateFile } from "../../core/log/hard_state.ts";
@@ -40,7 +40,10 @@ function entry(before: LogBase, term: number, type: EntryType, length: number): 
   return { index, term, type, hash: chainHash(before.hash, term, index, type, data), data };
 }
 
-/** Entries 101 to 106, of which 104 to 106 were replaced by 104 and 105 of a higher term. */
+/**
+ * Returns entries 101 to 106, and the two entries from a higher term (104 and 105) that replaced entries 104
+ * to 106.
+ */
 function expectedEntries(): { readonly first: Entry[]; readonly replaced: Entry[]; readonly last: Entry[] } {
   const first: Entry[] = [entry(SNAPSHOT, 8, EntryType.empty, 0)];
   first.push(entry(first[0] as Entry, 8, EntryType.membership, 33));

@@ -37,7 +37,7 @@ const SECOND: Membership = {
   members: FIRST.members.map((member) => member.id === 2 ? { ...member, wireAddress: "two:9001" } : member),
 };
 
-/** Version 0.1 can also read this membership. It ignores the address of the protocol that it does not know. */
+/** Version 0.1 can also read this membership, because it ignores addresses for protocols that it does not know. */
 const FURTHER: Membership = {
   ...SECOND,
   members: SECOND.members.map((member) =>

@@ -26,7 +26,7 @@ export function openapiLosses(then: Schema, now: Schema): string[] {
       compare(`${where}.${name}`, direction, schema, after.properties?.[name]);
     }
     compare(`${where}[]`, direction, before.items, after.items ?? (before.items && after.prefixItems?.[0]));
-    // Each old alternative must still be among the new ones.
+    // Every alternative in the old schema must still be present in the new schema.
     for (const list of ["anyOf", "oneOf"]) {
       for (const each of before[list] ?? []) {
         const others = after.anyOf ?? after.oneOf ?? [after];

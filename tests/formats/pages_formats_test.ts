@@ -51,7 +51,10 @@ function golden(): Map<string, Uint8Array> {
   );
 }
 
-/** Independently computed checksums of 512-byte pages filled with 1, 0 and 3. */
+/**
+ * The checksums of three 512-byte pages, filled with the bytes 1, 0 and 3 respectively. They were computed
+ * independently.
+ */
 const CHECKSUMS = [0x83e5_c6ff, 0xb2aa_7578, 0xe17a_a1f1] as const;
 
 /** Checkpoints pages 1 and 3, each filled with its page number. Page 2 is never written. */

@@ -110,7 +110,10 @@ function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): stri
   });
 }
 
-/** Finds the event names in `event()` calls and in the tables of log levels and former names. */
+/**
+ * Finds the event names in `event()` calls, in the table of log levels, and in the table of former event
+ * names.
+ */
 async function readEvents(root: string): Promise<string[]> {
   const events = new Set<string>();
   for (const directory of ["core", "net"]) {

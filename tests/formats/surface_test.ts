@@ -26,8 +26,8 @@ function lostExports(then: readonly string[], now: readonly string[] = []): stri
 }
 
 /**
- * Accepted differences: the older document allowed any number as a member ID, but real IDs were always within
- * the new bounds.
+ * These differences are accepted. The older document allowed any number as a member ID, but real IDs were
+ * always within the new bounds.
  */
 const CORRECTED = ["maximum is lower", "minimum is higher"].map((change) =>
   `POST /v1/cluster/members/{member} ?member: ${change}`

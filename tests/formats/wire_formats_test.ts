@@ -195,7 +195,10 @@ const messagesOf = (version: number): readonly Golden[] =>
     )
   );
 
-/** Each side's first encrypted frame: a ping, sealed with keys derived from a fixed handshake. */
+/**
+ * Returns one side's first encrypted frame, which is a ping encrypted with keys derived from a fixed
+ * handshake.
+ */
 function sealedPing(side: "dialler" | "listener"): Golden {
   const key = deriveKeys(nonce, "golden secret", proof)[side];
   const ping = frameBytes(encodeFrame(FrameKind.ping, encodeControl([])));

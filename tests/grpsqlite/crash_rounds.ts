@@ -20,7 +20,7 @@ export class CrashRounds {
   readonly #cluster: PagesCluster;
   readonly #random: SeededRandom;
   readonly #version: 1 | 2;
-  /** The numbers of the last successfully committed transaction and the last started one. */
+  /** The sequence numbers of the last transaction that committed and the last transaction that started. */
   #committed = 0;
   #begun = 0;
   /** The number of failed transactions. */
@@ -52,7 +52,8 @@ export class CrashRounds {
   async run(victim: Victim, transactionCount: number): Promise<void> {
     const leader = await this.#cluster.leader();
     const [follower] = await this.#cluster.followers();
-    // Connect to a follower when the leader is the victim, because a node's mounts die with it.
+    // Connect to a follower when the leader is the victim, because killing a node also ends the mounts that
+    // it serves.
     const own = victim === "leader" ? follower! : this.#random.chance(0.5) ? leader : follower!;
     const killAt = this.#committed + 1 + this.#random.integer(0, transactionCount - 1);
     const last = this.#committed + transactionCount;

@@ -3,7 +3,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 
 const asIs = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Sends already encoded messages with the reference gRPC client. */
+/** Uses the reference gRPC client to send messages that are already encoded. */
 export class GrpcClient {
   readonly #client: Client;
 
@@ -11,7 +11,7 @@ export class GrpcClient {
     this.#client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   }
 
-  /** Rejects with a ServiceError. */
+  /** If the call fails, the promise rejects with a ServiceError. */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) =>
       this.#client.makeUnaryRequest(

@@ -15,7 +15,8 @@ for (const version of [1, 2] as const) {
     await using pages = await PagesNode.start();
     await pages.execute("CREATE TABLE t (a)");
     const reader = await pages.mount("folder/main", "ro", { version });
-    // The file grows between open and the first transaction, and again during each transaction.
+    // The file grows after it is opened but before the first transaction, and grows again during each
+    // transaction.
     for (const expected of [5_000, 10_000, 15_000]) {
       await pages.execute(MANY_ROWS);
       await reader.run("BEGIN");

@@ -68,7 +68,7 @@ export class MountedSqlite {
     await this.#order({ kind: "heartbeat" });
   }
 
-  /** Closes the database; another one can be opened. */
+  /** Closes the database. Another database can be opened afterward. */
   async close(): Promise<void> {
     await this.#order({ kind: "close" });
   }

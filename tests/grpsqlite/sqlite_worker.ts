@@ -93,7 +93,8 @@ async function carryOut(order: Order): Promise<unknown[][]> {
 worker.onmessage = ({ data }) => {
   carryOut(data).then(
     (rows) => worker.postMessage({ rows }),
-    // SQLite reports only "disk I/O error", so append the reason, which the real VFS would write to its log.
+    // SQLite reports only "disk I/O error", so append the underlying reason. The real VFS would write this
+    // reason to its log.
     (error) => worker.postMessage({ error: `${error.message}: ${vfs?.refusal ?? "no refusal"}` }),
   );
 };

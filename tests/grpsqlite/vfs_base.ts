@@ -52,7 +52,7 @@ export class VfsBase extends (FacadeVFS as new (name: string, module: object) =>
     return BigInt(`0x${this.#hash.init().update(bytes).digest()}`);
   }
 
-  /** Runs `work` and returns `code` if the server rejects a call. */
+  /** Runs `work`. If the server rejects a call, returns `code` instead of the result. */
   try(code: number, work: () => void): number {
     try {
       work();

@@ -15,14 +15,15 @@ import {
 const CHARACTERISTICS = 0x1 | 0x1000 | 0x200 | 0x400 | 0x4000;
 
 /**
- * Mimics version 1 of gRPSQLite's VFS, including its flaws: a process has only one lease, one read timestamp
- * and one cached page 1. It caches every page that it reads and sends the page's checksum with the next read.
+ * Mimics version 1 of gRPSQLite's VFS, including its flaws: each process has only one lease, one read
+ * timestamp and one cached copy of page 1. The VFS caches every page that it reads, and sends the cached
+ * page's checksum the next time that it reads the page.
  */
 export class VfsV1 extends VfsBase {
   readonly #ask: Ask<typeof CALLS_V1>;
   readonly #module: Module;
   readonly #capabilities: ResponseV1<"GetCapabilities">;
-  /** File names as given to open, keyed by SQLite's file pointer. */
+  /** The names under which files were opened, keyed by SQLite's file pointer. */
   readonly #files = new Map<number, string>();
   readonly #known = new Set<string>();
   readonly #pages = new Map<string, Uint8Array>();

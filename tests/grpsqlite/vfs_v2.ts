@@ -21,7 +21,10 @@ interface Main {
   readonly written: Map<number, Uint8Array>;
   /** The file size including uncommitted pages, or undefined if there are no local changes. */
   size: number | undefined;
-  /** The size and page 1 as of the last commit. They can be cached because the lease excludes other writers. */
+  /**
+   * The file size and the contents of page 1 as of the last commit. They can be cached because the lease
+   * excludes other writers.
+   */
   committed: { size?: number | undefined; first?: Uint8Array | undefined };
   isLost: boolean;
 }

@@ -87,7 +87,7 @@ Deno.test("an information_schema query can cover one, several or all databases",
     const rejected = await client.query("CREATE TABLE mine (a INT)");
     strictEqual("error" in rejected && rejected.error, 1044);
     await client.run("USE main");
-    // A user database may have the name of a system schema.
+    // A user database may have the same name as a system schema.
     await client.run(
       "CREATE DATABASE mysql",
       "CREATE TABLE mysql.own (a INT)",

@@ -51,7 +51,7 @@ async function ask(client: PacketClient, sql: string): Promise<Outcome> {
   return "rows" in response ? response.rows.map((row) => row.map(plain).join(" | ")) : [];
 }
 
-/** The initial state for each client, kept as long as its tables are unchanged. */
+/** The initial state for each client. The state is reused as long as the client's tables are unchanged. */
 const fresh = new WeakMap<PacketClient, State>();
 
 async function look(client: PacketClient): Promise<State> {

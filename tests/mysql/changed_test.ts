@@ -1,4 +1,7 @@
-/** Tests that an UPDATE reports changed rows, or matched rows if the client requests that. */
+/**
+ * Tests that an UPDATE reports the number of changed rows by default, and the number of matched rows at the
+ * client's request.
+ */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { Capability } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "./packet_client.ts";

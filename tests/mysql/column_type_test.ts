@@ -1,4 +1,4 @@
-/** Tests that result columns report their declared type as long as their values fit it. */
+/** Tests that a result column reports its declared type as long as its values fit that type. */
 import { deepStrictEqual } from "node:assert/strict";
 import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
 import type { Result } from "./packet_client.ts";
@@ -77,7 +77,7 @@ Deno.test("types are inferred for expressions and for values that do not fit the
       deepStrictEqual(typesOf(await client.query(sql)), types, sql);
       deepStrictEqual(typesOf(await (await client.prepare(sql))()), types, sql);
     }
-    // A client of another protocol could write such values.
+    // A client that uses another protocol could write values like these, which do not fit their columns.
     await client.run("UPDATE t SET n = 'x' || n, j = '{' || j, price = price / 7, at = 'soon' || ''");
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
   });

@@ -8,8 +8,8 @@ const TABLE =
   price DECIMAL(5,2), day DATE, at DATETIME, at3 DATETIME(3), j JSON, f DOUBLE, big TEXT)`;
 
 /**
- * The stored value or error number for each input. They match MariaDB, except for JSON, which is a distinct
- * type only in MySQL.
+ * The stored value or error number for each input. These results match MariaDB, except for JSON, which is a
+ * distinct type only in MySQL.
  */
 const CASES:
   readonly (readonly [column: string, value: string, strict: string | number, loose: string | number])[] = [

@@ -1,4 +1,4 @@
-/** Tests statements as MySQL applications write them, against the results that MySQL returns. */
+/** Runs statements as MySQL applications write them, and compares the results with MySQL's results. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -18,7 +18,7 @@ async function responses(client: PacketClient, cases: Readonly<Record<string, st
   }
 }
 
-/** Runs a write and returns its row count, or the serialized response if it has none. */
+/** Runs a write and returns its row count. If the response has no row count, returns the serialized response. */
 async function changed(client: PacketClient, sql: string): Promise<number | string> {
   const response = await client.query(sql);
   return "changes" in response ? response.changes : JSON.stringify(response);

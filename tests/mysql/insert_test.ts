@@ -141,7 +141,7 @@ Deno.test("an upsert distinguishes an insert from an update even if the rowid eq
     );
     deepStrictEqual(await upsert("a"), { changes: 1, insertId: 1 });
     deepStrictEqual(await upsert("a"), { changes: 2, insertId: 1 });
-    // An upsert that updates also consumes an id.
+    // An upsert consumes an ID even when it updates an existing row.
     deepStrictEqual(await upsert("b"), { changes: 1, insertId: 3 });
     deepStrictEqual(await upsert("a"), { changes: 2, insertId: 1 });
   });

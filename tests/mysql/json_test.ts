@@ -1,4 +1,4 @@
-/** Tests that, as in MySQL, an extracted value is JSON in a result and a plain value in a comparison. */
+/** Tests that, as in MySQL, a value extracted from JSON is returned as JSON but compared as a plain value. */
 import { deepStrictEqual, match } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 

@@ -1,4 +1,7 @@
-/** Operator precedence in statements. Single expressions are in `mariadb_answers.json`. */
+/**
+ * Tests operator precedence in whole statements. The cases for individual expressions are in
+ * `mariadb_answers.json`.
+ */
 import { deepStrictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 

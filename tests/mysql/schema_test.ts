@@ -59,7 +59,7 @@ Deno.test("only a condition on an information_schema column selects another data
     ) deepStrictEqual(await tablesOf(condition), [["only_a"], ["only_b"]], condition);
     deepStrictEqual(await tablesOf("TABLE_SCHEMA = 'nothing'"), []);
 
-    // These statements only look like schema queries.
+    // These statements resemble schema queries but must run as ordinary writes.
     await client.run(
       "WITH n AS (SELECT 1) DELETE FROM t WHERE `schema`='b' AND v='information_schema'",
       "INSERT INTO t SELECT 'b', 'information_schema.tables', \"schema = 'b'\"",
@@ -87,7 +87,7 @@ Deno.test("only a condition on an information_schema column selects another data
       [["b"]],
     );
 
-    // A column of a user table is not an information_schema column.
+    // A user table's column must not be mistaken for the information_schema column with the same name.
     const joined = "FROM note n JOIN information_schema.TABLES i ON i.TABLE_NAME = 'note' WHERE";
     deepStrictEqual(await client.rows(`SELECT n.of ${joined} n.table_schema = 'b'`), [["a"]]);
     const rejected = await client.query(`SELECT n.of ${joined} i.table_schema = 'b'`);
@@ -112,7 +112,7 @@ Deno.test("names may contain any character in any statement", async () => {
       deepStrictEqual(await client.rows(`SELECT DISTINCT ${t} FROM v`), [[name]]);
       const [[shown, made]] = await client.rows(`SHOW CREATE TABLE ${t}`) as [[string, string]];
       strictEqual(shown, name);
-      // The output recreates the same table.
+      // Running the output recreates the same table.
       await client.run("USE copy", made);
       deepStrictEqual(await client.rows(`SHOW CREATE TABLE ${t}`), [[name, made]]);
       await client.run("USE main");

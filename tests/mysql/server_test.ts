@@ -20,7 +20,7 @@ Deno.test("a client logs in with a token id or admin as the user and the token a
     for (
       const [user, password, plugin, expected] of [
         ["admin", TOKEN, undefined, OK],
-        // MariaDB clients start with this plugin and are asked to switch.
+        // MariaDB clients start with this authentication plugin, and the server asks them to switch plugins.
         ["admin", TOKEN, "mysql_native_password", OK],
         [id, token, undefined, OK],
         [id, TOKEN, undefined, ERROR],
@@ -150,7 +150,8 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
         ][pick(5)]!;
         const payload = random.next() < 0.5 ? new TextEncoder().encode(text) : body;
         const bytes = packet(Uint8Array.of(commands[pick(commands.length)]!, ...payload), pick(2));
-        // With a wrong length, the following bytes are read as a header, so no response is expected.
+        // If the length is wrong, the server reads the following bytes as a header, so no response is
+        // expected.
         const isCut = random.next() < 0.05;
         if (isCut) bytes[0] = pick(256);
         try {
@@ -185,7 +186,7 @@ Deno.test("announcing an oversized payload closes the connection without allocat
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
     await client.next();
-    // Announce 16 MiB before logging in.
+    // Before logging in, send a header that announces a 16 MiB packet.
     await client.send(Uint8Array.of(0xff, 0xff, 0xff, 1, 0));
     strictEqual(await client.next(), undefined);
     client.close();

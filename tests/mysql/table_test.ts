@@ -69,7 +69,7 @@ Deno.test("AUTO_INCREMENT never reuses an id and starts at the configured value"
       "CREATE TABLE `it's` (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT)",
       "CREATE TABLE u (id BIGINT(20) UNSIGNED NOT NULL AUTO_INCREMENT, a TEXT, PRIMARY KEY (id)) ENGINE=InnoDB AUTO_INCREMENT=1000",
       "CREATE TABLE IF NOT EXISTS u (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=5",
-      // Here the primary key does not consist of just the AUTO_INCREMENT column.
+      // In this table, the AUTO_INCREMENT column is not the sole primary key column.
       "CREATE TABLE v (name TEXT DEFAULT 'n', id INT AUTO_INCREMENT, a TEXT, PRIMARY KEY (name, id), KEY (id))",
     );
     deepStrictEqual([
@@ -94,7 +94,7 @@ Deno.test("AUTO_INCREMENT never reuses an id and starts at the configured value"
       await client.rows("SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_NAME = 'it\\'s'"),
       [["51"]],
     );
-    // Only TRUNCATE resets the counter, and it reports no changed rows.
+    // Only TRUNCATE resets the AUTO_INCREMENT counter. TRUNCATE reports no changed rows.
     deepStrictEqual(await client.query("TRUNCATE TABLE `it's`"), { changes: 0, insertId: 0 });
     await client.run("TRUNCATE u");
     deepStrictEqual([await add("`it's`"), await add("u")], [1, 1]);

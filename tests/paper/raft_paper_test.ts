@@ -26,8 +26,8 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 const termsOf = (log: MemoryLog) => log.list.map(({ term }) => term);
 
 /**
- * Returns a follower in term 5, and its leader's log. `ours` and `theirs` are the terms of the follower's and
- * the leader's entries, excluding the first entry.
+ * Returns a follower in term 5, and its leader's log. `ours` lists the terms of the follower's entries, and
+ * `theirs` lists the terms of the leader's entries. Neither list includes the first entry.
  */
 function followerAndLeader(ours: readonly number[], theirs: readonly number[]) {
   const bench = new RaftFixture({ terms: ours, term: 5 });

@@ -4,7 +4,10 @@ import { SimCrash } from "../support/sim_disk.ts";
 import { type Machine, SimCluster } from "./sim_cluster.ts";
 import { drawPlan } from "./swarm.ts";
 
-/** The number of steps with faults. A fault-free bootstrap takes about a third as many. */
+/**
+ * The number of steps during which faults are injected. A fault-free bootstrap takes about a third as many
+ * steps.
+ */
 const TROUBLED_STEPS = 400;
 /** One minute of simulated time. */
 const STEPS_MAX = 12_000;

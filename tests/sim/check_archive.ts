@@ -35,9 +35,9 @@ interface Directory {
 const RESTORED_MAX = 2;
 
 /**
- * Checks every change to the object store. No matter which files a restore chooses, the result must be the
- * database's contents at the index of the last file. A file must therefore produce the same correct result on
- * every state that it could be applied to.
+ * Checks every change to the object store. No matter which files a restore chooses, the result must match the
+ * database's contents at the index of the last file. A file must therefore produce the same correct result
+ * regardless of which eligible state it is applied to.
  */
 export class ArchiveChecker {
   readonly #model: LogModel;
@@ -135,7 +135,7 @@ export class ArchiveChecker {
       [...this.#directory(database).drops.values()].some(({ last }) => last >= newest.last);
   }
 
-  /** The databases whose latest state or drop is not archived yet. */
+  /** The databases whose latest change, which may be a drop, is not archived yet. */
   get behind(): string[] {
     return this.#model.names.filter((database) => {
       const { index, sums } = this.#model.stateAt(database, Infinity) as State;
@@ -145,8 +145,8 @@ export class ArchiveChecker {
   }
 
   /**
-   * Restores each database's latest state, and older states by index and by time. Call this only when
-   * `behind` is empty.
+   * Restores each database's latest state. Also restores older states, selected by index and by time. Call
+   * this only when `behind` is empty.
    */
   async mustRestore(store: ObjectStore, random: SeededRandom): Promise<void> {
     for (const database of this.#model.names) {
@@ -164,7 +164,7 @@ export class ArchiveChecker {
       const { drops } = this.#directory(database);
       for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
         const { index, timeMs, clusterHash, last } = random.pick(states);
-        // The database may have been dropped at the same timestamp as its last change.
+        // Restoring by time would fail if the database was dropped at the same timestamp as its last change.
         const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
         await mustBe(index, {
           clusterHash,
@@ -208,7 +208,10 @@ function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
   throw new Error(`${first} and ${second} are out of order`);
 }
 
-/** Returns the checksums after applying the file to a state. A page that is missing from both is NaN. */
+/**
+ * Returns the page checksums that result from applying the file to a state. If a page is in neither the file
+ * nor the state, its checksum is NaN.
+ */
 export function unpacked({ pageCount, pages }: FileSums, before: PageSums): PageSums {
   return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);
 }

@@ -11,8 +11,8 @@ interface WrittenFile extends FileSums {
 }
 
 /**
- * Checks that applying a file produces the state that its writer had, for every state that a restore could
- * apply the file to.
+ * Checks that applying a file reproduces the state of the cluster that wrote the file. This must hold for
+ * every starting state that a restore could use.
  */
 export class HistoriesChecker {
   readonly #files = new Map<string, WrittenFile>();

@@ -36,8 +36,8 @@ export function checkList(history: History, database: string, final: readonly nu
 }
 
 /**
- * Checks serializability. A transaction reads the even or the odd items, and must have seen exactly those
- * that come before the item that it appended.
+ * Checks serializability. Each transaction reads either the even items or the odd items, and then appends an
+ * item. The read must have returned exactly the even or odd items that precede the appended item.
  */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {
@@ -85,7 +85,7 @@ function checkIndexes(
   }
 }
 
-/** Checks that stale data is no older than the age reported with it. */
+/** Checks that the data returned by a stale read is no older than the age that the response reported. */
 function checkAges(
   what: string,
   reads: readonly Read[],

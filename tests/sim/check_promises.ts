@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { AppendMessage, AppendReply, Message } from "../../core/raft/message.ts";
 
 interface Leadership {
-  /** The leader's commit index, starting with the value that it had when it was elected. */
+  /** The leader's commit index. The initial value is the leader's commit index at the time of its election. */
   committed: LogIndex;
   /** The index of the first entry in the leader's term. */
   start: LogIndex;
@@ -17,7 +17,10 @@ interface Leadership {
  * same entries.
  */
 export class PromiseChecker {
-  /** Whether disk corruption may destroy acknowledged entries. The node then recovers from a snapshot. */
+  /**
+   * Whether disk corruption may destroy acknowledged entries. A node that loses entries this way recovers
+   * from a snapshot.
+   */
   readonly #mayForget: boolean;
   /** The highest term in which each node has voted or acknowledged entries. */
   readonly #terms = new Map<NodeId, Term>();

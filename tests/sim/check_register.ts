@@ -7,7 +7,7 @@ interface Step {
   readonly isWrite: boolean;
 }
 
-/** The maximum number of search states per key. The generated plans never reach it. */
+/** The maximum number of search states per key. Generated plans never reach this limit. */
 const VISITS_MAX = 200_000;
 
 /**
@@ -59,7 +59,8 @@ function canOrder(steps: readonly Step[]): boolean {
     let earliestEnd = Infinity;
     for (const [i, step] of all.entries()) if (!done.has(i)) earliestEnd = Math.min(earliestEnd, step.end);
     for (const [i, step] of all.entries()) {
-      // An operation cannot come next if another remaining operation ended before it began.
+      // An operation cannot come next in the order if one of the other remaining operations ended before this
+      // operation began.
       if (done.has(i) || step.begin > earliestEnd) continue;
       if (!step.isWrite && step.value !== value) continue;
       if (search(new Set([...done, i]), step.isWrite ? step.value : value)) return true;

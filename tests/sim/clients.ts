@@ -35,7 +35,8 @@ export class Clients {
       request(node).then(
         (value) => settle(() => resolve(value)),
         (error) => {
-          // A node that has lost power cannot send the client the error that the power failure caused.
+          // If the node has lost power, the client cannot receive any error that the power failure caused
+          // inside the node.
           const isGone = machine.life !== life || machine.disk.isDown;
           settle(() => reject(isGone && error.code === "internal" ? new Lost() : error));
         },

@@ -1,6 +1,7 @@
 /**
- * Copies the disks of a running cluster and starts the copy with the same archive. Both clusters then write, crash and restart
- * while the store fails. In the end, an operator keeps one of them.
+ * Copies the disks of a running cluster and starts the copy with the same archive. Both clusters then write,
+ * crash and restart while the object store suffers faults. In the end, an operator chooses which cluster to
+ * keep.
  */
 import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../core/base/ids.ts";
@@ -18,7 +19,10 @@ import { drawArchive, drawPlan } from "./swarm.ts";
 
 const DATABASES = ["a", "b"] as const;
 const TABLE = "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, value)";
-/** A healthy cluster must finish any task, and report a conflict, within a minute of simulated time. */
+/**
+ * A healthy cluster must finish any task within a minute of simulated time. The same limit applies to
+ * reporting a conflict.
+ */
 const WAIT_MS_MAX: Milliseconds = 60_000;
 const PAST_READS = 6;
 
@@ -56,7 +60,7 @@ class CloneSimulation {
   readonly #onNote: OnNote;
   readonly #original: Side;
   readonly #sides: Side[];
-  /** The copy's history. It follows the original cluster until the copy is made. */
+  /** The history of the copied cluster. It matches the original cluster's history up to the time of the copy. */
   readonly #copyModel = new LogModel();
   readonly #clients = new Clients();
   readonly #checker = new HistoriesChecker();
@@ -73,7 +77,7 @@ class CloneSimulation {
     this.#machineCount = random.pick([1, 3]);
     this.#faultChance = random.pick([0, 0.002, 0.01]);
     const plan = { ...drawPlan(random.fork()), archive: drawArchive(random) };
-    // Without retention, every point-in-time read uses the archive.
+    // No history is retained locally, so every point-in-time read uses the archive.
     const cluster = new SimCluster(random.fork(), { ...plan, tuning: { ...plan.tuning, retainMs: 0 } });
     this.#original = this.#side("original", cluster, new LogModel());
     this.#sides = [this.#original];
@@ -233,8 +237,8 @@ class CloneSimulation {
   }
 
   /**
-   * Changes one of a few pages. If an archive file is then applied to a state from the other cluster's
-   * history, the result has a wrong page.
+   * Changes one of a few pages. As a result, applying an archive file to a state from the other cluster's
+   * history produces a wrong page, which the checks detect.
    */
   #change(name: string): string[] {
     const value = `printf('%.*c', ${this.#random.integer(1, 3_000)}, '${name[0]}')`;

@@ -20,8 +20,8 @@ export class Faults {
   readonly #plan: Plan;
   readonly #onAdmin: (what: string, action: Promise<unknown>) => void;
   /**
-   * The only machine whose disk may corrupt data. There is just one, because data is unrecoverable if every
-   * copy is corrupt.
+   * The only machine whose disk may corrupt data. Corruption is limited to one machine, because data is
+   * unrecoverable if every copy is corrupt.
    */
   readonly #spoiledSlot: number;
   /** The scheduled callbacks that end the active faults. */
@@ -41,11 +41,11 @@ export class Faults {
     this.#plan = plan;
     this.#onAdmin = onAdmin;
     this.#spoiledSlot = random.integer(1, plan.machines);
-    // A separate generator keeps these draws from affecting the rest of the run.
+    // Use a separate generator, so that these random choices do not affect the rest of the run.
     const voters = new SeededRandom(plan.steps);
     cluster.onVote = (voter, candidate) => {
       if (this.#isHealing || !voters.chance(plan.crashAfterVoteChance)) return;
-      // If the candidate crashes too, another node can still win its term.
+      // Sometimes crash the candidate too, so that another node can still win the election for that term.
       this.#crashAtEndOfStep(voters.chance(0.5) ? [voter] : [voter, candidate]);
     };
   }
@@ -140,8 +140,8 @@ export class Faults {
       case "transfer":
         return this.#onAdmin("transfer", node.transferLeadership(undefined, 2_000));
       case "wipe": {
-        // Wipe a disk only while every machine is an up-to-date voter. Otherwise a majority could lose some
-        // data, which would be unrecoverable.
+        // Wipe a disk only while every machine is an up-to-date voter. Otherwise some data could end up
+        // missing from a majority of the nodes, and the cluster could not recover that data.
         if (!this.#cluster.isWhole) return;
         return this.#cluster.wipe(machine);
       }
@@ -221,7 +221,10 @@ export class Faults {
     });
   }
 
-  /** Flips one bit in a durable file. `raft/state` and `node.json` are spared because no other node has a copy. */
+  /**
+   * Flips one bit in a durable file. `raft/state` and `node.json` are never chosen, because no other node has
+   * a copy of them.
+   */
   #rot(): void {
     const disk = this.#spoiledDisk();
     if (disk === undefined) return;
@@ -270,7 +273,7 @@ export class Faults {
   }
 }
 
-/** Whether the node exited because it was removed from the cluster. */
+/** Whether the node exited because it had been removed from the cluster. */
 export function wasRemoved(error: Error | undefined): boolean {
   return error !== undefined && /^Node \d+ was removed from the cluster/.test(error.message);
 }
@@ -283,8 +286,8 @@ export function isExpected(error: Error, plan: Plan): boolean {
   if (/^Cannot join a cluster/.test(error.message)) return true;
   if (faults.remove_member > 0 && wasRemoved(error)) return true;
   if (faults.sync_failure > 0 && /Input\/output error/.test(error.message)) return true;
-  // A node exits if it reads a corrupt log entry before the scrubber finds it. The next start repairs the
-  // log.
+  // A node exits if it reads a corrupt log entry before the scrubber finds the corruption. The node repairs
+  // its log on the next start.
   if (spoilsDisks(plan.faults) && error.name === "DamageError") return true;
   return error instanceof NodeError && error.code === "disk_full" && faults.disk_full > 0;
 }

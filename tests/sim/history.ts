@@ -1,6 +1,6 @@
 /**
- * Records client requests and responses in order. The `…At` fields are positions in this sequence, which
- * covers the whole run.
+ * Records all client requests and responses of a run in a single sequence. The `…At` fields are positions in
+ * this sequence.
  */
 import type { Milliseconds } from "../../core/base/ids.ts";
 
@@ -24,7 +24,7 @@ export interface Write {
   fate: Fate | "open";
   /** The index of the write's log entry, if it succeeded. */
   index: number | undefined;
-  /** For an append, the items that its transaction read first. */
+  /** For an append, the items that its transaction read before appending. */
   readonly grounds?: Grounds | undefined;
 }
 
@@ -38,7 +38,10 @@ export interface Read {
   readonly database: string;
   readonly kind: "get" | "list";
   readonly key: string;
-  /** Other read levels may return stale data, which must still be correct for its index. */
+  /**
+   * Whether the read is linearizable. Other reads may return stale data, but that data must still be correct
+   * for the read's index.
+   */
   readonly isLinearizable: boolean;
   readonly askedAt: number;
   readonly respondedAt: number;
@@ -48,8 +51,8 @@ export interface Read {
   readonly items: readonly number[];
   readonly index: number;
   /**
-   * The result must include every write that was acknowledged before this time, which is derived from the age
-   * that the response reported.
+   * The result must include every write that was acknowledged before this time. The time is derived from the
+   * data age that the response reported.
    */
   readonly completeUntilMs?: Milliseconds;
 }

@@ -46,7 +46,7 @@ export class LifeClock implements Clock {
   }
 }
 
-/** Runs the callback. A simulated power failure ends it silently. */
+/** Runs the callback. If a simulated power failure interrupts the callback, the error is ignored. */
 function untilCrash(callback: () => void): void {
   try {
     callback();

@@ -1,6 +1,7 @@
 /**
  * A model of every database at every index, built from the committed Raft log. Archives, branches and
- * restores are compared with it. It keeps all history and shares only the entry decoder with the page store.
+ * restores are compared with this model. The model keeps all history, and the only code that it shares with
+ * the page store is the entry decoder.
  */
 import type { DatabaseId, LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
@@ -12,7 +13,10 @@ import type { Machine } from "./sim_cluster.ts";
 /** One checksum per database page, starting at page 1. */
 export type PageSums = readonly number[];
 
-/** The database that a name refers to, from `index` until the name's next state. */
+/**
+ * The database that a name refers to. The state lasts from `index` until the next state recorded for that
+ * name.
+ */
 export interface State {
   readonly index: LogIndex;
   /** The wall time of the leader that created the entry. */
@@ -24,11 +28,14 @@ export interface State {
 
 interface ModelDatabase {
   readonly id: DatabaseId;
-  /** The current name, or the name that the database will get on activation. */
+  /** The database's current name, or the name that it will get when it is activated. */
   name: string;
   readonly pageSize: number;
   sums: PageSums;
-  /** The page checksums, by page number, written so far by a transaction that continues in the next entry. */
+  /**
+   * The checksums, by page number, of the pages that an unfinished transaction has written so far. The
+   * transaction continues in the next entry.
+   */
   unfinished: Map<number, number>;
 }
 
@@ -88,7 +95,7 @@ export class LogModel {
     throw new Error(`A client saw index ${first.index}, but only ${this.#index} entries are committed`);
   }
 
-  /** Applies newly published entries. Call this on every step, before the logs are compacted. */
+  /** Applies newly published entries to the model. Call this on every step, before the logs are compacted. */
   follow(machines: readonly Machine[]): void {
     for (const machine of machines) {
       for (const entry of publishedAfter(machine, this.#index)) {
@@ -159,7 +166,10 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
   );
 }
 
-/** Returns no entries if the next one is missing or corrupt on this machine. Another machine will supply it. */
+/**
+ * Returns no entries if the next entry is missing or corrupt on this machine. Another machine will supply
+ * that entry.
+ */
 function publishedAfter({ node, disk }: Machine, index: LogIndex): Entry[] {
   if (node === undefined || disk.isDown) return [];
   const { log, store } = node.member.group.options;

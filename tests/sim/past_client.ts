@@ -15,8 +15,9 @@ export const CHANGING = ["p", "q", "r"] as const;
 
 const TIMEOUT_MS: Milliseconds = 3_000;
 /**
- * The maximum delays before the writes that run concurrently with a branch or rollback. Without faults, a
- * branch is logged immediately, and a rollback is logged once the old state has been copied.
+ * The maximum delays before starting the writes that run concurrently with a branch or rollback. The delays
+ * vary because, without faults, a branch reaches the Raft log immediately, but a rollback reaches it only
+ * after the old state has been copied.
  */
 const MEANWHILE_MS_MAX: readonly Milliseconds[] = [0, 20, 150];
 const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
@@ -31,7 +32,7 @@ export class PastClients {
   readonly #model: LogModel;
   /** The databases used for point-in-time requests. */
   readonly #sources: readonly string[];
-  /** Whether wall clocks may jump. If not, entry timestamps follow log order. */
+  /** Whether wall clocks may jump. If they cannot, entry timestamps are in the same order as the log. */
   readonly #clocksJump: boolean;
   /** The acknowledged appends to the lists in the `CHANGING` databases. */
   readonly #appended: { readonly name: string; readonly item: number; readonly index: LogIndex }[] = [];
@@ -50,7 +51,10 @@ export class PastClients {
     this.#clocksJump = plan.faults.clock_jump > 0;
   }
 
-  /** Grows a database, shrinks and regrows it, replaces it with a file of another page size, or drops it. */
+  /**
+   * Changes a database in one of four ways: grows it, shrinks and regrows it, replaces it with a file that
+   * has another page size, or drops it.
+   */
   async reshape(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const name = random.pick(CHANGING);
@@ -107,7 +111,7 @@ export class PastClients {
     await this.#use(name);
   }
 
-  /** Rolls back to a point in time or to another database, during concurrent appends. */
+  /** Rolls a database back to a point in time or to another database's state, while appends run concurrently. */
   async rollBack(machine: Machine): Promise<void> {
     const { clients, random } = this.#site;
     const model = this.#model;
@@ -133,7 +137,7 @@ export class PastClients {
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
-  /** Drops the database to free its name, but sometimes skips the drop at random. */
+  /** Usually drops the database to free its name. The drop is sometimes skipped at random. */
   async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;
@@ -162,7 +166,7 @@ export class PastClients {
     });
   }
 
-  /** Compares a database with the model on every machine, appends to it, and reads it again. */
+  /** Compares a database with the model on every machine, then appends to the database and reads it again. */
   async #use(name: string): Promise<void> {
     await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeResponse)));
     await this.#append(this.#anyone(), name).catch(mustBeResponse);
@@ -218,7 +222,7 @@ export class PastClients {
     });
   }
 
-  /** Picks a name, usually one that exists. */
+  /** Picks a name, which usually belongs to an existing database. */
   #drawName(names: readonly string[]): string {
     const { random } = this.#site;
     const existing = names.filter((name) => this.#exists(name));

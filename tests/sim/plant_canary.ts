@@ -5,7 +5,7 @@ import { planOf } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
 const ROOT = new URL("../../", import.meta.url);
-/** The paths that the simulator needs to run outside the repository. */
+/** The paths that must be copied so that the simulator can run outside the repository. */
 const COPIED = ["core", "net", "tests/sim", "tests/support", "deno.json", "deno.lock"];
 const FILE = new URL("canaries.jsonl", import.meta.url);
 export const SEEDS_MAX = 400;
@@ -16,7 +16,7 @@ export function canaryRuns(): Map<string, RecordedRun> {
   return new Map(readRuns(FILE).map((run) => [run.found, run]));
 }
 
-/** Stores a canary's failing run, replacing any earlier one. */
+/** Stores a canary's failing run, replacing any run stored earlier. */
 export function recordCanaryRun(run: RecordedRun): void {
   Deno.writeTextFileSync(FILE, [...canaryRuns().set(run.found, run).values()].map(formatRun).join(""));
 }

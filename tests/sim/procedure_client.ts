@@ -90,19 +90,19 @@ export class ProcedureClients {
     await call(this.#site.clients, machine, database, "modules.deploy", module);
   }
 
-  /** Removes the module, which stops its timer. */
+  /** Removes the module, and thereby stops the module's timer. */
   async remove(machine: Machine, database: string): Promise<void> {
     const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_walraft_modules'";
     if ((await this.#site.clients.rows(machine, database, sql)).rows.length === 0) return;
     try {
       await call(this.#site.clients, machine, database, "modules.remove", { name: MODULE });
     } catch (error) {
-      // An earlier attempt may already have removed it.
+      // An earlier attempt may already have removed the module.
       if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
     }
   }
 
-  /** Takes some jobs, then completes, fails or abandons each one. */
+  /** Claims some jobs, and then completes, fails or abandons each of them. */
   async work(machine: Machine, database: string): Promise<void> {
     const { clients, random, pause } = this.#site;
     const jobs = await this.#take(machine, database, random.integer(1, 5), random.integer(100, 3_000));

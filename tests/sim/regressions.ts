@@ -1,6 +1,6 @@
 import { FAULTS, OPERATIONS, type Plan } from "./swarm.ts";
 
-/** A run that exposed a bug. Its plan is stored, so changes to `drawPlan` do not affect it. */
+/** A run that exposed a bug. The run's plan is stored, so changes to `drawPlan` do not affect the run. */
 export interface RecordedRun {
   readonly seed: number;
   /** A description of the bug, or the name of the canary. */

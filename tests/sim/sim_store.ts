@@ -7,9 +7,10 @@ import type { SeededRandom } from "../support/seeded_random.ts";
 import type { Life } from "./life.ts";
 
 /**
- * With `slow_store`, requests outlast an election, so deposed leaders keep uploading. With `failing_store`,
- * some requests fail, and a few of those still take effect later. `full_store` rejects uploads,
- * `lost_answers` loses the responses to some successful changes, and `store_away` fails every request.
+ * With `slow_store`, requests take longer than an election, so a leader can still be uploading after it is
+ * deposed. With `failing_store`, some requests fail, and a few of the failed requests still take effect
+ * later. `full_store` rejects uploads, `lost_answers` loses the responses to some successful changes, and
+ * `store_away` fails every request.
  */
 export const STORE_FAULTS = [
   "slow_store",
@@ -55,7 +56,7 @@ export class SimStore {
         const put = (): Promise<boolean> => ask(() => this.#put(name, body, slot, cluster));
         const isNew = await put();
         if (!this.#hits("lost_answers")) return isNew;
-        // An S3 client would retry and find that the name already exists.
+        // After a lost response, an S3 client would retry and find that the object already exists.
         if (this.#random.chance(0.5)) return await put();
         throw failure("the response was lost");
       },

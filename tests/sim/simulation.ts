@@ -35,8 +35,8 @@ export interface SimReport {
 const LIVE_STEPS_MAX = 24_000;
 
 /**
- * The check that fills the Raft log is skipped if the log's size limit is larger than this, because it would
- * take too long.
+ * If the Raft log's size limit is larger than this, the check that fills the log would take too long and is
+ * skipped.
  */
 const FILLED_LOG_BYTES_MAX = 2 * 1024 * 1024;
 const FILLER_BYTES = 100_000;
@@ -95,8 +95,8 @@ class Simulation {
   #steps = 0;
   #trace = 0;
   /**
-   * The `life` of each machine that is starting. Killing a machine changes its `life`, which invalidates its
-   * entry here.
+   * The `life` of each machine that is starting. Killing a machine changes its `life`, so the machine's entry
+   * in this map no longer matches.
    */
   readonly #booting = new Map<Machine, number>();
   readonly #pages = new PageChecker();
@@ -109,7 +109,7 @@ class Simulation {
     this.#onNote = onNote;
     const random = this.#random = new SeededRandom(seed);
     this.#plan = plan;
-    // Discard the first fork, because `planOf` already used it to generate the plan.
+    // Discard the first forked generator, because `planOf` already used it to generate the plan.
     random.fork();
     const cluster = this.#cluster = new SimCluster(random.fork(), plan);
     if (plan.hasExecutorTrouble) cluster.executorTrouble = new SeededRandom(seed);
@@ -192,7 +192,7 @@ class Simulation {
         this.#note(`machine ${machine.slot}: ended, ${machine.fatal?.message ?? "no power"}`);
         this.#mustBeExpected(machine);
         this.#cluster.kill(machine);
-        // The removal succeeded, but its response was lost.
+        // The node was removed successfully, but the response to the removal request was lost.
         if (wasRemoved(machine.fatal)) {
           machines.splice(machines.indexOf(machine), 1);
           continue;
@@ -249,7 +249,7 @@ class Simulation {
     if (hasProcedures(this.#plan)) {
       const [first] = this.#cluster.machines;
       await this.#again("run timers and do jobs", () => this.#workload.endProcedures(first as Machine));
-      // Wait for the list of databases with procedures to catch up.
+      // Wait until the list of databases that have procedures is up to date.
       await this.#pass(SETTLED_MS);
     }
     await this.#fillLogs();
@@ -281,13 +281,17 @@ class Simulation {
     await this.#until("be ready with all votes", () => this.#allReady());
   }
 
-  /** Checks that idle databases do not block log compaction, whatever faults they went through. */
+  /**
+   * Checks that idle databases do not block log compaction, regardless of the faults that affected them
+   * earlier.
+   */
   async #fillLogs(): Promise<void> {
     const { machines } = this.#cluster;
     const { logBytesMax = Infinity } = this.#plan.tuning;
     if (logBytesMax > FILLED_LOG_BYTES_MAX) return;
     const fill = (table: number): Promise<unknown> => {
-      // The table may already exist: a leader may have committed it and then exited on a corrupt entry.
+      // The table may already exist, because a leader may have committed the statement and then exited after
+      // reading a corrupt entry.
       const sql = `CREATE TABLE IF NOT EXISTS t${table} AS SELECT randomblob(${FILLER_BYTES}) AS filler`;
       return this.#again(
         "fill its logs",
@@ -296,8 +300,8 @@ class Simulation {
     };
     const count = Math.ceil(logBytesMax / FILLER_BYTES);
     for (let table = 0; table < count; table++) await fill(table);
-    // A lagging node may receive all entries in one batch. It can compact its log only after the next entry
-    // reports them as durable.
+    // A lagging node may receive all entries in one batch. That node can compact its log only after a later
+    // entry reports that the batch is durable, so one more write is needed.
     const indexes = () => machines.map(({ node }) => node === undefined ? -1 : metric(node, "commit_index"));
     await this.#until("publish everything everywhere", () => new Set(indexes()).size === 1);
     await fill(count);
@@ -309,8 +313,8 @@ class Simulation {
   }
 
   /**
-   * Also waits for `disk_full` to clear, because a node with a full disk checks for free space only once per
-   * second.
+   * Whether all nodes are ready and none reports `disk_full`. That flag can linger, because a node with a
+   * full disk checks for free space only once per second.
    */
   #allReady(): boolean {
     return this.#cluster.machines.every(({ isUp, node }) =>
@@ -319,8 +323,8 @@ class Simulation {
   }
 
   /**
-   * Runs steps until the condition holds or the promise settles, which must always happen on a healthy
-   * cluster.
+   * Runs steps until the condition holds or the promise settles. On a healthy cluster, this must always
+   * happen eventually.
    */
   async #until<T>(what: string, goal: (() => boolean) | Promise<T>): Promise<void> {
     let isDone = false;
@@ -382,9 +386,9 @@ class Simulation {
   }
 
   /**
-   * Retries an action that can fail temporarily even on a healthy cluster. The action may be the first to
-   * read a corrupt page, which is then repaired. Disconnected clients may also hold a write lock, or be
-   * queued for it, until each of them times out.
+   * Retries an action that can fail temporarily even on a healthy cluster. For example, the action may be the
+   * first to read a corrupt page, which is then repaired. The action may also be blocked by disconnected
+   * clients that hold or are waiting for the write lock, until each of those clients times out.
    */
   async #again<T>(what: string, action: () => Promise<T>): Promise<T> {
     for (let attempt = 1;; attempt++) {
@@ -435,7 +439,10 @@ class Simulation {
     }
   }
 
-  /** Checks that every node has identical bytes (promise 4) and that they pass SQLite's integrity check. */
+  /**
+   * Checks that the database is byte-for-byte identical on every node (promise 4) and passes SQLite's
+   * integrity check.
+   */
   async #checkBytes(database: string): Promise<void> {
     let expected: { sum: number; slot: number } | undefined;
     const isKnown = DATABASES.some((name) => name === database);
@@ -473,7 +480,7 @@ class Simulation {
     return await this.#again("give a backup", read);
   }
 
-  /** Checks that all logs agree on the term and running hash of each recently committed entry. */
+  /** Checks that every log has the same term and running hash for each recently committed entry. */
   async #checkLogs(): Promise<void> {
     const known = new Map<number, { term: number; hash: number; slot: number }>();
     for (const { node, slot } of this.#cluster.machines) {

@@ -66,7 +66,7 @@ export type Operation = (typeof OPERATIONS)[number];
 
 /** Faults that destroy data after it was synced. */
 const SPOILING = ["bit_rot", "misdirected_write", "lost_write"] as const satisfies readonly Fault[];
-/** Faults that remove a node's copy of the data or stop replicating to it. */
+/** Faults that remove a node's copy of the data or stop replication to that node. */
 const TAKES_COPIES = ["wipe", "change_role"] as const satisfies readonly Fault[];
 /** Faults that a single-node cluster cannot survive. */
 const NEEDS_OTHERS = [
@@ -110,13 +110,13 @@ export interface Plan {
   /** The leader lease duration, or 0 to disable leases. */
   readonly leaseMs: Milliseconds;
   /**
-   * The probability that a machine loses power just after granting a vote. Random crashes rarely hit this
-   * critical window.
+   * The probability that a machine loses power just after granting a vote. Random crashes would rarely happen
+   * at this critical point.
    */
   readonly crashAfterVoteChance: number;
   /**
-   * A transaction larger than this is split into several entries. Generated plans allow one page per entry, a
-   * few pages per entry, or so many that transactions are rarely split.
+   * A transaction larger than this is split into several entries. In generated plans, an entry holds one
+   * page, a few pages, or enough pages that transactions are rarely split.
    */
   readonly entryBytesMax: number;
   /** Whether write transactions may begin on a follower, which forwards them to the leader. */
@@ -125,11 +125,11 @@ export interface Plan {
   readonly hasExecutorTrouble: boolean;
   /** Whether half of the nodes use an older peer protocol version. */
   readonly hasOlderMembers: boolean;
-  /** Omitted if the run has no archive. */
+  /** If omitted, the run has no archive. */
   readonly archive?: ArchivePlan;
 }
 
-/** Draws a weight for each name. About half get 0 and never occur in the run. */
+/** Picks a random weight for each name. About half of the names get weight 0 and never occur in the run. */
 function drawWeights<K extends string>(
   random: SeededRandom,
   names: readonly K[],
@@ -140,12 +140,12 @@ function drawWeights<K extends string>(
   return weights;
 }
 
-/** Generates a plan. Add new draws at the end, so that the rest of each seed's plan stays the same. */
+/** Generates a plan. Add any new random choices at the end, so that each seed's existing choices stay the same. */
 export function drawPlan(random: SeededRandom): Plan {
   const machines = random.pick([1, 3, 3, 3, 3, 3, 5]);
   const first = drawWeights(random, FIRST_OPERATIONS);
   for (const [name, weight] of Object.entries(ALWAYS)) first[name as keyof typeof first] += weight;
-  // A mount blocks all other writers, so keep it rare.
+  // A mount blocks all other writers, so keep mounts rare.
   first.mount = Math.min(first.mount, 1);
   const plan = {
     machines,
@@ -184,7 +184,7 @@ export function drawPlan(random: SeededRandom): Plan {
   };
 }
 
-/** Draws the part of the plan that covers branches, point-in-time recovery and the archive. */
+/** Generates the part of the plan that covers branches, point-in-time recovery and the archive. */
 function drawPast(random: SeededRandom) {
   const isIn = random.chance(0.35);
   const hasArchive = isIn && random.chance(0.8);

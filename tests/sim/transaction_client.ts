@@ -35,8 +35,8 @@ async function begin(
       metric(machine.node, "is_leader") === 0;
     if (isRemote) history.count("remote transaction");
   };
-  // Also count the transaction before sending the request, because the leader may hold it even if this
-  // machine crashes before responding.
+  // Count the transaction before sending the request as well as afterward, because the leader may hold the
+  // transaction even if this machine crashes before responding.
   countRemote();
   const transaction = await clients.ask(
     machine,
@@ -73,7 +73,8 @@ async function commit(
 
 /**
  * Runs an interactive transaction that inserts a group of rows in several statements and appends a list item.
- * It then commits, rolls back or is abandoned. Until then it must be isolated from all other clients.
+ * The transaction is then committed, rolled back or abandoned. Until that point, its changes must be
+ * invisible to all other clients.
  * @throws NodeError, Lost; Error if isolation was violated
  */
 export async function runTransaction(
@@ -130,7 +131,8 @@ export async function runTransaction(
 
 /**
  * Begins a deferred transaction, reads part of the list, pauses, and appends an item. `check_list.ts` later
- * verifies that the read was still valid. Some transactions only read, and those run on any machine.
+ * verifies that the data that was read had not changed before the append. Some transactions only read, and
+ * these read-only transactions can run on any machine.
  * @throws NodeError, Lost; Error if isolation was violated
  */
 export async function readThenWrite(

@@ -25,23 +25,26 @@ const TABLES = [
   "CREATE TABLE once (item INTEGER)",
   "CREATE TABLE groups (number INTEGER, n INTEGER, filler BLOB)",
 ];
-/** These statements use parameters so that nodes see the same SQL repeatedly and cache it. */
+/** These statements use parameters, so that nodes see the same SQL repeatedly and cache the statements. */
 const PUT = "INSERT INTO kv VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const adding = (item: number): Statement => ({ sql: `INSERT INTO once VALUES (${item})`, parameters: [] });
 const GET = "SELECT value FROM kv WHERE key = ?";
 const APPEND = "INSERT INTO list (item) VALUES (?)";
-/** A client abandons a write with an idempotency key after this many attempts, leaving its outcome unknown. */
+/**
+ * The maximum number of attempts for a write with an idempotency key. The client then gives up, and the
+ * write's outcome stays unknown.
+ */
 const ATTEMPTS_MAX = 6;
 
-/** Machine clocks run at 0.96 to 1.04 times the true rate. */
+/** An upper bound on the ratio between clock rates. Machine clocks run at 0.96 to 1.04 times the true rate. */
 const CLOCK_RATIO_MAX = 1.05;
 
-/** This is enough to expire every job lease, because clocks jump by at most an hour. */
+/** Advancing the clocks this far expires every job lease, because clock faults jump by at most an hour. */
 const LEASES_END_MS = 3 * 3_600_000;
 
 /**
- * The number of extra operations allowed while two nodes claim leadership. They are needed because all
- * ordinary operations may be blocked at that time.
+ * The number of extra operations allowed while two nodes claim leadership. Extra operations are needed
+ * because all ordinary operations may be blocked at that time.
  */
 const DISPUTE_OPERATIONS_MAX = 40;
 
@@ -262,7 +265,8 @@ export class Workload {
 
   async liftQuotas(machine: Machine): Promise<void> {
     if (hasProcedures(this.#plan)) {
-      // Keep the settings database, because it also lists the databases that have timers.
+      // Delete the quotas instead of dropping the settings database, because that database also lists which
+      // databases have timers.
       await this.clients.write(machine, SETTINGS_DATABASE, [CREATE_QUOTAS, "DELETE FROM quotas"]);
       return;
     }
@@ -339,7 +343,7 @@ export class Workload {
     return items;
   }
 
-  /** Checks that a client can read its own write on any node at the `index` level. */
+  /** Checks that a client can read its own write on any node by using the `index` read level. */
   async #readOwn(machine: Machine, database: string): Promise<void> {
     const value = this.#history.nextValue();
     const noted = this.#history.ask({ database, kind: "append", key: "", value });
@@ -419,7 +423,10 @@ export class Workload {
     this.#history.reads.push({ ...read, kind: "list", key: "", value: undefined });
   }
 
-  /** Reads locally. The result may be stale, but must be correct for its index. */
+  /**
+   * Reads the node's local data. The result may be stale, but it must be correct for the index that it
+   * reports.
+   */
   async #readHere(machine: Machine, database: string): Promise<void> {
     const known = this.#history.writes.findLast((write) => write.index !== undefined)?.index ?? 1;
     const index = this.#random.integer(Math.max(1, known - 10), known + 1);
@@ -430,7 +437,10 @@ export class Workload {
     );
   }
 
-  /** Fetches a previously seen or random page with the peer call that nodes use for repairs. */
+  /**
+   * Fetches either a previously seen page or a random page, using the same peer call that nodes use for
+   * repairs.
+   */
   async #page(machine: Machine, database: string): Promise<void> {
     const { known } = this.#pages;
     const about = await this.clients.ask(machine, (node) => node.describeDatabase(database));

@@ -32,7 +32,10 @@ export const SHORT_PERIODS = {
 };
 const STEP_MS = 25;
 
-/** A store whose writes a test can delay, or fail before or after they take effect. */
+/**
+ * An object store whose writes can be delayed or failed by a test. A write can fail either before or after it
+ * takes effect.
+ */
 export class DisturbedStore extends MemoryObjectStore {
   beforePut: (name: string) => void | Promise<void> = () => {};
   afterPut: (name: string) => void = () => {};
@@ -59,7 +62,7 @@ export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the
 
 export class ArchivingCluster implements AsyncDisposable {
   readonly store: DisturbedStore;
-  /** The options for nodes that start from now on. */
+  /** The options for any nodes that are started later. */
   readonly tuning: { -readonly [Key in keyof NodeTuning]: NodeTuning[Key] };
   cluster!: NodeCluster;
 
@@ -154,7 +157,10 @@ export class ArchivingCluster implements AsyncDisposable {
     return this.cluster.events.filter((event) => event.name === name).map(({ facts }) => facts);
   }
 
-  /** Advances the wall clock, by one day by default, and waits for the next archive check to finish. */
+  /**
+   * Advances the wall clock and waits for the next archive check to finish. By default, the clock advances by
+   * one day.
+   */
   async check(aheadMs = SHORT_PERIODS.checkMs): Promise<Record<string, unknown>> {
     const { length } = this.events("archive_checked");
     this.cluster.network.clock.stepWall(aheadMs);

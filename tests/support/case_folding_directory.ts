@@ -16,8 +16,8 @@ const PATH_COUNTS = {
 type FileFunction = (...args: unknown[]) => unknown;
 
 /**
- * Makes Deno's asynchronous file functions treat a directory as case-insensitive and case-preserving, like the default macOS volume,
- * until the result is disposed.
+ * Makes Deno's asynchronous file functions treat a directory as case-insensitive and case-preserving, like
+ * the default macOS volume. Disposing the returned object restores the original functions.
  */
 export function foldCaseBelow(root: string): Disposable {
   const functions = Deno as unknown as Record<string, FileFunction>;

@@ -2,11 +2,11 @@ import type { DiskFile } from "../../core/base/ports.ts";
 import { SimDisk } from "./sim_disk.ts";
 
 /**
- * A simulated disk that is case-insensitive and case-preserving, like the default macOS volume. A file that is replaced by a rename keeps
- * its spelling. Directory names must be lowercase.
+ * A simulated disk that is case-insensitive and case-preserving, like the default macOS volume. If a rename
+ * replaces an existing file, the existing name's capitalization is kept. Directory names must be lowercase.
  */
 export class CaseFoldingDisk extends SimDisk {
-  /** Paths as they were spelled at creation, by lowercase path. */
+  /** Maps each lowercase path to its original capitalization. */
   readonly #spellings = new Map<string, string>();
 
   override openFile(path: string, mode: "read" | "write"): DiskFile {

@@ -29,8 +29,8 @@ export class TestAuthority implements Disposable {
   }
 
   /**
-   * Issues a certificate for a loopback node or a client. Signing the same name again overwrites its files
-   * with a new certificate.
+   * Issues a certificate for a loopback node or a client. If the name was signed before, the new certificate
+   * overwrites the earlier files.
    */
   async sign(name: string, kind: "node" | "client" = "node"): Promise<CertificateFiles> {
     const { certificate, key } = await this.#authority.sign(name, kind === "node" ? ["127.0.0.1"] : [], 90);

@@ -61,7 +61,7 @@ export class ClientCluster {
     await cluster.close();
   }
 
-  /** Gives the node a new HTTP handler, which has none of the previously opened streams. */
+  /** Gives the node a new HTTP handler. Streams that were opened on the previous handler are lost. */
   serve({ id, node }: Member): HranaService {
     const { clock } = this.cluster.network;
     const access = openAccess(node, clock);

@@ -23,7 +23,7 @@ export function fetchOf(cluster: NodeCluster, down: readonly number[]): Fetch {
   };
 }
 
-/** Returns the output of `walraft status` against node `id`. */
+/** Runs `walraft status` against node `id` and returns the output. */
 export async function statusOf(
   cluster: NodeCluster,
   id: number,

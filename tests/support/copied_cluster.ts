@@ -5,7 +5,7 @@ import type { AsOf } from "../../core/service/sql.ts";
 import { ArchivingCluster, DisturbedStore } from "./archiving_cluster.ts";
 import { Gate, type Member, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
-/** Each node runs on its own host, so no node can detect whether another one is running. */
+/** Each node runs on its own host, so no node can detect whether another node is running. */
 export class CopiedCluster extends ArchivingCluster {
   readonly #name: string;
 
@@ -43,8 +43,8 @@ export class CopiedCluster extends ArchivingCluster {
   }
 
   /**
-   * Advances this cluster's wall clock to match the other cluster's. They drift apart because a cluster's
-   * clock advances only while a test waits on that cluster.
+   * Advances this cluster's wall clock to match the other cluster's clock. The clocks drift apart because a
+   * cluster's clock advances only while a test waits on that cluster.
    */
   syncClock(other: ArchivingCluster): void {
     this.cluster.network.clock.stepWall(Math.max(0, other.wallMs - this.wallMs));
@@ -77,7 +77,7 @@ export class CopiedCluster extends ArchivingCluster {
     await this.cluster.finish(this.cluster.node(id).takeOverArchive(undefined));
   }
 
-  /** Returns the names in table `t` at a point in time that is no longer in the Raft log. */
+  /** Returns the names in table `t` at a point in time that the Raft log no longer covers. */
   async namesAsOf(asOf: AsOf, database = "main", id: NodeId = this.leader.nodeId): Promise<unknown[]> {
     const options = { from: database, asOf, replace: true, timeoutMs: 10_000 };
     const { shows } = await this.cluster.finish(this.cluster.node(id).restoreAsOf("past", options));
@@ -86,7 +86,7 @@ export class CopiedCluster extends ArchivingCluster {
       .flat();
   }
 
-  /** Returns the names of the stored objects. Progress notes are included only on request. */
+  /** Returns the names of the stored objects. Progress notes are included only if `withProgress` is true. */
   objectNames(withProgress = false): string[] {
     return [...this.store.objects.keys()].filter((name) => withProgress || !name.includes("/progress/"))
       .sort();

@@ -54,7 +54,7 @@ export class FakeNodeService implements NodeService {
   /** All other calls, formatted as `method(argument, …)`. */
   readonly calls: string[] = [];
   readonly databases = new Map<string, Uint8Array>([["main", new Uint8Array(0)]]);
-  /** The next call throws this value and clears it. */
+  /** If set, the next call throws this value and then clears the field. */
   failure: unknown;
   ready = true;
   replayed = false;
@@ -427,6 +427,6 @@ function encodeFields(text: string, format: ResultFormat): EncodedFields {
   const fields: object = JSON.parse(`{${text}}`);
   const count = Object.keys(fields).length;
   if (format === "json") return { format, count, bytes: new TextEncoder().encode(text) };
-  // The header of a map with fewer than 16 keys is one byte.
+  // Skip the map header, which is one byte long if the map has fewer than 16 keys.
   return { format, count, bytes: encodeMsgpack(fields).subarray(1) };
 }

@@ -1,13 +1,13 @@
 /**
- * The range starts above the last port that `fetch` blocks. It ends below the ephemeral ports, which an
- * outgoing connection could take at any time.
+ * The port range starts above the highest port that `fetch` blocks. The range ends below the ephemeral ports,
+ * because an outgoing connection could take an ephemeral port at any time.
  */
 const FIRST = 10_081;
 const COUNT = 20_000;
 
 /**
- * Returns the first of `count` consecutive loopback ports that were just free. The choice is random because
- * tests run in parallel.
+ * Finds `count` consecutive loopback ports that are currently free, and returns the first port. The choice is
+ * random because tests run in parallel.
  */
 export function freePorts(count: number): number {
   for (let attempt = 0; attempt < 100; attempt++) {

@@ -36,7 +36,7 @@ export class FixtureClock implements Clock {
     return () => this.#timers.delete(id);
   }
 
-  /** Fires the due timers in order, including any that those timers set. */
+  /** Advances the clock and fires the due timers in order, including timers that are set along the way. */
   advance(milliseconds: number): void {
     const endMs = this.#nowMs + milliseconds;
     for (;;) {

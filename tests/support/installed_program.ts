@@ -8,8 +8,8 @@ export interface Installation {
 }
 
 /**
- * Returns whether to skip the tests that need the program, and prints a notice if the program is missing. In
- * CI, if its installer was available, the tests fail instead of being skipped.
+ * Returns whether to skip the tests that need the program, and prints a notice if the program is missing. If
+ * the program is missing in CI even though its installer is available, returns false so that the tests fail.
  */
 export async function isMissing(program: string, { installer, command }: Installation): Promise<boolean> {
   if (await canStart(program)) return false;
@@ -22,7 +22,7 @@ export async function isMissing(program: string, { installer, command }: Install
 
 async function canStart(program: string): Promise<boolean> {
   try {
-    // The exit code is irrelevant: a program that starts is installed.
+    // The exit code is irrelevant. If the program starts at all, it is installed.
     await new Deno.Command(program, { args: ["version"], stdin: "null", stdout: "null", stderr: "null" })
       .output();
     return true;

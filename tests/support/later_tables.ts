@@ -1,7 +1,10 @@
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 
-/** Adds system tables that a future walraft version might create, including one with SQLite's reserved prefix. */
+/**
+ * Adds system tables that a future walraft version might create, including a table whose name has SQLite's
+ * reserved prefix.
+ */
 export function withLaterTables(file: Uint8Array): Uint8Array {
   const path = Deno.makeTempFileSync();
   try {

@@ -8,7 +8,7 @@ export const isLitestreamMissing: boolean = await isMissing("litestream", {
 });
 
 /**
- * Runs Litestream and returns its output. If it fails, the thrown error includes the output.
+ * Runs Litestream and returns its output. If Litestream fails, the thrown error includes the output.
  * @param environment the object store's endpoint and credentials
  */
 export async function litestream(

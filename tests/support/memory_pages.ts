@@ -59,7 +59,7 @@ export class MemoryPages {
     return this.#pages.get(pageNumber)?.findLast((version) => version.index <= index)?.bytes;
   }
 
-  /** Returns a page source with its own position, initially the tip. */
+  /** Returns a page source that has its own position in the log. The position starts at the latest index. */
   source(): ViewSource {
     const source: ViewSource = {
       pageSize: this.pageSize,

@@ -1,6 +1,6 @@
 /**
- * An in-process network for tests of code that uses a `Transport`. A test controls each link's delay, loss,
- * duplication and partitioning, and nothing is delivered until it advances the clock. Messages pass through
+ * An in-process network for testing code that uses a `Transport`. A test controls each link's delay, loss,
+ * duplication and partitioning. Nothing is delivered until the test advances the clock. Messages pass through
  * the real codec.
  */
 import { assert } from "../../core/base/assert.ts";
@@ -22,8 +22,8 @@ import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.
 import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 
 /**
- * The first protocol version whose handshake includes the node's address. Older nodes send it with the
- * `introduce` call.
+ * The first protocol version whose handshake includes the node's address. Older nodes send their address with
+ * the `introduce` call.
  */
 const SAYS_ADDRESS = 4;
 
@@ -55,7 +55,10 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** Fires the due timers in order of due time, then of registration. */
+  /**
+   * Fires the due timers in order of due time. Timers with the same due time fire in the order in which they
+   * were set.
+   */
   advance(byMs: Milliseconds): void {
     const endMs = this.#nowMs + byMs;
     while (true) {
@@ -69,13 +72,16 @@ export class ManualClock implements Clock {
     this.#nowMs = endMs;
   }
 
-  /** The number of pending timers. Any that remain after shutdown have leaked. */
+  /** The number of pending timers. A timer that is still pending after shutdown is a leak. */
   get timerCount(): number {
     return this.#timers.length;
   }
 }
 
-/** A one-way link between two nodes. A test can change the fields at any time, which affects later messages. */
+/**
+ * A one-way link between two nodes. A test can change the fields at any time, and the changes apply to later
+ * messages.
+ */
 export interface MemoryLink {
   delayMs: Milliseconds;
   /** Whether to drop this message. Calls are never dropped, because TCP would retransmit them. */
@@ -161,7 +167,7 @@ export class MemoryNetwork {
   }
 }
 
-/** A peer passed to `doubt` is considered dead if it is still unreachable after this long. */
+/** After a peer is passed to `doubt`, the peer is considered dead if it stays unreachable for this long. */
 const DOUBT_MS: Milliseconds = 750;
 
 interface PendingCall {
@@ -322,7 +328,7 @@ export class MemoryTransport implements Transport {
     return false;
   }
 
-  /** Whether the node was set as a peer, or has connected and announced its address. */
+  /** Whether node `id` is a configured peer, or has connected and announced its address. */
   isPeer(id: NodeId): boolean {
     return this.#peers.has(id) || this.#reach(id) !== undefined;
   }
@@ -339,7 +345,8 @@ export class MemoryTransport implements Transport {
 
   receive(bytes: Uint8Array): void {
     this.traffic.receivedBytes += bytes.length;
-    // Limit the size to the bytes received, because the reader allocates a buffer of the maximum size.
+    // Limit the maximum frame size to the number of bytes received, because the reader allocates a buffer of
+    // the maximum size.
     for (const frame of readFrames(bytes, Math.min(bytes.length, LIMITS.peerFrameBytesMax))) {
       this.#handler?.onMessage(decodeMessage(frame));
     }

@@ -45,7 +45,7 @@ export class Minio implements Disposable {
     await this.#process.status;
   }
 
-  /** Restarts the server after `kill`, with the same address and objects. */
+  /** Restarts the server after a call to `kill`. The address and the stored objects stay the same. */
   async restart(): Promise<void> {
     this.#process = this.#spawn();
     await this.#responses();

@@ -4,8 +4,8 @@ interface Timers {
 
 /**
  * Returns a minimal module in the format that `walraft deploy` produces.
- * @param procedures the members of an object literal, whose functions may call `ask(sql, ...values)` and
- * `walraftPrint(line)`
+ * @param procedures source code for the members of an object literal. The functions in this code may call
+ * `ask(sql, ...values)` and `walraftPrint(line)`.
  */
 export function moduleText(procedures: string, reads: readonly string[] = [], timers: Timers = {}): string {
   return `var own = {${procedures}};

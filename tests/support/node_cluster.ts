@@ -40,7 +40,7 @@ const STEP_MS = 5;
 /** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
 
-/** Pauses executors: after `hold`, they handle no further messages until `release` is called. */
+/** Pauses executors. After `hold` is called, they handle no further messages until `release` is called. */
 export class Gate {
   #opened: Promise<void> = Promise.resolve();
   #open: () => void = () => {};
@@ -68,7 +68,7 @@ export interface Member {
   node: Node;
   readonly writerGate: Gate;
   readonly readerGate: Gate;
-  /** Blocks branch copies. A process keeps the gate that it was started with. */
+  /** A gate that pauses the copying of branches. A process keeps using the gate that it was started with. */
   branchGate: Gate;
   readonly fatal: Error[];
   /** Disconnects the current process from the network. */
@@ -76,7 +76,7 @@ export interface Member {
 }
 
 type Shell = Omit<Member, "node">;
-/** The environment of a node's executors, including the gates that their messages wait for. */
+/** The environment of a node's executors, including the gates that can delay their messages. */
 interface ExecutorSite {
   readonly id: NodeId;
   readonly disk: Disk;
@@ -152,7 +152,7 @@ export class NodeCluster {
     return this.member(id).node;
   }
 
-  /** The node with the highest term among those that consider themselves leader. */
+  /** The node that considers itself leader. If several nodes do, this is the node with the highest term. */
   get leader(): Member | undefined {
     return this.members.filter(({ node }) => metric(node, "is_leader") === 1)
       .sort((a, b) => metric(b.node, "raft_term") - metric(a.node, "raft_term"))[0];
@@ -234,8 +234,8 @@ export class NodeCluster {
       checkpointBytes: 1024 * 1024 * 1024,
       checkpointAgeMs: 300_000,
       retainMs: 0,
-      // Keep this small, because a node writes a disk reserve of one sixteenth of this size each time it
-      // starts.
+      // Keep this limit small, because each time a node starts, it reserves disk space by writing one
+      // sixteenth of this size.
       logBytesMax: 32 * 1024 * 1024,
       createDatabases: true,
       ...this.#tuning,
@@ -282,7 +282,7 @@ export class NodeCluster {
     });
   }
 
-  /** Returns the rows of a query, which is linearizable by default. */
+  /** Runs a query and returns its rows. The query is linearizable by default. */
   async rows(id: NodeId, sql: string, options: Partial<QueryRequest> = {}): Promise<unknown[][]> {
     const response = await this.finish(
       this.node(id).query({

@@ -1,4 +1,4 @@
-/** A command line with its environment and files, for tests that only parse it. */
+/** A command line with its environment variables and files, for tests that parse a command without running it. */
 import assert from "node:assert/strict";
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import type { Command } from "../../net/cli/command.ts";
@@ -10,7 +10,7 @@ type Line = readonly [
   files?: Readonly<Record<string, string>>,
 ];
 
-/** Parses a command line. Returns a string for help and version requests. */
+/** Parses a command line. If the command line asks for help or the version, returns that text as a string. */
 export function parse(...[line, environment = {}, files = {}]: Line) {
   const readFile = (path: string) => {
     const text = files[path];

@@ -191,8 +191,8 @@ export class PoolFixture {
   }
 
   /**
-   * Returns a database that is not in the page store. This works because the pool never looks databases up
-   * there.
+   * Returns a database that is not in the page store. This works because the pool never looks up databases in
+   * the page store.
    */
   database(id: number): Database {
     const known = this.#databases.get(id) ?? new Database(id, `database-${id}`, 512, true);

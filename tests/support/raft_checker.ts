@@ -5,7 +5,7 @@ import type { Message } from "../../core/raft/message.ts";
 import type { Output } from "../../core/raft/output.ts";
 import type { RaftNode } from "./raft_node.ts";
 
-/** These events can only indicate a bug in the core, because these tests never corrupt logs or messages. */
+/** Each of these events indicates a bug in the core, because these tests never corrupt logs or messages. */
 const BAD_EVENTS: ReadonlySet<string> = new Set([
   "two_leaders",
   "append_malformed",
@@ -15,7 +15,7 @@ const BAD_EVENTS: ReadonlySet<string> = new Set([
 
 interface Committed {
   readonly term: Term;
-  /** The term in which the entry was committed. Only leaders of later terms are required to have it. */
+  /** The term in which the entry was committed. Only leaders of later terms are required to have the entry. */
   readonly committedIn: Term;
   readonly hash: number;
 }
@@ -23,8 +23,8 @@ interface Committed {
 export class RaftChecker {
   readonly #leaders = new Map<Term, NodeId>();
   /**
-   * The entry hashes by term and index. Each hash covers all earlier entries, so equal hashes prove log
-   * matching.
+   * The entry hashes by term and index. Each hash covers all earlier entries, so equal hashes prove the Log
+   * Matching property.
    */
   readonly #entries = new Map<string, number>();
   readonly #committed: (Committed | undefined)[] = [];

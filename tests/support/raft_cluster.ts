@@ -29,7 +29,7 @@ export class RaftCluster {
   readonly #options: Omit<RaftOptions, "id">;
   /** The lease duration, or 0 if this run has no leases. */
   readonly #leaseMs: number;
-  /** A separate generator for leases, so that they do not affect the other draws. */
+  /** Leases use a separate generator, so that they do not affect the other random choices. */
   readonly #leaseRandom: SeededRandom;
   #nowMs = 0;
   #messages: Message[] = [];
@@ -192,7 +192,7 @@ export class RaftCluster {
     this.#maybeRun(node);
   }
 
-  /** Sometimes defers the output, because real drivers batch their inputs. */
+  /** Processes the node's output, but sometimes defers it, because real drivers batch their inputs. */
   #maybeRun(node: RaftNode): void {
     if (this.random.chance(0.7)) node.run();
   }
@@ -338,7 +338,7 @@ export class RaftCluster {
     for (let i = 0; i < count; i++) changes.push(this.#anyChange(node.raft.membership));
     const proposed = node.raft.proposeMembership(changes.length === 1 ? changes[0]! : changes);
     if (proposed.refused === undefined) {
-      // An ID can be assigned again if the entry that first assigned it was lost before it committed.
+      // A node ID can be assigned again if the entry that first assigned the ID was lost before committing.
       for (const id of proposed.added) if (!this.nodes.has(id)) this.#addNode(id);
       this.counts["changed"] = (this.counts["changed"] ?? 0) + 1;
     }
@@ -438,7 +438,7 @@ export class RaftCluster {
       );
   }
 
-  /** Checks that spares receive only heartbeats, even when entries are appended. */
+  /** Checks that spare nodes receive only heartbeats, even when entries are appended. */
   #leavesSparesAlone(leader: RaftNode): void {
     const { raft } = leader;
     if (raft.membership.spares.length > 0) this.counts["spare"] = (this.counts["spare"] ?? 0) + 1;

@@ -40,8 +40,8 @@ export const MIXED_FAULTS: Faults = {
 };
 
 /**
- * Frequent leader changes with fixed membership and little compaction. This produces deposed leaders, stale
- * log tails and late replies.
+ * Frequent leader changes with fixed membership and little compaction. These weights produce deposed leaders,
+ * stale log tails and late replies.
  */
 export const CHURN_FAULTS: Faults = {
   ...MIXED_FAULTS,

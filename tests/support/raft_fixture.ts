@@ -26,7 +26,7 @@ export interface BenchStart extends Partial<RaftOptions> {
   readonly term?: number;
   readonly vote?: NodeId;
   readonly commitIndex?: number;
-  /** Randomizes the election timeout. Returning 0 selects the shortest. */
+  /** The source of randomness for the election timeout. A function that returns 0 selects the shortest timeout. */
   readonly random?: () => number;
 }
 
@@ -113,8 +113,8 @@ export class RaftFixture {
   }
 
   /**
-   * Wins an election unanimously. The leader's first entry is then durable locally, but not acknowledged by
-   * any follower.
+   * Makes the node win an election unanimously. The new leader's first entry is then durable locally, but no
+   * follower has acknowledged it.
    */
   lead(): void {
     const { id } = this.node;

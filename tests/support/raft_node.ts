@@ -12,7 +12,7 @@ import type { ChainHash, RaftOptions } from "../../core/raft/options.ts";
 import type { HardState, LogReader, Output } from "../../core/raft/output.ts";
 import { Raft } from "../../core/raft/raft.ts";
 
-/** An FNV-1a hash of the entry's fields. The core only requires all nodes to use the same function. */
+/** An FNV-1a hash of the entry's fields. Any hash function works, as long as all nodes use the same function. */
 export const testChainHash: ChainHash = (previousHash, term, index, type, data) => {
   let hash = previousHash ^ 0x811c_9dc5;
   const mix = (value: number) => hash = Math.imul(hash ^ value, 0x0100_0193);
@@ -47,7 +47,7 @@ export function firstEntry(membership: Membership): Entry {
   return { index: 1, term: 1, type, data, hash: testChainHash(0, 1, 1, type, data) };
 }
 
-/** Builds a log with a membership entry followed by data entries with these terms. */
+/** Builds a log that has a membership entry, followed by one data entry for each element of `terms`. */
 export function logOf(membership: Membership, terms: readonly number[]): MemoryLog {
   const log = new MemoryLog();
   log.append([firstEntry(membership)]);
@@ -62,7 +62,10 @@ export function nextEntry(log: MemoryLog, term: number, text: string): Entry {
   return { index, term, type, data, hash: testChainHash(log.hashAt(index - 1)!, term, index, type, data) };
 }
 
-/** An in-memory log that starts after `base`. An append replaces any entries from its first index onward. */
+/**
+ * An in-memory log that starts after `base`. An append replaces all existing entries at or after the index of
+ * the first appended entry.
+ */
 export class MemoryLog implements LogReader {
   base: SnapshotMetadata | undefined;
   list: Entry[] = [];
@@ -150,7 +153,10 @@ export interface RaftNodeHooks {
   onOutput?(node: RaftNode, output: Output): void;
 }
 
-/** How many pending hard states and appends reach the disk before a crash. Each kind is written in order. */
+/**
+ * How many of the pending hard states and appends reach the disk before a crash. Hard states are written in
+ * order, and so are appends.
+ */
 export interface CrashPoint {
   readonly hardStates: number;
   readonly appends: number;
@@ -169,7 +175,7 @@ export class RaftNode {
   alive = true;
   /** Increases with each restart. Outputs from before a restart must be ignored. */
   life = 1;
-  /** The committed and durable index according to the latest output. */
+  /** The highest index that is both committed and durable, according to the latest output. */
   publishedIndex: LogIndex;
   #durableHardState: HardState;
   /** Changes to these options take effect at the next restart. */
@@ -254,7 +260,7 @@ export class RaftNode {
     this.disk.commitIndex = Math.max(this.disk.commitIndex, output.commitIndex);
   }
 
-  /** Discards all in-memory state, and all pending writes beyond `point`. */
+  /** Discards all in-memory state, and all pending writes that come after the crash point. */
   crash(point: CrashPoint): void {
     assert(this.alive, `Node ${this.id} is already down`);
     const states = this.outstanding.filter((output) => output.hardState !== undefined);

@@ -39,7 +39,10 @@ export class RollbackCluster {
     }
   }
 
-  /** Starts a rollback. By default it targets `past` and keeps the current state as `undone`. */
+  /**
+   * Starts a rollback. By default, it rolls back to `past` and saves the current state in a database named
+   * `undone`.
+   */
   begin(options: Partial<RollbackOptions> = {}, id = this.leader, name = "main"): Promise<RollbackAnswer> {
     const usual = { target: { index: this.past }, keepAs: "undone", timeoutMs: 10_000 };
     return this.cluster.node(id).rollback(name, { ...usual, ...options });
@@ -77,7 +80,7 @@ export class RollbackCluster {
     ok(this.cluster.node(this.leader).member.group.options.log.firstIndex() > this.past);
   }
 
-  /** Also disables the crashed node's tick, which would otherwise look for files under their old names. */
+  /** Crashes the node and disables its tick, which would otherwise look for files under their old names. */
   crash(id: NodeId): void {
     this.cluster.crash(id);
     this.cluster.node(id).member.group.tick = () => {};
@@ -92,7 +95,7 @@ export class RollbackCluster {
     return this.cluster.member(id).disk.list("db").filter((name) => name.endsWith(".db")).sort();
   }
 
-  /** Whether the data directory is marked so that older versions reject it. */
+  /** Whether the data directory has the marker that makes older versions reject it. */
   isMarked(id: NodeId): boolean {
     return readNodeIdentity(this.cluster.member(id).disk)?.hasNewEntries === true;
   }

@@ -41,7 +41,7 @@ export function parseScenario(text: string): Block[] {
   });
 }
 
-/** Runs the scenario and returns its text with the actual transcripts in place of the expected ones. */
+/** Runs the scenario and returns its text, with each expected transcript replaced by the actual transcript. */
 export function playScenario(blocks: readonly Block[]): string {
   const player = new ScenarioPlayer();
   const played = blocks.map(({ comments, commands }) => {
@@ -273,8 +273,8 @@ export class ScenarioPlayer {
 
   /** Delivers messages and persists writes until all nodes are idle. */
   /**
-   * @param tells whether leaders send a separate commit notice if no append carried the new commit index, as
-   * real drivers do
+   * @param tells if true, a leader sends a separate commit notice whenever no append carried the new commit
+   * index. Real drivers behave this way.
    */
   #settle(tells: boolean): void {
     for (let round = 0; round < 100; round++) {
@@ -333,8 +333,8 @@ export class ScenarioPlayer {
   }
 
   /**
-   * Corrupts the running hashes from `index` onward. Checksums are not simulated, because the log verifies
-   * those, not Raft.
+   * Corrupts the running hashes from `index` onward. Checksums are not simulated, because they are verified
+   * by the log and not by the Raft core.
    */
   #corruption(node: RaftNode, index: number): void {
     const spoil = (entry: Entry): Entry =>

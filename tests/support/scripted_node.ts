@@ -111,7 +111,8 @@ export class ScriptedNode implements AsyncDisposable {
       headers: request.headers,
       bytes,
       json: parse(bytes),
-      // This is a getter because Deno prints a notice in any program that reads the signal.
+      // This is a getter so that the signal is read only when needed, because reading it makes Deno print a
+      // notice.
       get signal() {
         return request.signal;
       },
@@ -137,7 +138,7 @@ function parse(bytes: Uint8Array): { readonly [name: string]: unknown } | undefi
   }
 }
 
-/** Returns a URL with no listener. */
+/** Returns a URL on which no server is listening. */
 export async function deadUrl(): Promise<string> {
   await using node = new ScriptedNode();
   return node.url;

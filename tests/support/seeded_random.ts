@@ -51,7 +51,7 @@ export class SeededRandom implements Random {
     return picked;
   }
 
-  /** Returns an independent generator, so that one component's draws do not affect another's. */
+  /** Returns an independent generator, so that one component's random choices do not affect other components. */
   fork(): SeededRandom {
     return new SeededRandom(this.word() * 0x20_0000 + (this.word() >>> 11));
   }

@@ -1,6 +1,6 @@
 /**
- * Runs random inline statements against worst-case tables that are designed to block the main thread. The
- * sessions have the same configuration as those on the main thread.
+ * Runs random inline statements against worst-case tables, which are designed to make the statements block
+ * the main thread. The sessions are configured like the main thread's sessions.
  */
 import process from "node:process";
 import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/run_guard.ts";
@@ -26,8 +26,8 @@ const SCHEMA = [
   "CREATE TABLE large (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO large SELECT i, i % 50, hex(zeroblob(8000)) || i FROM ${count(300)}`,
   "CREATE INDEX large_v ON large (v)",
-  // These values span thousands of overflow pages. They are stored either before the requested column or in
-  // an index key.
+  // These values span thousands of overflow pages. Each value is stored either in an index key or in a column
+  // that precedes the requested column.
   "CREATE TABLE huge (id INTEGER PRIMARY KEY, v, k)",
   `INSERT INTO huge SELECT i, zeroblob(i * 400000), i FROM ${count(8)}`,
   "CREATE TABLE long_keys (k PRIMARY KEY, id, v) WITHOUT ROWID",
@@ -69,7 +69,7 @@ const VALUES: readonly SqlParameter[] = [0, 1, 2, 5, 300, 40_000, "0", "0".repea
 
 export interface ShortRun {
   readonly sql: string;
-  /** The CPU time, which other processes do not affect. */
+  /** The CPU time, which is not affected by other processes. */
   readonly milliseconds: number;
   readonly pageReads: number;
   /** `ok` or the error code. */

@@ -33,8 +33,8 @@ export interface SimDiskOptions {
   /** With `manual`, a sync stays pending until the test calls `completeSync`. */
   readonly syncMode?: "immediate" | "manual";
   /**
-   * Called after each operation takes effect. For a sync, it is called beforehand instead. If it throws, the
-   * operation throws.
+   * Called after each operation takes effect, except for a sync, where it is called first. If this callback
+   * throws, the operation throws.
    */
   readonly onOperation?: (operation: SimOperation) => void;
 }
@@ -45,8 +45,8 @@ interface DirectoryChange {
 }
 
 /**
- * Returns the offset at which a write actually lands, or undefined to drop it. Returning `offset` leaves the
- * write intact, and the function is then called again for the next write.
+ * Returns the offset at which a write actually lands, or undefined to drop the write. If the function returns
+ * `offset` unchanged, the write is unaffected and the function is called again for the next write.
  */
 export type SpoilWrite = (path: string, offset: number, size: number) => number | undefined;
 
@@ -57,8 +57,8 @@ interface PendingSync {
 }
 
 /**
- * A deterministic simulated disk with a page cache. Synced file contents and directory entries always survive
- * a crash; unsynced ones survive at random.
+ * A deterministic simulated disk with a page cache. File contents and directory entries always survive a
+ * crash if they were synced. Unsynced changes survive at random.
  */
 export class SimDisk implements Disk {
   readonly #random: SeededRandom;
@@ -78,7 +78,7 @@ export class SimDisk implements Disk {
   #operations = 0;
   #crashAt: number | undefined;
   #isDown = false;
-  /** Increases with each crash, which invalidates all open handles. */
+  /** This number increases with each crash, which invalidates all open handles. */
   #life = 1;
   capacityBytes: number;
   onOperation: ((operation: SimOperation) => void) | undefined;
@@ -142,13 +142,16 @@ export class SimDisk implements Disk {
     return this.#takePending(path, (pending) => pending.fail(new Error("Input/output error")));
   }
 
-  /** Fails the next `count` syncs. `full` reports a full disk, as file systems with delayed allocation do. */
+  /**
+   * Fails the next `count` syncs. If `why` is `full`, the error reports a full disk, as happens on file
+   * systems with delayed allocation.
+   */
   failNextSyncs(count: number, why: "broken" | "full" = "broken"): void {
     this.#failingSyncs = count;
     this.#syncError = why === "full" ? () => new DiskFullError("a file") : ioError;
   }
 
-  /** Misdirects or drops one upcoming write, which still reports success. */
+  /** Misdirects or drops one upcoming write. The write still reports success. */
   spoilNextWrite(spoil: SpoilWrite | undefined): void {
     this.#spoilWrite = spoil;
   }
@@ -180,7 +183,7 @@ export class SimDisk implements Disk {
     return copy;
   }
 
-  /** Creates a durable file and its parent directories, such as a golden file or a corrupt one. */
+  /** Creates a durable file, such as a golden file or a corrupt file, along with its parent directories. */
   putFile(path: string, bytes: Uint8Array): void {
     const file = new SimFile(this.#unitBytes);
     file.write(bytes, 0);

@@ -44,9 +44,9 @@ export interface SyncCapture {
 }
 
 /**
- * A simulated file with two copies of its content: the operating system's cache and the device. A crash
- * independently drops, keeps or garbles each unit of unsynced data. Unwritten bytes in a unit are never
- * affected (powersafe overwrite).
+ * A simulated file with two copies of its content: one in the operating system's cache and one on the device.
+ * A crash independently drops, keeps or garbles each unit of unsynced data. Within a unit, bytes that were
+ * not written are never affected (powersafe overwrite).
  */
 export class SimFile {
   readonly #unitBytes: number;
@@ -153,7 +153,8 @@ export class SimFile {
         survivor.write(fate < 8 ? seen.bytes.slice(from, to) : random.bytes(to - from), from);
       }
     }
-    // The new size may reach the device without the data, which then reads as zeros.
+    // The new file size may reach the device even though the data does not. The missing data then reads as
+    // zeros.
     if (seen.size > survivor.size && random.chance(0.3)) {
       survivor.resize(random.integer(survivor.size, seen.size));
     }

@@ -100,7 +100,7 @@ export class StoreFixture {
     this.#batchNumber++;
     const isNew = this.#writer === undefined;
     this.#writer ??= new FeedCursor(database, "tip");
-    // Send updates only with every other batch, to simulate entries that reach the log late.
+    // Send updates only with every second batch, to simulate entries that reach the log late.
     const updates = isNew || this.#batchNumber % 2 === 0 ? this.#writer.readAll() : [];
     await this.#executor.handle({
       kind: "write",
@@ -186,7 +186,7 @@ export class StoreFixture {
     return outcome.value.bytes;
   }
 
-  /** Applies an archive file to a `.db` file. Both are paths on the simulated disk. */
+  /** Applies an archive file to a `.db` file. Both arguments are paths on the simulated disk. */
   async unpack(ltx: string, into: string): Promise<unknown> {
     await this.#executor.handle({ kind: "unpack", groupId: 0, jobId: this.#nextJobId++, ltx, into });
     const response = this.#responses.pop();

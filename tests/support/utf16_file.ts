@@ -1,6 +1,6 @@
 import { DatabaseSync } from "node:sqlite";
 
-/** Returns a UTF-16 database file, as other programs may create, with one table `t(a)`. */
+/** Returns a UTF-16 database file with one table, `t(a)`. Other programs can create such files. */
 export function utf16File(encoding: "UTF-16le" | "UTF-16be" = "UTF-16le"): Uint8Array {
   const path = Deno.makeTempFileSync();
   try {

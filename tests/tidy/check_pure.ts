@@ -5,7 +5,10 @@
 import { isTest } from "./import_rules.ts";
 
 const ROOT = new URL("../../", import.meta.url);
-/** Each directory is checked separately, because one `node:` import adds Node's globals to the whole check. */
+/**
+ * Each directory is checked separately, because a single `node:` import makes Node's globals visible to every
+ * file in the check.
+ */
 const PURE_DIRECTORIES = ["core/base", "core/raft", "core/codec", "core/archive/ltx"];
 
 let isPure = true;

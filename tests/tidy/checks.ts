@@ -53,8 +53,8 @@ const anchorsOf = (markdown: string): string[] =>
   );
 
 /**
- * Checks the files named in the first column of a table. Paths are relative to the page or to the repository
- * root.
+ * Checks that the files named in the first column of a table exist. Paths are relative to the page or to the
+ * repository root.
  */
 export const listedFilesExist: Check = (files) => {
   const problems: string[] = [];
@@ -76,8 +76,8 @@ const GOLDEN = /^tests\/formats\/v\d+\//;
 const PLACEHOLDER = /(^|\/)[a-z](_test|_soak)?(\.d)?\.ts$/;
 
 /**
- * Checks the files and directories that Markdown pages and comments mention, either by full path or in
- * backticks.
+ * Checks that every file or directory mentioned in a Markdown page or a comment exists. A mention is either a
+ * full path or a name in backticks.
  */
 export const namedFilesExist: Check = (files) => {
   const known = new Set([...files.keys()].flatMap((path) => [path, ...parentDirectories(path)]));
@@ -207,7 +207,7 @@ export const tasksExist = (tasks: readonly string[]): Check => (files) => {
   return problems;
 };
 
-/** Checks that the README gives the commands for a machine that has only Node. */
+/** Checks that the README includes the commands needed on a machine where only Node is installed. */
 export const readmeCommands = (commands: readonly string[]): Check => (files) =>
   commands.filter((command) => !(files.get("README.md") ?? "").includes(command)).map((command) =>
     `README.md does not give the command "${command}"`

@@ -6,8 +6,8 @@ const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:c
 const SERVER = "core/service/ core/sql/ net/common/ net/server/service/ net/server/api/ net/server/http/";
 
 /**
- * What each directory may import in addition to itself and `core/base/`. The longest matching key applies, and `*` matches one
- * directory. `type:` allows only `import type`.
+ * The directories that each directory may import from, in addition to itself and `core/base/`. The longest
+ * matching key applies, and `*` matches one directory. The prefix `type:` allows only `import type`.
  */
 const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/base/": "type:core/raft/message.ts",
@@ -34,7 +34,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "main.ts": "core/host/ net/",
 };
 
-/** The packages that each directory may import. A directory without an entry may import any. */
+/** The packages that each directory may import. A directory without an entry may import any package. */
 const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "core/": /^(node:(zlib|buffer|crypto)|@msgpack\/msgpack)$/,
   "core/base/": /^$/,
@@ -58,8 +58,7 @@ export function isTest(path: string): boolean {
 }
 
 /**
- * Returns the reason why an import is not allowed, or undefined if it is.
- *
+ * Returns the reason why an import is forbidden, or undefined if the import is allowed.
  * @param from the importing file's path from the repository root
  */
 export function importRejection(from: string, specifier: string, typeOnly: boolean): string | undefined {
@@ -95,7 +94,10 @@ function longestMatch(patterns: readonly string[], path: string): string | undef
   )[0];
 }
 
-/** Resolves a relative specifier: `core/raft/a.ts` and `../base/b.ts` give `core/base/b.ts`. */
+/**
+ * Resolves a relative specifier. For example, `../base/b.ts` imported from `core/raft/a.ts` resolves to
+ * `core/base/b.ts`.
+ */
 export function resolvePath(from: string, specifier: string): string {
   return new URL(specifier, `file:///${from}`).pathname.slice(1);
 }

@@ -9,7 +9,7 @@ const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 const FILE_LINES_MAX = 600;
 const FUNCTION_LINES_MAX = 70;
 
-/** The globals that would let the core bypass its ports, each with its replacement. */
+/** The globals that would let the core bypass its ports, each mapped to what should be used instead. */
 const IMPURE_NAMES: ReadonlyMap<string, string> = new Map([
   ["Date", "the Clock port"],
   ["performance", "the Clock port"],

@@ -20,7 +20,7 @@ export async function repositoryFiles(): Promise<RepositoryFiles> {
     for await (const entry of Deno.readDir(new URL(directory, ROOT))) {
       const path = `${directory}${entry.name}`;
       if (entry.isDirectory && !SKIPPED_DIRECTORIES.has(path)) await walk(`${path}/`);
-      // Pages link to images, so they are listed without their contents.
+      // Images are listed, without their contents, because Markdown pages link to them.
       if (entry.isFile && path.endsWith(".png")) files.set(path, "");
       if (entry.isFile && TEXT_EXTENSIONS.test(path)) {
         files.set(path, await Deno.readTextFile(new URL(path, ROOT)));

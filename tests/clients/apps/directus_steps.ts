@@ -116,7 +116,8 @@ async function evening(): Promise<void> {
   });
   await logIn(directus);
   await useDirectus(directus);
-  // Concurrent requests spread the pool across all nodes, so that killing the leader breaks some connections.
+  // Concurrent requests spread the pool's connections across all nodes, so that killing the leader breaks
+  // some of the connections.
   await Promise.all(Array.from({ length: 9 }, () => directus.call("GET", "/items/post")));
   const acknowledged = await writeWhileTheLeaderDies(
     cluster,

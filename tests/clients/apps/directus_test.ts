@@ -3,9 +3,9 @@ import { hasNode, installOnce } from "./node_program.ts";
 import { canBeOffline, runOffline } from "./offline.ts";
 
 /**
- * Install scripts are skipped, except for compiling `isolated-vm`, which Directus needs in order to start.
- * The flags give the paths of Node's headers and libraries, which are in nonstandard locations if Node was
- * built with a shared libuv.
+ * Install scripts are skipped, but `isolated-vm` is compiled because Directus cannot start without it. The
+ * flags give the paths of Node's headers and libraries, which are in nonstandard locations if Node was built
+ * with a shared libuv.
  */
 const INSTALL = `
   npm init -y
@@ -16,8 +16,8 @@ const INSTALL = `
 
 Deno.test({
   name: "Directus",
-  // Without a license, Directus sends a usage report at startup regardless of TELEMETRY, so it must run
-  // offline.
+  // Without a license, Directus sends a usage report at startup regardless of the TELEMETRY setting, so the
+  // test must run offline.
   ignore: !await hasNode() || !await canBeOffline(),
   fn: async () => {
     await installOnce("directus", INSTALL);

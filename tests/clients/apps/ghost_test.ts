@@ -7,8 +7,8 @@ import { freePorts } from "../../support/free_ports.ts";
 import { hasNode, installOnce, NodeProgram } from "./node_program.ts";
 
 /**
- * Ghost's installer is not used, because it is meant for production servers. The migrator has its own copy of
- * Knex, which is removed because it does not support the dialect.
+ * Ghost's installer is not used, because it is meant for production servers. The script also removes the
+ * migrator's own copy of Knex, because that copy does not support the dialect.
  */
 const INSTALL = `
   npm pack --silent ghost@6.52.0

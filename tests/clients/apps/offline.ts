@@ -30,7 +30,8 @@ export async function runOffline(module: string): Promise<void> {
   const [program = "", ...args] = WITHOUT_NETWORK;
   const config = new URL("../deno.json", import.meta.url).pathname;
   const path = new URL(module, import.meta.url).pathname;
-  // Download the dependencies of the module and of its nodes while the network is still available.
+  // While the network is still available, download the dependencies of the module and of the nodes that the
+  // module starts.
   await run(Deno.execPath(), "cache", "--config", config, path);
   await run(Deno.execPath(), "cache", new URL("../../../main.ts", import.meta.url).pathname);
   const deno = [Deno.execPath(), "run", "-A", "--no-check", "--cached-only", "--config", config, path];

@@ -52,7 +52,7 @@ export class ArchiveService {
    * sent to that node again.
    */
   readonly #ranges = new Map<NodeId, { readonly knownFrom: LogIndex; nextMs: Milliseconds }>();
-  /** On the leader: the nodes that have a different archive or none. */
+  /** The nodes whose archive is missing or differs from the leader's. Only the leader tracks this. */
   readonly #others = new Map<NodeId, string | null>();
   /** The nodes that have not yet responded to the last report. */
   readonly #asked = new Set<NodeId>();

@@ -57,8 +57,8 @@ export class DataDirLock {
   }
 
   /**
-   * Releases the lock but keeps the file. If the file were removed just after another process had opened it,
-   * that process's lock would exclude no other process.
+   * Releases the lock but keeps the file. Otherwise, one process could lock the deleted file while another
+   * locks a new one.
    */
   release(): void {
     this.#file.close();

@@ -125,7 +125,7 @@ export interface ArchiveStatus {
   readonly problem: string | undefined;
   /** Whether archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
   readonly hasConflict?: boolean;
-  /** Describes the problem that the last verification found, or the archive files that were deleted. */
+  /** Describes either the last verification failure or which archive files were deleted. */
   readonly flaw: string | undefined;
 }
 

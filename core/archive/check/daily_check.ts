@@ -145,7 +145,7 @@ export class DailyCheck {
   }
 
   /**
-   * @returns false if the database failed too often and is skipped, which keeps it from blocking other
+   * @returns false if the database is skipped after repeated failures, so that it does not block other
    * databases
    * @throws the error from `work` if the work should be retried
    */

@@ -73,8 +73,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Waits until the members that the new node would replace stop responding. A member that keeps responding
-   * is a different machine and must not be removed.
+   * Waits for the members being replaced to stop responding. A member that still responds is a separate
+   * machine from the new node and must not be removed.
    */
   async #untilUnresponsive(member: NewMember, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;

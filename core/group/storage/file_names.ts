@@ -57,8 +57,8 @@ export async function finishRenames(disk: Disk): Promise<void> {
 }
 
 /**
- * Completes interrupted renames to `NAME~ID`. A data file with such a name may lack a matching `.meta` file.
- * Its `.meta` file is then the one that records the same id and has no data file.
+ * Completes interrupted renames to `NAME~ID`. A renamed data file's `.meta` file may still have the old name,
+ * so this looks for an orphaned `.meta` file with the same id.
  */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));

@@ -122,7 +122,7 @@ interface CsvColumn {
   readonly chosen: ColumnType | undefined;
   readonly target: TargetColumn | undefined;
   readonly profile: ColumnProfile;
-  /** Undefined if the table's column does not determine how cells are read. */
+  /** How to parse cells for the target column, or undefined if the column imposes no format. */
   readonly cells: TargetCells | undefined;
 }
 

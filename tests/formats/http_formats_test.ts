@@ -38,7 +38,7 @@ interface ResponseCase {
 }
 
 /** The golden responses for the next release. */
-const NEWEST_RESPONSES = "v2/http_answers.json";
+const NEWEST_RESPONSES = "v3/http_answers.json";
 
 function read<T>(name: string): T {
   return JSON.parse(Deno.readTextFileSync(new URL(name, import.meta.url)));
@@ -167,13 +167,15 @@ Deno.test("responses match their golden files", async () => {
   assert.deepEqual(seen, cases);
 });
 
-Deno.test("responses keep every field and value of version 1", async () => {
-  const cases = read<ResponseCase[]>("v1/http_answers.json");
-  for (const [i, { response }] of (await respond(cases)).entries()) {
-    const { name, response: { status, headers, body } } = cases[i]!;
-    assert.deepEqual([response.status, response.headers], [status, headers], name);
-    const isJson = body.startsWith("{");
-    if (isJson) assert.partialDeepStrictEqual(JSON.parse(response.body), JSON.parse(body), name);
-    else assert.equal(response.body, body, name);
-  }
-});
+for (const version of ["v1", "v2"]) {
+  Deno.test(`responses keep every field and value of golden file ${version}`, async () => {
+    const cases = read<ResponseCase[]>(`${version}/http_answers.json`);
+    for (const [i, { response }] of (await respond(cases)).entries()) {
+      const { name, response: { status, headers, body } } = cases[i]!;
+      assert.deepEqual([response.status, response.headers], [status, headers], name);
+      const isJson = body.startsWith("{");
+      if (isJson) assert.partialDeepStrictEqual(JSON.parse(response.body), JSON.parse(body), name);
+      else assert.equal(response.body, body, name);
+    }
+  });
+}

@@ -273,6 +273,7 @@ export class ProcessCluster {
   async ready(): Promise<void> {
     await eventually("all running nodes are ready voters", async () => {
       for (const node of this.running) {
+        if (node.endedByItself) fail(`${node.name} exited: ${await node.printed}`);
         const { status } = await node.request("GET", "/readyz");
         if (status !== 200) return false;
       }

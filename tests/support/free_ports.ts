@@ -1,3 +1,5 @@
+import { tmpdir } from "node:os";
+
 /**
  * The port range starts above the highest port that `fetch` blocks. The range ends below the ephemeral ports,
  * because an outgoing connection could take an ephemeral port at any time.
@@ -16,7 +18,7 @@ export function freePorts(count: number): number {
     const listeners: Deno.Listener[] = [];
     try {
       for (let i = 0; i < count; i++) listeners.push(Deno.listen({ hostname: "127.0.0.1", port: port + i }));
-      return port;
+      if (listeners.every((_, i) => reserve(port + i))) return port;
     } catch {
       // One of the ports is in use, so try another range.
     } finally {
@@ -24,4 +26,24 @@ export function freePorts(count: number): number {
     }
   }
   throw new Error(`Cannot find ${count} consecutive free ports`);
+}
+
+/** Longer than any test keeps a port. */
+const RESERVATION_MS = 10 * 60_000;
+const RESERVATIONS = `${tmpdir()}/walraft-test-ports-${Deno.uid()}`;
+
+/** A port stays unbound until its node starts, so a file marks it as taken for the tests that run in parallel. */
+function reserve(port: number): boolean {
+  const path = `${RESERVATIONS}/${port}`;
+  Deno.mkdirSync(RESERVATIONS, { recursive: true });
+  try {
+    Deno.writeTextFileSync(path, "", { createNew: true });
+    return true;
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
+    const now = new Date();
+    if (now.getTime() - (Deno.statSync(path).mtime?.getTime() ?? 0) < RESERVATION_MS) return false;
+    Deno.utimeSync(path, now, now);
+    return true;
+  }
 }

@@ -81,7 +81,7 @@ Deno.test({
       await openCell(page, "person 125");
       await page.fill("name", "Ada");
       await page.page.keyboard.press("Enter");
-      await page.miss("Save");
+      await page.miss(/Save|Saving/);
       await page.see("Ada");
       equal((await database.first("SELECT name FROM person WHERE id = 125"))?.name, "Ada");
     });
@@ -161,7 +161,7 @@ Deno.test({
       await page.click("Save");
       await page.see(/UNIQUE/);
       await page.page.keyboard.press("Escape");
-      await page.miss("Save");
+      await page.miss(/Save|Saving/);
     });
 
     await test.step("a concurrent change is not silently overwritten", async () => {
@@ -174,7 +174,7 @@ Deno.test({
       await page.see("age is 77");
       equal(await ageOf(122), 77);
       await page.click("Save");
-      await page.miss("Save");
+      await page.miss(/Save|Saving/);
       equal(await ageOf(122), 5);
     });
 

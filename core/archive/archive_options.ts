@@ -15,8 +15,8 @@ export interface ArchiveOptions {
   /** The request budget, shared by all databases. */
   readonly requestsPerSecond: number;
   /**
-   * Identifies where this node's data directory is stored. If omitted, a running copy of the cluster is
-   * detected only after the copy or the original has archived a change.
+   * Identifies where this node's data directory is stored, so that the node can detect a running copy of the
+   * cluster. If omitted, a copy goes undetected until one of the two clusters archives a change.
    */
   readonly sites?: Sites | undefined;
   /** Defaults to `PERIODS`. Tests use shorter periods. */
@@ -32,9 +32,9 @@ export interface ArchivePeriods {
   /** The interval at which the leader renews its lease. It stops writing after ten intervals without a renewal. */
   readonly leaseRenewalMs: Milliseconds;
   /**
-   * How long a level-0 file is kept after it is merged. While the file exists, a deposed leader with an
-   * unexpired lease cannot reuse its name. This period must therefore far exceed the lease duration, which is
-   * ten times `leaseRenewalMs`.
+   * How long a level-0 file is kept after it is merged. Keeping the file prevents a deposed leader from
+   * writing a new file with the same name. A deposed leader can write until its lease expires, so this period
+   * must be much longer than a lease (ten times `leaseRenewalMs`).
    */
   readonly mergedKeepMs: Milliseconds;
   /** The interval from the start of one daily check to the start of the next. */

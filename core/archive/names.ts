@@ -8,8 +8,8 @@ import { DATABASE_NAME_PATTERN } from "../base/limits.ts";
 export const SNAPSHOT_LEVEL = 9;
 
 /**
- * A database's archive file, holding the changes from the end of file `first - 1` to the end of file `last`.
- * A snapshot starts at 1.
+ * One of a database's archive files. It holds the changes numbered `first` through `last`. For a snapshot,
+ * `first` is 1.
  */
 export interface ArchiveFile {
   readonly level: number;

@@ -1,9 +1,9 @@
 import type { Milliseconds } from "../base/ids.ts";
 
 /**
- * The storage for an archive: write-once objects with names such as `shop/0009/NAME.ltx`. If the store is
- * unreachable, denies the request or returns an invalid response, a call rejects with NodeError
- * `archive_failed` once its retries are exhausted.
+ * The storage for an archive: write-once objects with names such as `shop/0009/NAME.ltx`. A call can fail
+ * because the store is unreachable, denies the request or returns an invalid response. After its retries are
+ * exhausted, the call rejects with NodeError `archive_failed`.
  */
 export interface ObjectStore {
   /** The name shown in messages: `s3://bucket/prefix` or a directory. */

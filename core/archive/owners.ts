@@ -34,8 +34,8 @@ export const TAKEOVER_COMMAND = "walraft take-archive";
 
 const VERSION = 1;
 /**
- * Maximum number of directories, and of objects per directory, that are searched for Litestream files. The
- * store may hold millions of unrelated objects.
+ * Limits the search for Litestream files to this many directories, and this many objects in each. The store
+ * may hold millions of unrelated objects.
  */
 const LOOKED_AT_MAX = 100;
 
@@ -45,8 +45,8 @@ export function clusterHashOf(clusterId: string): number {
 }
 
 /**
- * Makes the cluster the archive's owner if the archive is empty or belongs to the cluster from which this one
- * was recovered. Writes nothing if the archive belongs to any other cluster.
+ * Makes this cluster the owner of an empty archive, or of its predecessor's archive. The predecessor is the
+ * cluster from which this cluster was recovered. Writes nothing if any other cluster owns the archive.
  * @param seen the result of `readOwner`
  * @returns the cluster's owner note
  * @throws NodeError `archive_failed` if the cluster must not write to the archive
@@ -82,8 +82,8 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
 }
 
 /**
- * For an archive without an owner note, returns true if it is empty, or if this cluster wrote it and the
- * notes were later lost.
+ * Whether this cluster may claim an archive that has no owner note. The archive must be empty or contain this
+ * cluster's own files, whose owner notes were lost.
  */
 async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boolean> {
   const file = await firstFile(store);
@@ -132,19 +132,19 @@ export async function readOwners(store: ObjectStore): Promise<Owner[]> {
 }
 
 /**
- * Returns an identifier for the archive that changes with its owner, or undefined if the store is empty. URLs
- * cannot serve this purpose: a directory has different paths on different machines, and two stores may have
- * buckets with the same name.
+ * Returns a fingerprint that identifies the archive and its current owner, or undefined if the store is
+ * empty. A URL cannot identify an archive: a directory has different paths on different machines, and two
+ * stores may have buckets with the same name.
  */
 export async function fingerprintOf(store: ObjectStore): Promise<string | undefined> {
   return await fingerprint(store, await readOwner(store));
 }
 
 /**
- * Makes the cluster the owner of the archive that it was restored from. It is safe to retry.
+ * Makes a restored cluster the owner of the archive from which it was restored. The call is safe to retry.
  * @param restoredFrom the result of `fingerprintOf` when the restore began
- * @returns false, without writing anything, if this is a different archive or a third cluster has taken it
- * over since the restore began
+ * @returns false if `store` is a different archive, or if another cluster took it over after the restore
+ * began. Nothing is written in either case.
  */
 export async function takeOverArchive(
   store: ObjectStore,
@@ -154,7 +154,7 @@ export async function takeOverArchive(
 ): Promise<boolean> {
   const owner = await readOwner(store);
   if (await fingerprint(store, owner) !== restoredFrom) {
-    // This may be a retry after a lost response.
+    // The fingerprint also differs if an earlier attempt succeeded but its response was lost.
     return owner?.clusterId === clusterId &&
       await fingerprint(store, await readNote(store, owner.number - 1)) === restoredFrom;
   }

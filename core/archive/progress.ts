@@ -14,8 +14,8 @@ export interface Progress {
   readonly index: LogIndex;
   readonly check: CheckProgress;
   /**
-   * Set when a leader finds that the archive is ahead of its Raft log. Only older releases set this field,
-   * and they omit the remaining fields.
+   * Set by a leader that found the archive ahead of its own Raft log. Only older releases set this field.
+   * Those releases omit all of the fields below.
    */
   readonly isForked?: true;
   /** The number of the owner note under which this note was written. */
@@ -35,7 +35,10 @@ export interface Writer {
   readonly site?: Site | undefined;
 }
 
-/** Describes the most recent discovery that the whole archive, or a database's files, had been deleted. */
+/**
+ * The most recent detected loss of archive data. Either the whole archive or one database's files were
+ * deleted.
+ */
 export interface Loss {
   readonly wallMs: Milliseconds;
   readonly text: string;
@@ -50,7 +53,7 @@ export interface CheckProgress {
   readonly count: number;
   /** The wall-clock time at which the last check began, or 0 if there has been none. */
   readonly beganMs: Milliseconds;
-  /** The most recent check in which every database that was due passed verification. */
+  /** The most recent check that successfully verified all of its scheduled databases. */
   readonly proven?: PointInTime | undefined;
   /** The verification failure found by the last check. */
   readonly flaw?: string | undefined;

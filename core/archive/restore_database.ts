@@ -24,13 +24,13 @@ export interface RestoreDatabaseOptions {
   readonly database: string;
   /** Restores the last state at or before this point. Defaults to the newest state. */
   readonly asOf?: AsOf | undefined;
-  /** If `asOf` is a log index, identifies the cluster to whose Raft log the index refers. */
+  /** The cluster whose Raft log `asOf` refers to. Used only if `asOf` is a log index. */
   readonly clusterHash?: number | undefined;
   /** Selects the files to skip. If omitted, files from every history in the archive are read. */
   readonly isForeign?: IsForeign | undefined;
   /** The path of the `.db` file. An existing file is replaced. */
   readonly into: string;
-  /** The number of the state that `into` already holds. If set, only later files are applied. */
+  /** The file number to which `into` has already been restored. If set, only later files are applied. */
   readonly continues?: number;
   /** Called with the size of each downloaded chunk. */
   readonly onBytes?: (count: number) => void;
@@ -135,12 +135,12 @@ interface Unpacked {
 }
 
 /**
- * Whether a file can be applied after the previous file. Returns false only if the file's stamp names a base
- * state that differs from the previous file's state.
+ * Whether a file can be applied on top of the previous file. A file's stamp names the state that the file
+ * expects. The result is false only if the previous file is known to produce a different state.
  */
 function isExtension({ first, stamp }: LtxHeader, { file, header }: Unpacked): boolean {
-  // The states cannot be compared in two cases. A merged file may overlap the previous file, and a snapshot
-  // written by an older release lacks the stamp even if its state has one.
+  // Skip the comparison if a merged file overlaps the previous file. Also skip it if the previous file is a
+  // snapshot without a stamp: older releases omit the stamp, which changes the state id.
   const isComparable = header.last === first - 1 &&
     (header.stamp !== undefined || file.level !== SNAPSHOT_LEVEL);
   return stamp === undefined || stamp.base === 0 || !isComparable || stamp.base === stateIdOf(header);

@@ -84,8 +84,8 @@ export class StoredFiles {
   }
 
   /**
-   * Parses with a placeholder database name, because Litestream's directory names need not be valid database
-   * names.
+   * Parses an object name. The directory is first replaced with a placeholder, because Litestream allows
+   * directory names that are not valid database names.
    */
   #parse(name: string): ArchiveFile | undefined {
     return parseFileName(`any${name.slice(this.database.length)}`);
@@ -107,8 +107,8 @@ export class StoredFiles {
 }
 
 /**
- * Returns one file for each distinct `last` number, in ascending order. The file at the lowest level is
- * chosen, because a Litestream snapshot records when it was created instead of the time of its state.
+ * Returns one file for each distinct `last` number, in ascending order. Prefers the lowest level, because
+ * Litestream stamps a snapshot with its creation time rather than the time of its last change.
  */
 export function onePerNumber(files: readonly StoredFile[]): StoredFile[] {
   const byNumber = new Map(files.toSorted((a, b) => b.level - a.level).map((file) => [file.last, file]));

@@ -18,9 +18,9 @@ export function restorableNumbers(files: readonly Range[]): number[] {
 }
 
 /**
- * Returns the files needed to restore a state, in the order in which they are applied. The first is the
- * newest file that holds the whole database. Each later file is the one that advances the state furthest,
- * with ties going to the shorter range.
+ * Returns the files needed to restore a state, in the order in which they are applied. The list starts with
+ * the newest file that holds the whole database. Each following file is chosen to advance the state as far as
+ * possible. Ties go to the file with the shorter range.
  * @param number one of `restorableNumbers`
  */
 export function filesUpTo<File extends Range>(files: readonly File[], number: number): File[] {

@@ -41,7 +41,7 @@ export class StateSearch {
   readonly #isForeign: IsForeign | undefined;
 
   /**
-   * @param clusterHash if `asOf` is a log index, identifies the cluster to whose Raft log the index refers
+   * @param clusterHash the cluster whose Raft log `asOf` refers to; used only if `asOf` is a log index
    * @param isForeign selects the files and drop notes to skip
    */
   constructor(files: StoredFiles, clusterHash: number | undefined, isForeign?: IsForeign) {
@@ -115,8 +115,9 @@ export class StateSearch {
   }
 
   /**
-   * Returns the last file at or before `asOf`. The search needs times and indexes in ascending order, so it
-   * replaces each foreign file with the nearest earlier file from this cluster's history.
+   * Returns this cluster's last file at or before `asOf`. The binary search needs ascending times and
+   * indexes, but foreign files break that order. The search therefore treats each foreign file as the nearest
+   * earlier file from this cluster's history.
    */
   async #lastAsOf(files: readonly StoredFile[], asOf: AsOf | undefined): Promise<StoredFile | undefined> {
     const ownUpTo = (file: StoredFile): Promise<StoredFile | undefined> =>
@@ -129,8 +130,8 @@ export class StateSearch {
   }
 
   /**
-   * Returns the last file that is not foreign. A binary search works because, among files with the same owner
-   * note, all foreign files come after this cluster's files.
+   * Returns the last file in this cluster's history. Among files written under one owner note, this cluster's
+   * files come before all foreign files. A binary search can therefore find the boundary.
    */
   async #lastOwn(files: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const isForeign = this.#isForeign;
@@ -151,7 +152,8 @@ export class StateSearch {
   #isUpTo({ timeMs, index, clusterHash }: LtxHeader, asOf: AsOf | undefined): boolean {
     if (asOf === undefined) return true;
     if ("wallMs" in asOf) return timeMs <= asOf.wallMs;
-    // Another cluster's files are always older, because that cluster owned the archive before this one.
+    // A file from another cluster counts as older than any log index, because that cluster was an earlier
+    // owner of the archive.
     return clusterHash !== this.#clusterHash || index <= asOf.index;
   }
 
@@ -161,8 +163,8 @@ export class StateSearch {
   }
 
   /**
-   * Throws if a lookup by log index found a file from a previous cluster, because that cluster's log indexes
-   * are unrelated to this one's.
+   * Throws if `asOf` is a log index and `state` belongs to a previous cluster. The log indexes of different
+   * clusters are unrelated.
    */
   #checkSameCluster(state: LtxHeader, asOf: AsOf | undefined): void {
     const { store, database } = this.#files;
@@ -185,8 +187,8 @@ export class StateSearch {
     if (asOf !== undefined && ("wallMs" in asOf ? asOf.wallMs < timeMs : asOf.index < index)) return;
     throw new NoState(
       "database_not_found",
-      // Report "lost" if a later file is unreadable, because that file may belong to a new database with the
-      // same name.
+      // If a later file is unreadable, the database may have been recreated after the drop. Report "lost" in
+      // that case.
       this.isOlder(state, asOf) ? "lost" : "dropped",
       `Cannot restore ${database}${asOfText(asOf)}: it was dropped at ${timeText(timeMs)}; ` +
         `its last state in ${store.name} is from ${timeText(state.timeMs)}`,
@@ -231,8 +233,8 @@ export class StateSearch {
   }
 
   /**
-   * Explains why no state is restorable. Missing files of a dropped database do not count as data loss,
-   * because its files expire one by one.
+   * Returns the reason why no state is restorable. A dropped database's files expire one by one, so its
+   * missing files do not count as data loss.
    */
   async #whyNoWhole(files: readonly StoredFile[]): Promise<NoState["reason"]> {
     if (this.#files.damaged.size > 0) return "lost";

@@ -1,7 +1,7 @@
 /**
- * Converts between a caller's JSON and the tagged JSON that modules and the built-in tables use. The
- * conversion runs in the node rather than in the module, so that it also applies to modules deployed by an
- * earlier version.
+ * Converts between a caller's JSON and tagged JSON (see `json_tags.ts`), which modules and the built-in
+ * tables use. The node performs the conversion, so it also works for modules that an earlier version
+ * deployed.
  */
 import type { ProcedureCall } from "./call_statement.ts";
 import { NodeError } from "./errors.ts";
@@ -22,7 +22,7 @@ interface Conversion {
   isChanged: boolean;
 }
 
-/** Matches any JSON text that may contain a number that a double cannot represent. */
+/** A quick test for numbers that may not fit in a double. It can match text that has no such number. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
 /** The maximum precision of `toExponential`. */
 const DIGITS_MAX = 100;
@@ -77,8 +77,8 @@ function readNumber(value: number, source: string, isPlain: boolean): number | b
         `contains an integer of more than ${INTEGER_DIGITS_MAX} digits; send it as a string`,
       );
     }
-    // In tagged mode, JavaScript callers send large doubles in integer notation and expect them to remain
-    // numbers.
+    // JavaScript serializes large doubles without an exponent, so they look like integers. In tagged mode,
+    // keep them as numbers.
     const isDouble = Number.isSafeInteger(value) ||
       (!isPlain && digitsOf(String(value)) === digitsOf(source));
     return isDouble ? value : BigInt(source);

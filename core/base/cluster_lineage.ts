@@ -1,7 +1,6 @@
 /**
- * A recovered cluster's ID encodes its ancestry: the first half is random, and the second half is incremented
- * by each recovery. Every node, including one that joins later, can therefore recognize a predecessor without
- * any extra stored state.
+ * A cluster ID encodes the cluster's ancestry. The first half of the ID is random, and each recovery
+ * increments the second half. Any node can therefore recognize a predecessor cluster from the two IDs alone.
  */
 import type { Random } from "./ports.ts";
 

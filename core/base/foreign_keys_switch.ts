@@ -6,9 +6,9 @@ const FOREIGN_KEYS =
 export const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 
 /**
- * Returns the setting that a `PRAGMA foreign_keys = VALUE` statement selects, or undefined for any other SQL,
- * including this PRAGMA followed by another statement. Clients, scripts and the writer share this function so
- * that they always agree.
+ * Parses a `PRAGMA foreign_keys = VALUE` statement and returns the setting. Returns undefined for any other
+ * SQL, or if another statement follows the PRAGMA. Clients, scripts and the writer all use this function, so
+ * they always agree.
  */
 export function foreignKeysSwitch(sql: string): "on" | "off" | undefined {
   // Skip long statements, because in practice this PRAGMA is always short.

@@ -60,8 +60,8 @@ export interface Clock {
 }
 
 /**
- * Runs the callback after all input received so far has been dispatched. Work for an executor is batched
- * until then, because one large message is much cheaper than many small ones.
+ * Runs the callback after all input received so far has been dispatched. Callers use it to batch work for an
+ * executor, because one large message is much cheaper than many small ones.
  */
 export type EndOfTurn = (callback: () => void) => void;
 
@@ -98,14 +98,13 @@ export interface Transport {
    */
   call(to: NodeId, method: string, body: Uint8Array, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /**
-   * Sets the peers to stay connected to. It is called on every membership change. An unlisted node of this
-   * cluster is also accepted as a peer if it connects, because this node may not have received the log entry
-   * that adds it yet.
+   * Sets the peers to stay connected to. Called on every membership change. The transport also accepts
+   * connections from other nodes of this cluster, because the local membership may be out of date.
    * @param certificates the certificate names of all current and former members, including this node
    */
   setPeers(peers: readonly PeerAddress[], certificates?: MemberCertificates): void;
   /**
-   * Records the address of a connected peer whose protocol version does not include the address in the
+   * Records a connected peer's address. Needed for older peers, which do not send their address in the
    * handshake.
    */
   introduced(peer: PeerAddress): void;
@@ -114,8 +113,8 @@ export interface Transport {
   /** Whether the last attempt to connect to the peer failed because it has a different cluster secret. */
   hasOtherSecret(peer: NodeId): boolean;
   /**
-   * Probes a peer that may have died without closing its connection. Pending calls fail unless it responds
-   * within a second.
+   * Probes a peer that may have died without closing its connection. If the peer does not respond within a
+   * second, all pending calls to it fail.
    */
   doubt(peer: NodeId): void;
   close(): Promise<void>;

@@ -6,9 +6,9 @@ interface Entry<V> {
 }
 
 /**
- * A bounded map with second-chance eviction. If the entry at the front of the eviction queue has been used
- * since it was queued, it moves to the back instead of being evicted. Unlike in a strict LRU cache, lookups
- * do not reorder entries.
+ * A bounded map with second-chance eviction. Entries are evicted from the front of a queue. An entry that was
+ * used while in the queue moves to the back instead. Unlike in a strict LRU cache, lookups do not reorder
+ * entries.
  */
 export class RecentMap<K, V> {
   readonly #countMax: number;

@@ -1,6 +1,7 @@
 /**
- * Schema changes for which SQLite has no statement. They run inside an interactive transaction. The writer
- * recognizes them by their exact text, and an older node returns a syntax error.
+ * walraft's own statements for schema changes that SQLite does not support. They run inside an interactive
+ * transaction. The writer recognizes them by their exact text. An older node rejects them with a syntax
+ * error.
  */
 
 /**

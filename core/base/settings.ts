@@ -15,8 +15,8 @@ export function toRows<Row>(fields: Uint8Array): Row[] {
 
 /**
  * Whether a settings query failed only because nothing has been set yet. The settings database and its tables
- * are created on first use. A missing column also counts as "nothing set". It means that a user created a
- * table with the same name under version 0.1, which did not reserve the settings database's name.
+ * are created on first use. A missing column also counts: it means that the table is a user's table with the
+ * same name. Version 0.1 allowed such tables, because it did not reserve the settings database.
  */
 export function isNothingSet(error: unknown): boolean {
   if (!(error instanceof NodeError)) return false;
@@ -25,8 +25,8 @@ export function isNothingSet(error: unknown): boolean {
 }
 
 /**
- * If a settings write failed because a user-created table has the same name as the settings table, returns an
- * error that explains the fix.
+ * Adds advice to the error of a settings write that failed because a user's table has the name `table`.
+ * Returns any other error unchanged.
  */
 export function toSettingsError(error: unknown, table: string): unknown {
   if (!(error instanceof NodeError) || !/no (such column|column named)/.test(error.message)) return error;

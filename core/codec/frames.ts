@@ -1,7 +1,7 @@
 /**
  * Binary message framing. The layout is `[length of the rest][head length][part count][length of each
- * part][head][parts]`, with 32-bit numbers. The head is JSON. Typed arrays are stored as parts. In the head,
- * an object whose only key is the empty string stands for a value that JSON cannot represent.
+ * part][head][parts]`, with 32-bit numbers. The head is JSON, and each part is a typed array. A value that
+ * JSON cannot represent appears in the head as a placeholder: an object whose only key is the empty string.
  */
 import { Buffer } from "node:buffer";
 
@@ -127,8 +127,8 @@ function fromMark(mark: Mark, parts: readonly Buffer[]): unknown {
 }
 
 /**
- * Reassembles frames from chunks of any size. Each frame gets its own buffer, so retaining one message does
- * not retain others.
+ * Reassembles frames from chunks of any size. Each frame gets its own buffer, so keeping one message does not
+ * keep other messages in memory.
  */
 export class FrameReader<M> {
   readonly #onMessage: (message: M) => void;

@@ -7,9 +7,9 @@ import type { WriteBatch, WriteJob, WriteResult } from "../sql/writer/writer_ses
 import type { WriteRequestData } from "./messages.ts";
 
 /**
- * Write requests from many clients, serialized together. Only the executor decodes a bundle and encodes its
- * responses. The layers between the sender and the executor treat the bundle as one request, and see only the
- * SQL text and the request count.
+ * Write requests from many clients, serialized together. The layers between the sender and the executor treat
+ * a bundle as one request, and see only its SQL text and request count. Only the executor decodes the bundle
+ * and encodes the responses.
  */
 export interface Bundle {
   readonly count: number;
@@ -23,8 +23,8 @@ export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> 
 }
 
 /**
- * The response to one bundled request. It is null if the request must be resent because the batch failed or
- * ended early. Such a request changed nothing and did not cause the failure.
+ * The response to one bundled request. A null response tells the sender to resend the request, because the
+ * batch failed or ended early. Such a request changed nothing and did not cause the failure.
  */
 export type BundledResponse =
   | { readonly ok: true; readonly fields: EncodedFields; readonly replayed: boolean }
@@ -97,8 +97,8 @@ function jobsOf(request: WriteRequestData): WriteJob[] {
 }
 
 /**
- * @param length the number of requests in the bundle, which exceeds the number of results if the batch ended
- * early
+ * Encodes the results of a bundle's requests as one result.
+ * @param length the number of requests in the bundle. `results` is shorter if the batch ended early.
  * @param diedAt the position of the request that crashed the session, if any
  */
 function sealResults(
@@ -111,8 +111,8 @@ function sealResults(
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
-    // A request that failed because the executor lacked module code is also resent. By the time it arrives
-    // again, the executor will have received the code.
+    // Also ask for a resend if the executor lacked a module's code. The executor will have the code by the
+    // time the request returns.
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;

@@ -12,8 +12,8 @@ export type ReadLane = "short" | "unknown" | "long";
 /** Maximum duration of a short query. A slower query would delay the other queries in the same message. */
 const SHORT_MS_MAX = 1;
 /**
- * Maximum duration of a short write. It is higher than the limit for queries, because a write delays only the
- * next write in the queue.
+ * Maximum duration of a short write. The limit is higher than for queries, because a slow write delays only
+ * the next write in the queue.
  */
 const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
@@ -22,8 +22,8 @@ const SLOW_MS_MIN = 100;
 const TEXTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;
 /**
- * The fraction by which a fast run lowers an estimate. The fraction is small because a statement's cost also
- * depends on its parameters, and the slow cases matter most.
+ * How much a fast run lowers a statement's cost estimate, as a fraction. The estimate falls slowly because
+ * the same statement may be slow again with other parameters.
  */
 const DECAY = 0.05;
 

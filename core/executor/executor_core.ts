@@ -68,8 +68,8 @@ export interface ExecutorCoreOptions {
 }
 
 /**
- * When a query runs longer than this, the queries waiting behind it are returned to the main thread so that
- * other executors can run them.
+ * If a query runs longer than this, the executor returns the queries queued behind it to the main thread.
+ * Other executors can then run them.
  */
 const RETURN_AFTER_MS = 10;
 
@@ -262,8 +262,8 @@ export class ExecutorCore {
       try {
         return { ok: true, value: query() };
       } catch (error) {
-        // The script engine is loaded lazily, because most procedure calls that are sent as queries never
-        // need it. They call a procedure that may write, so they are rejected before they run.
+        // Load the script engine only when a call needs it. Most procedure calls sent as queries never do:
+        // their procedure may write, so they are rejected before they run.
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };
@@ -465,8 +465,8 @@ export class ExecutorCore {
       if (error instanceof PageCorruptionError) {
         this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
       }
-      // A failed branch copy is not fatal. The next attempt writes new files, and the failure may only mean
-      // that the source database was dropped.
+      // A failed branch copy is not fatal, because the next attempt writes new files. The copy can also fail
+      // simply because the source database was dropped.
       if (
         message.kind === "branch" || (error instanceof NodeError && RETRYABLE_COPY_ERRORS.has(error.code))
       ) {

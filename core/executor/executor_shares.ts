@@ -4,8 +4,8 @@ import type { CancelSignal } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 
 /**
- * Maximum number of queries that can wait while their database is using its full share of the executors. The
- * limit is per database. These queries do not count toward the limit of the shared queue.
+ * Maximum number of queries per database that can wait for the database's share of the executors. They do not
+ * count toward the limit of the shared queue.
  */
 const WAITING_MAX = 1_024;
 

@@ -42,10 +42,9 @@ type Unsent<M> = Omit<
 
 interface OpensSession {
   /**
-   * Called before a session is opened. A new session reads the current log, so every proposed entry must be
-   * appended first.
-   *
-   * @returns an error if no session can be opened, in which case the work fails with that error
+   * Called before a session is opened. The callback must append all proposed entries to the log, because a
+   * new session reads its state from the log.
+   * @returns an error if no session can be opened. The work then fails with that error.
    */
   readonly beforeOpen: () => NodeError | undefined;
 }
@@ -63,8 +62,8 @@ export type WriterWork = WriteWork | TransactionWork;
 /** A handle to writer work that was submitted to the pool. */
 export interface Running<R> {
   /**
-   * A plain value if the work ran inline, otherwise a promise. The promise rejects with `ExecutorLost` or the
-   * error from `beforeOpen`, and never settles if the session is closed.
+   * The results: a plain value if the work ran inline, otherwise a promise. The promise can reject with
+   * `ExecutorLost` or with the error from `beforeOpen`. If the session is closed, the promise never settles.
    */
   readonly results: R | Promise<R>;
   /** Asks the executor to stop the work. */

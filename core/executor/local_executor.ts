@@ -41,8 +41,8 @@ const DATABASES_MAX = 4;
  */
 const OPEN_EVERY_MS = 1_000;
 /**
- * After a writer session moves to an executor, it stays there at least this long, because every move discards
- * its page cache.
+ * Minimum time before a writer session that moved to an executor may return to the main thread. Every move
+ * discards the session's page cache.
  */
 const AWAY_MS = 10_000;
 /**
@@ -52,9 +52,9 @@ const AWAY_MS = 10_000;
 const STATEMENTS_MAX = 8;
 
 /**
- * Runs inline statements on the main thread, because a round trip to an executor would take ten times as long
- * as the statement. A statement qualifies for inline execution once an executor has reported it as short. If
- * it cannot finish on the main thread, it is sent to an executor and no longer qualifies.
+ * Runs short statements inline, on the main thread. A round trip to an executor would take ten times as long
+ * as such a statement. A statement runs inline only after an executor has reported it as short. A statement
+ * that cannot finish inline is sent to an executor and is not run inline again.
  */
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
@@ -138,7 +138,8 @@ export class LocalExecutor implements Executor {
     }
     this.#guard.begin(1);
     const { sql, parameters, format, rowShape } = query;
-    // The session polls the guard only if the query has a deadline, so set a deadline that is never reached.
+    // Use a deadline that is never reached. Without any deadline, the session would not poll the guard that
+    // stops long statements.
     const deadlineMs = Number.MAX_VALUE;
     const viewIndex = database.published;
     try {

@@ -87,8 +87,8 @@ export interface WriteRequestData {
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
   /**
-   * The name of the idempotency key table, chosen so that all nodes support it. Defaults to the database's
-   * existing table.
+   * The name to use for the table of idempotency keys. All nodes must support the name. Defaults to the name
+   * of the database's existing table.
    */
   readonly keyTable?: KeyTableName | undefined;
   readonly client?: ClientState | undefined;
@@ -119,7 +119,7 @@ interface WriterMessage extends GroupMessage {
   readonly schemaCookie?: number | undefined;
   /** The database's size quota, if it has one. */
   readonly sizeBytesMax?: number | undefined;
-  /** If set, system tables must not be created in the database, and this string explains why. */
+  /** If set, the reason why the session must not create system tables in this database. */
   readonly systemTablesRejection?: string | undefined;
 }
 
@@ -250,8 +250,8 @@ export interface WriteResults {
   /** One response per request, in order. */
   readonly responses: PackedResults;
   /**
-   * The positions of requests whose idempotency key was already known, so that the stored response was
-   * returned.
+   * The positions of requests that were not run again because their idempotency key was already known. They
+   * got the stored response.
    */
   readonly replayed: readonly number[];
   /** The bodies of the entries to propose, in order. Empty if nothing changed. */
@@ -271,8 +271,8 @@ export interface WriteResults {
   /** The positions of requests that changed nothing and must run elsewhere. */
   readonly unfinished?: readonly number[] | undefined;
   /**
-   * A request that failed for lack of module code and changed nothing. It is retried if the cluster has the
-   * code.
+   * A request that failed because the executor lacked a module's code. The request changed nothing, and is
+   * retried if the cluster has the code.
    */
   readonly lackingCode?: LackingCode | undefined;
   /** See `WriteBatch`. */

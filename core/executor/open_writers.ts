@@ -167,8 +167,8 @@ export class OpenWriters {
   }
 
   /**
-   * Returns the statements that may run inline, considering only successful requests. The check itself can
-   * crash the session, which is then closed.
+   * Returns the statements in `requests` that may run inline from now on. Pass only requests that succeeded.
+   * If inspecting a statement crashes the session, the session is closed.
    */
   findInline(
     databaseId: DatabaseId,

@@ -3,9 +3,9 @@ import type { Outcome } from "./messages.ts";
 import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/values.ts";
 
 /**
- * Responses in transit from an executor, packed as one buffer for all bytes and one flat list for everything
- * else. Packing saves time: passing a buffer to another thread costs microseconds regardless of its size, and
- * passing a separate object for each response would cost about the same.
+ * Responses in transit from an executor, packed into one byte buffer and one flat list of all other values.
+ * Passing a buffer or an object to another thread costs microseconds regardless of its size. Packing avoids
+ * paying that cost for each response.
  */
 export interface PackedResults {
   /**
@@ -17,8 +17,8 @@ export interface PackedResults {
 }
 
 /**
- * For a failed response, the error replaces the format, and the end offset is the only other value that is
- * used.
+ * A value in `heads`. A failed response stores its error in place of the format. Of its remaining values,
+ * only the end offset is used.
  */
 type HeadValue = ResultFormat | ErrorRecord | number | bigint;
 

@@ -41,9 +41,9 @@ export async function pagesWithCode(
 }
 
 /**
- * Calls `read` repeatedly until no module code is missing. Each attempt skips the code that earlier attempts
- * found to be missing.
- * @param read fails with the `module_code` detail if the cluster does not have code that it needs
+ * Retries `read` until it succeeds, skipping module code that the cluster does not have. Each attempt
+ * receives the hashes of the code found missing so far.
+ * @param read fails with the `module_code` detail if it needs code that the cluster does not have
  */
 export async function withoutMissing<T>(read: (missing: readonly string[]) => Promise<T>): Promise<T> {
   const missing: string[] = [];

@@ -81,13 +81,13 @@ const IDLE_MS_MAX = 30_000;
 const IDLE_SLOW_MS_MAX = 5_000;
 
 /**
- * If this many executors crash at startup and none has ever become ready, the node assumes that the
- * installation is broken and exits.
+ * The node exits after this many failed executor starts, unless some executor has ever started. Such failures
+ * suggest a broken installation.
  */
 const FAILED_STARTS_MAX = 3;
 /**
  * The delay before retrying a failed executor start. It doubles with each failure, up to the maximum. A write
- * that is waiting for an executor can overrun its time limit by as much as this delay.
+ * that is waiting for an executor can time out late by up to this delay.
  */
 const RETRY_MS = { first: 100, max: 2_000 };
 
@@ -150,8 +150,8 @@ export class SqlPool {
       this.#local = local;
     }
     const deps = { ...options, newJobId: () => this.#newJobId(), local: this.#local };
-    // Readers and writers keep separate estimates, because the same statement may cost them very different
-    // amounts.
+    // Readers and writers keep separate cost estimates, because the same SQL may take very different times as
+    // a query and as a write.
     this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts());
     this.#writers = new WriterPool(deps, this.#executors, new QueryCosts());
     this.code = new CodeDelivery(this.#executors, options.findCode);
@@ -256,8 +256,8 @@ export class SqlPool {
   }
 
   /**
-   * Returns the pages that change when module code is embedded in a view. They are needed when a database is
-   * exported from the cluster.
+   * Returns the pages that must change to embed shared module code in a view's database. An export needs them
+   * so that the database works outside the cluster.
    * @param file if set, this file is read instead, and the view only identifies the group
    * @throws NodeError like `readPages`
    */
@@ -366,8 +366,8 @@ export class SqlPool {
 
   /**
    * Applies an archive file to the `.db` file `into`. Both are in the data directory.
-   * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not follow on
-   * from the state in `into`. In that case, `into` is left invalid.
+   * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not apply to
+   * the state in `into`. After an error, `into` is invalid.
    */
   unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
     if (this.#rejectsQueries) return Promise.reject(stopping());
@@ -403,7 +403,7 @@ export class SqlPool {
     });
   }
 
-  /** Aborts queries and all file jobs except checkpoints, because they could delay shutdown for a long time. */
+  /** Aborts the work that could delay shutdown for a long time: queries and file jobs. Checkpoints continue. */
   stopQueries(): void {
     this.#rejectsQueries = true;
     const busy = [...this.#readers.failAll(stopping()), ...this.#files.giveUp(stopping())];
@@ -423,8 +423,8 @@ export class SqlPool {
   }
 
   /**
-   * Job ids are limited to positive 31-bit integers, because an executor is signaled to stop a job through a
-   * 32-bit field in a file.
+   * Returns a positive 31-bit job id. The id must fit in the 32-bit field of the file that signals an
+   * executor to stop a job.
    */
   #newJobId(): number {
     this.#nextJobId = this.#nextJobId % 0x7fff_ffff + 1;
@@ -514,7 +514,8 @@ export class SqlPool {
     const works = slot.isReady ? slot.jobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
-    // An executor that copies files must be killed immediately, before another copy starts.
+    // Only a hung executor with a single statement may be killed after a delay. An executor that copies files
+    // must die before another copy starts.
     slot.terminate(isHung && slot.lostWork !== undefined);
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });

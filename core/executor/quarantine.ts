@@ -58,16 +58,13 @@ export interface QuarantineDeps {
 const CRASHES_BEFORE_QUARANTINE = 2;
 
 /**
- * Tracks work that was running when its executor was lost. Such work is put on probation: it runs alone, so
- * that another crash cannot affect other requests. Work that crashes two executors while running alone is
- * rejected for several minutes, and then gets one more attempt. Work that succeeds is taken off probation.
+ * Tracks work that may have crashed an executor. When an executor is lost, its work is put on probation and
+ * must run alone, so that another crash affects no other request. After two crashes while running alone, the
+ * work is rejected for several minutes and then gets one more attempt. Success ends the probation.
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
-  /**
-   * The entries, keyed by digest. They are ordered by the last time that an executor was lost while running
-   * the entry's work.
-   */
+  /** The entries by digest, ordered by the time of each entry's most recent executor loss. */
   readonly #quarantine = new Map<string, QuarantineEntry>();
 
   constructor(deps: QuarantineDeps) {

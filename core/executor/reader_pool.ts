@@ -104,8 +104,8 @@ export class ReaderPool {
     unpackResponses(responses).forEach((outcome, i) => {
       const read = slot.finishJob(jobIds[i] as number);
       if (read?.kind !== "query") return;
-      // A query that tries to write is rejected before it runs, so its measured time reflects only one-time
-      // setup.
+      // Do not record the time of a query that was rejected for trying to write. It never ran, so its time is
+      // only one-time setup.
       const isRejected = !outcome.ok && outcome.error.code === "read_only";
       this.#ended(read, slot, isRejected ? 0 : cpuMs[i] as number);
       read.settle(outcome.ok ? outcome.value : fromErrorRecord(outcome.error));
@@ -222,8 +222,8 @@ export class ReaderPool {
   }
 
   /**
-   * Sends all short queries to the same executor as long as that executor keeps up, because a message with
-   * many queries costs little more than a message with one.
+   * Sends all short queries to one executor for as long as it keeps up. A message with many queries costs
+   * little more than a message with one.
    */
   #dispatchShort(nowMs: Milliseconds): void {
     for (const slot of this.#waiting.lengthOf("short") === 0 ? [] : this.#slots.forShort()) {
@@ -238,7 +238,10 @@ export class ReaderPool {
     }
   }
 
-  /** Calls `free` again after each message, because occupying one executor can make the others ineligible. */
+  /**
+   * Sends a lane's waiting queries to the executors that `free` returns. `free` is called again after each
+   * message, because using one executor can make the others ineligible.
+   */
   #dispatch(lane: "unknown" | "long", free: () => ExecutorSlot[], nowMs: Milliseconds): void {
     while (this.#waiting.lengthOf(lane) > 0) {
       const [slot] = free();
@@ -265,8 +268,8 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    // Starting an executor costs as much as packing 10,000 pages. If an executor is only packing pages,
-    // another is therefore started only when writes would otherwise have to wait.
+    // Start another executor, because this one may be busy for a while. If it is only packing pages for the
+    // archive, do so only if it also has writer sessions. A start costs as much as packing 10,000 pages.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
@@ -292,8 +295,8 @@ function cancelled(): NodeError {
 }
 
 /**
- * Rejects the query and returns false if its view has expired. The view may have expired because a snapshot
- * replaced the database, and the executor must then read only the new database.
+ * Rejects the query and returns false if its view has expired. For example, a view expires when a snapshot
+ * replaces its database. The executor must not read the old database after that.
  */
 function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {

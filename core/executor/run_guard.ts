@@ -14,14 +14,14 @@ export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
   progressOperations: OPERATIONS_PER_QUESTION,
   valueBytesMax: 16 * 1024,
   resultBytesMax: 64 * 1024,
-  // The WAL is kept small because a checkpoint into the overlay copies every page in it.
+  // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
   walBytesMax: 1024 * 1024,
 };
 
 /**
- * Stops a statement that does too much work for the main thread. Inspecting the bytecode in advance is not
- * enough: it bounds the cost of each operation, but the number of operations and page reads depends on the
- * data.
+ * Stops a statement that does too much work for the main thread. The earlier bytecode inspection limits only
+ * the cost of each operation. The number of operations and page reads depends on the data, so it must be
+ * limited at run time.
  */
 export class RunGuard implements CancelFlag {
   #questionsLeft = 0;

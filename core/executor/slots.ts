@@ -22,9 +22,9 @@ export interface Executor {
   /** Lowers the process's scheduling priority. This cannot be undone. */
   lowerPriority(): void;
   /**
-   * Kills the executor.
-   * @param isHung true if the executor overran its time limit. The kill is normally immediate, but a hung
-   * executor may be kept alive for a few more seconds to determine whether it is using the CPU.
+   * Kills the executor, normally immediately.
+   * @param isHung true if the executor overran its time limit. The kill may then be delayed by a few seconds
+   * to measure whether the process is using the CPU.
    */
   terminate(isHung?: boolean): void;
 }
@@ -237,8 +237,8 @@ export class ExecutorSlot {
   }
 
   /**
-   * Whether the running job has overrun its time limit. The limit starts only when all earlier jobs have
-   * finished, so that time spent waiting behind a slow job does not count.
+   * Whether the running job has overrun its time limit. A job's time starts when all earlier jobs have
+   * finished, so waiting behind a slow job does not count.
    */
   isHung(nowMs: Milliseconds): boolean {
     const [oldest] = this.#jobs.keys();
@@ -261,21 +261,20 @@ export class ExecutorSlot {
  */
 const SLOW_CPU_MS = 100;
 /**
- * A higher CPU time limit. It applies to statements that are known to be short, and to new executors, whose
+ * Replaces `SLOW_CPU_MS` for statements that are known to be short. It also applies to new executors, whose
  * code is not compiled yet.
  */
 const SLOW_CPU_MS_LENIENT = 1_000;
 /**
- * An executor counts as stalled if it is still handling the same message after this many checks, which are 10
- * ms apart. It may be waiting for a CPU core or a disk, or it may be in one long operation during which it
- * cannot send reports. Another executor may then start, but the stalled one keeps its priority and its
- * sessions. The limit is a number of checks rather than a duration, because elapsed time would include delays
- * in the main thread.
+ * An executor counts as stalled if it spends this many checks on one message. Checks are 10 ms apart. A
+ * stalled executor may be waiting for a CPU core or a disk, or may be inside one long operation. It keeps its
+ * priority and sessions, but the pool may start another executor. Counting checks instead of elapsed time
+ * excludes delays in the main thread.
  */
 const STALLED_CHECKS = 100;
 /**
- * After this many checks, an executor's priority is lowered even if it has not reported high CPU time. A
- * statement can run this long without reaching the CPU time limit only if it gets less than 2% of a core.
+ * An executor that spends this many checks on one message drops to low priority, even without reporting high
+ * CPU time. Any statement with at least 2% of a core reaches `SLOW_CPU_MS` sooner.
  */
 const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
@@ -358,8 +357,8 @@ export class ExecutorSlots {
    */
   startAnother(): void {
     if (this.isStartPaused) return;
-    // Prefer an existing slot that is not ready. After a failed start, such a slot has no process and is
-    // waiting for its next attempt.
+    // Reuse a slot that is not ready before adding a slot. A slot whose start failed has no process and is
+    // waiting for another attempt.
     let slot = this.#slots.find(({ isReady }) => !isReady);
     if (slot === undefined && this.#mayStart()) this.#slots.push(slot = this.#make());
     void slot?.executor;
@@ -372,8 +371,8 @@ export class ExecutorSlots {
   look(): void {
     for (const slot of this.#slots) {
       if (slot.lane === undefined || slot.isSlow || !slot.isReady) continue;
-      // Do not lower the priority while a module is loading. The sessions would move to another executor and
-      // reload their modules, and this would repeat on every call.
+      // Do not lower the priority while a module is loading. Lowering it would move the sessions to another
+      // executor, where they would load the module again. Every call would then repeat this cycle.
       if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.lowerPriority(slot);
     }
   }
@@ -424,8 +423,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * Whether the executor accepts work. If it is the only executor, it accepts work while it is still
-   * starting, because no other executor could run the work sooner.
+   * Whether the executor accepts work. An executor normally must be ready first. A sole executor also accepts
+   * work while it starts, because no other could run the work sooner.
    */
   #isUp(slot: ExecutorSlot): boolean {
     return slot.isReady || (this.#slots.length === 1 && !this.isStartPaused);

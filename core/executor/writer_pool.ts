@@ -25,7 +25,7 @@ interface Session {
   readonly slot: ExecutorSlot;
   readonly cursor: FeedCursor;
   /**
-   * For a session on the main thread, the schema version, which cannot change while the session is there.
+   * The database's schema version, if the session is on the main thread. The schema cannot change there.
    * Undefined for a session in an executor.
    */
   readonly schemaCookie: number | undefined;
@@ -115,8 +115,8 @@ export class WriterPool {
     if (slot === undefined) return;
     if (this.#sessions.get(database)?.slot !== slot) {
       this.#closeSession(database);
-      // `beforeOpen` can reenter this class in two ways. It may publish entries, which makes other writers
-      // send work. It may also end this node's leadership, which closes this session.
+      // `beforeOpen` can reenter this class in two ways. It may publish entries, which causes other writers
+      // to submit work. It may also end this node's leadership and thereby close the session.
       job.isOpening = true;
       const rejection = job.work.beforeOpen();
       job.isOpening = false;
@@ -263,7 +263,8 @@ export class WriterPool {
       const waiting = this.#waiting.get(database);
       this.#sessions.delete(database);
       if (!slot.transactions.has(database) || running?.database === database) continue;
-      // A waiting step fails with its transaction. Other waiting work reopens its session elsewhere.
+      // The transaction was lost with the executor, so fail its waiting step. Waiting work outside a
+      // transaction stays queued and opens a new session.
       this.#waiting.delete(database);
       if (waiting === undefined) session?.onLost?.();
       else waiting.settle(new ExecutorLost(false));

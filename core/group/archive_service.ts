@@ -24,15 +24,15 @@ const SILENCE_MS_MAX = 10_000;
 /** Maximum time that a new leader waits for the other nodes to report their archive URLs. */
 const FIRST_RESPONSES_MS_MAX = 500;
 /**
- * Maximum time that a leader waits at shutdown for its last changes to be archived, if no other node can take
- * over.
+ * Maximum time that a stopping leader waits for its last changes to be archived. It waits only if no other
+ * node can take over.
  */
 const FLUSH_MS_MAX = 5_000;
 /** Maximum time that a node waits at shutdown for the store to record that the node has stopped. */
 const RELEASE_MS_MAX = 2_000;
 /**
- * Delay before resending the epochs to a node that could not use them. A spare, for example, cannot use them
- * because it has no Raft log.
+ * Delay before resending the epochs (see `Epoch`) to a node that could not use them, such as a spare, which
+ * has no Raft log.
  */
 const EPOCHS_RETRY_MS = 60_000;
 /** A healthy archive lags by up to this many intervals: one spent waiting and one spent uploading. */
@@ -110,8 +110,8 @@ export class ArchiveService {
     if (archive === undefined || history === undefined) return false;
     const { store, sites } = archive;
     if (fingerprint !== undefined) {
-      // A copy of a cluster can restore from the original's archive. The copy has the same cluster id as the
-      // owner, but must not become the archive's writer.
+      // A copy of a cluster may restore from the original cluster's archive, but must not take the archive
+      // over. The cluster id cannot tell the two apart, so check for a conflict.
       if (this.status?.hasConflict === true && (await readOwner(store))?.clusterId === clusterId) {
         return false;
       }
@@ -164,8 +164,8 @@ export class ArchiveService {
     if (this.archiver === undefined || wasStopped) return;
     const timeout = Promise.withResolvers<void>();
     const cancel = this.#deps.clock.after(RELEASE_MS_MAX, timeout.resolve);
-    // Release the archive. Otherwise, if this node is moved to another host, it must wait before it can
-    // archive again.
+    // Mark the archive as released. If this node then restarts on another host, it can resume archiving
+    // without waiting.
     await Promise.race([this.archiver.release().catch(() => {}), timeout.promise]);
     cancel();
     await this.#record?.close();
@@ -237,8 +237,8 @@ export class ArchiveService {
     if (withEpochs) range.nextMs = clock.nowMs() + EPOCHS_RETRY_MS;
     const history = this.#share(memory, withEpochs);
     this.#asked.add(member);
-    // Treat an unreachable node as having the same archive, so that archiving continues. Treat a node that is
-    // too old to know this method as having no archive.
+    // If the node is unreachable, assume that it has the same archive, so that archiving continues. If it is
+    // too old to support this call, assume that it has no archive.
     const response = await calls.to(member, "archive", { ...report, history }).catch((error) =>
       error?.code === "not_found" ? null : own
     );

@@ -14,8 +14,8 @@ import type { ArchiveStatus } from "../service/cluster.ts";
 export interface ArchiveReport {
   readonly status: ArchiveStatus;
   /**
-   * The archive is complete up to this index according to its progress note, so nodes can stop tracking
-   * earlier changes.
+   * The index up to which the archive is complete, according to its progress note. Nodes can stop tracking
+   * changes up to this index.
    */
   readonly notedIndex: LogIndex;
   /** Older releases neither send nor read the remaining fields. */
@@ -34,7 +34,7 @@ export type ArchiveResponse = string | null | { readonly url: string; readonly h
 export interface SharedHistory {
   readonly site: Site | undefined;
   readonly knownFrom: LogIndex;
-  /** Sent only if the sender's and the receiver's epochs cover different ranges of the Raft log. */
+  /** The sender's epochs. Omitted if the receiver's epochs already cover the same range of the Raft log. */
   readonly epochs?: readonly Epoch[] | undefined;
 }
 
@@ -51,9 +51,12 @@ export type CopyState = "copying" | "copied" | "no_room";
 export interface RollbackNames {
   /** The name that the rollback reassigns to another database. */
   readonly name: string;
-  /** The new name for the database currently called `name`. It must be unused or equal to `to`. */
+  /**
+   * The new name for the database that is currently called `name`. `keepAs` must be an unused name or equal
+   * to `to`.
+   */
   readonly keepAs: string;
-  /** The database that receives `name`. If omitted, a staged database receives it. */
+  /** The database that is renamed to `name`. If omitted, a staged database gets the name. */
   readonly to?: string | undefined;
   /** If set, `name` must still refer to the database with this id. Older leaders ignore this field. */
   readonly expectedId?: DatabaseId | undefined;

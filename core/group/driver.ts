@@ -49,15 +49,15 @@ export interface DriverDeps {
 }
 
 /**
- * After this many ticks without an append, the log records that its last entries are durable. This costs one
- * extra sync each time the log becomes idle, and nothing under load.
+ * After this many ticks without an append, the driver writes a log record that marks the last entries as
+ * durable. The record costs one extra sync each time the log becomes idle, and nothing under load.
  */
 const NOTE_TICKS = 10;
 
 /**
  * Executes the Raft core's output in the order that core/raft/README.md prescribes. This is the only place
- * where Raft touches the disk and the network. All inputs in one turn of the event loop produce a single
- * output, so entries proposed together share one write and one sync (group commit).
+ * where Raft touches the disk and the network. All inputs in one event loop turn produce a single output.
+ * Entries that are proposed together therefore share one write and one sync (group commit).
  */
 export class Driver {
   readonly raft: Raft;
@@ -139,9 +139,9 @@ export class Driver {
   }
 
   /**
-   * Executes all pending output of the core. This method never throws. Any failure is fatal regardless of the
-   * caller, because an output that was taken but not executed would leave the core and the disk inconsistent.
-   * A listener may re-enter this method from `onPublished`.
+   * Executes all pending output of the Raft core. This method never throws. It treats every failure as fatal,
+   * because a partly executed output leaves the core and the disk inconsistent. A listener may re-enter this
+   * method from `onPublished`.
    */
   run(): void {
     this.#guard(() => {
@@ -157,9 +157,9 @@ export class Driver {
   }
 
   /**
-   * Stops all input to and output from the core until `resume`, so that the log can be replaced. Resolves
-   * when every output already taken from the core is durable.
-   * @throws Error if the node has failed, because that output can then never become durable
+   * Pauses the Raft core's input and output until `resume`, so that the log can be replaced. Resolves when
+   * all output in progress is durable.
+   * @throws Error if the node has had a fatal error, because the output can then never become durable
    */
   async suspend(): Promise<void> {
     this.#suspended = true;
@@ -195,8 +195,8 @@ export class Driver {
   }
 
   /**
-   * Retries the stalled append. The retry must write the same entries, because some entries from the failed
-   * attempt may be on disk and survive a crash.
+   * Retries the append that failed on a full disk. The retry must write the same entries, because the failed
+   * attempt may have left some of them on disk, where they could survive a crash.
    */
   #retry(): void {
     this.#guard(() => {
@@ -223,8 +223,8 @@ export class Driver {
       this.#unsynced.push(output);
       if (!this.#syncing) this.#syncDone = this.#sync();
     }
-    // Report the role before publishing, because a listener may re-enter `run` during publishing and execute
-    // the next output.
+    // Report the role before publishing. Publishing can re-enter `run`, which would execute the next output
+    // before this output's role was reported.
     if (output.role !== this.#role || output.term !== this.#term || output.leader !== this.#leader) {
       this.#role = output.role;
       this.#term = output.term;

@@ -27,7 +27,7 @@ export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds)
   };
 }
 
-/** Wraps the commit of an upload so that it marks the database as the copy preserved by a rollback. */
+/** Wraps an upload's commit to set `isUndone`, which marks a database that a rollback replaced and kept. */
 export function markingUndone(commit: Commit): Commit {
   return (call, facts) =>
     commit({ ...call, request: { ...call.request, isUndone: true } } as FinalCall, facts);

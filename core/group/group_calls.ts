@@ -28,13 +28,15 @@ export interface GroupMethods {
   write: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
    * A write that uses a protocol-specific response format or carries client state. Version 0.1 would execute
-   * it differently or never respond. The separate method name makes that version reject it.
+   * such a write differently or never respond. It does not know this method name, so it rejects the write
+   * instead.
    */
   write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
-   * A write that needs a feature added in version 0.2: either a batch that runs with foreign keys off and is
-   * checked for violations, or a new response format. Version 0.1 would skip the foreign key check or crash
-   * the writer's SQLite instance. The separate method name makes that version reject the write.
+   * A write that needs one of two features from version 0.2. One is a batch that runs with foreign keys off
+   * and is then checked for violations; version 0.1 would skip the check. The other is a new response format,
+   * which would crash the SQLite instance in version 0.1. That version does not know this method name, so it
+   * rejects the write instead.
    */
   write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
   /**
@@ -50,18 +52,18 @@ export interface GroupMethods {
   drop_database: { request: { name: string; expectedId?: DatabaseId }; answer: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; answer: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; answer: LogIndex };
-  /** `isUndone` marks the database as the copy preserved by a rollback. Older leaders ignore the field. */
+  /** `isUndone` marks a database that a rollback replaced and kept. Older leaders ignore the field. */
   import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; answer: LogIndex };
   /**
-   * Fails if the database being replaced changed after `since`. This is a separate method because older nodes
-   * would skip that check.
+   * Like `import_finish`, but fails if the existing database changed after index `since`. It is a separate
+   * method because older nodes would ignore `since`.
    */
   import_finish_unchanged: {
     request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
     answer: LogIndex;
   };
   import_abort: { request: { databaseId: DatabaseId }; answer: LogIndex };
-  /** Returns null, without logging anything, if some node might be too old to read a branch entry. */
+  /** Creates a branch. Returns null and changes nothing if some node might be too old to read a branch entry. */
   branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };
   branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
   /** Fails if `rollback` would fail now. */
@@ -79,8 +81,8 @@ export interface GroupMethods {
   /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; answer: null };
   /**
-   * Has two uses: sending the caller's address to a node whose protocol version is below 4, and sending a
-   * membership update (`news`) to a spare.
+   * Sends the caller's address to a node whose protocol version is below 4. The leader also uses this method
+   * to send a membership update (`news`) to a spare.
    */
   introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipNews }; answer: null };
   /** Sent by spares, which have no usable data of their own. */
@@ -93,15 +95,15 @@ export interface GroupMethods {
   /** Returns the term and hash of the entry at an index, for resolving a fork. */
   log_mark: { request: { index: LogIndex }; answer: LogMark | null };
   /**
-   * Reports that the two nodes' logs differ at an index. `isOwn` means that the caller is stopping because a
-   * majority contradicts its log.
+   * Reports that the caller's and the receiver's logs differ at an index. `isOwn` is true if a majority
+   * contradicts the caller's log, in which case the caller is stopping.
    */
   fork_suspected: { request: { index: LogIndex; isOwn?: boolean }; answer: null };
   /** Returns one log entry, or null if the node does not have it. */
   log_entry: { request: { index: LogIndex }; answer: Entry | null };
   /**
-   * Returns a page as of the given index or, if that version is unavailable, the node's newest version of the
-   * page. Returns null if there is no such page.
+   * Returns a page as of the given index. If that version is unavailable, returns the node's newest version.
+   * Returns null if there is no such page.
    */
   page: { request: PageRequest; answer: PageResponse | null };
   /**

@@ -72,8 +72,8 @@ export async function beginGroup(
 }
 
 /**
- * Opens a group's files. This also writes to disk, because everything that it reads must be made durable. It
- * is safe to call again.
+ * Opens a group's files. Opening also writes to disk, to make the recovered state durable. It is safe to call
+ * again.
  */
 export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupFiles> {
   const { disk, leaseMs = 0 } = options;

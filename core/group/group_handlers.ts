@@ -82,8 +82,8 @@ export function groupHandlers(group: Group): GroupHandlers {
 }
 
 /**
- * Returns the member with the name from the caller's certificate, which overrides any name in the request. If
- * the node is later removed, that name is banned.
+ * Sets the member's `certificateName` from the caller's TLS certificate, overriding any value in the request.
+ * If the node is later removed, that certificate name is banned.
  */
 export function withCertificate(member: NewMember, { certificateName }: Caller): NewMember {
   return certificateName === undefined ? member : { ...member, certificateName };
@@ -129,17 +129,15 @@ function snapshotHandlers(
         snapshots.begin(member, index, versions.lacksGatedEntries(member, version));
       if (hasForgotten) requireMember(driver, member);
       if (hasForgotten && driver.leader === 0) {
-        // There is no leader, and an election may be impossible without the caller's vote, so any node may
-        // send the snapshot. The caller can safely resume from any published state that includes the entries
-        // that it lost.
+        // Without a leader, any node may send the snapshot, because an election may need the caller's vote.
+        // Any published state is safe for the caller if it includes the entries that the caller lost.
         requirePublished(store, atLeast);
         return begin(atLeast);
       }
       requireLeadership(driver, "send a snapshot");
-      // If the caller is participating in Raft, start immediately. Waiting for the leader to confirm its
-      // commit index could deadlock, because the confirmation may need the caller's acknowledgement. Waiting
-      // for a large transaction to end could also deadlock: if the leader that started the transaction died,
-      // ending it may need the caller's acknowledgement too.
+      // If the caller still has its log, send the snapshot without waiting. Two kinds of wait could deadlock,
+      // because both may need an acknowledgment from the caller. One is confirming the leader's commit index.
+      // The other is ending a large transaction that a failed leader started.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       requireLeadership(driver, "send a snapshot");
@@ -156,9 +154,9 @@ function snapshotHandlers(
 }
 
 /**
- * Checks membership by node id, which is safe because ids are never reused. The connection cannot be used for
- * this check, because a node that lost its log is not participating in Raft yet, so its connection does not
- * identify its cluster.
+ * Throws unless the node id belongs to a member. Ids are never reused, so the id is sufficient. The
+ * connection cannot prove membership: a node that lost its log has not rejoined Raft, so its connection
+ * carries no cluster id.
  */
 function requireMember({ raft: { membership } }: Driver, member: NodeId): void {
   if (membership.members.some(({ id }) => id === member)) return;
@@ -180,7 +178,7 @@ function requirePublished({ publishedIndex }: PageStore, index: LogIndex): void 
 
 /**
  * Throws `not_leader` unless this node is the leader. The error includes the leader's peer address, because a
- * node that is not participating in Raft yet may call any node.
+ * caller that has not joined Raft yet does not know the leader.
  */
 export function requireLeadership(driver: Driver, what: string): void {
   if (driver.role === "leader") return;

@@ -33,15 +33,15 @@ export interface GroupOptions extends GroupFiles {
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
   /**
-   * The first request number. It is random so that a late response to a previous run of this process cannot
-   * match a new request.
+   * The first request number. A random value keeps late responses to requests from before a restart from
+   * matching new requests.
    */
   readonly firstNumber: number;
   readonly tickMs: Milliseconds;
   readonly electionTimeoutMs: Milliseconds;
   /**
-   * Timeout for transferring leadership before shutdown. It includes the time spent waiting for leases that
-   * were granted to this node.
+   * Timeout for transferring leadership before shutdown. It includes waiting for this node's leader lease to
+   * expire.
    */
   readonly handOverMs: Milliseconds;
   /** How long a lower-weight voter must stay caught up before leadership returns to it. Defaults to one minute. */

@@ -8,8 +8,8 @@ export const LEASE_NOTE_PATH = "raft/leases";
 export const LEASE_NOTE = new TextEncoder().encode("1\n");
 
 /**
- * Durably records that this node grants leases, before it grants the first one. The marker is kept when
- * leases are turned off, because the previous run may have granted a lease that is still in effect.
+ * Durably records that this node grants leader leases. Call before granting the first lease. Turning leases
+ * off does not remove the record, because a lease from before the restart may still be in effect.
  * @returns whether a previous run may have granted leases
  */
 export async function noteLeases(disk: Disk, isOn: boolean): Promise<boolean> {

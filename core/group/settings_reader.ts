@@ -29,7 +29,10 @@ export class SettingsReader<Row> {
   readonly #deps: SettingsReaderDeps;
   readonly #query: SettingsQuery<Row>;
   #index: LogIndex = 0;
-  /** The change that could not be read and the time of the next retry. A newer change is read immediately. */
+  /**
+   * The index of a settings change whose read failed, and the time of the next retry. A newer change is read
+   * without waiting for that time.
+   */
   #unread: { readonly index: LogIndex | undefined; readonly retryAtMs: Milliseconds } | undefined;
   /** Set while changed rows are being read. Resolves once they are in effect. */
   reading: Promise<void> | undefined;
@@ -41,8 +44,8 @@ export class SettingsReader<Row> {
 
   /**
    * Rereads the rows if the settings changed. Call after each publish, before responding to clients. Also
-   * call on every tick to retry a failed read. Retrying only after a publish is not enough, because outdated
-   * quotas could reject every write, and then nothing would be published.
+   * call on every tick, to retry a failed read. The retry cannot wait for the next publish: outdated quotas
+   * could reject every write, so that no publish ever follows.
    */
   refresh(): void {
     const index = this.#changed();
@@ -74,7 +77,7 @@ export class SettingsReader<Row> {
       this.#unread = { index, retryAtMs: this.#deps.clock.nowMs() + RETRY_MS };
       this.#query.onFailed({ error: String(error) });
     }
-    // Clear this in the same turn as the last check so that no change is missed.
+    // Clear `reading` in the same event loop turn as the last check for changes, so that no change is missed.
     this.reading = undefined;
   }
 

@@ -35,15 +35,15 @@ export interface DailyCheckDeps extends VerifyDeps {
   readonly events: EventSink;
 }
 
-/** Unchanged databases are verified in rotation, once every this many checks. */
+/** The number of daily checks needed to verify all unchanged databases. Each check verifies a different subset. */
 const TURNS = 30;
 /** The check's share of the request budget. The rest is for uploading changes. */
 const BUDGET_SHARE = 1 / 4;
 /** After this many failures, a database is skipped until the next check. */
 const ATTEMPTS_MAX = 3;
 /**
- * The attempt limit for a database whose store requests fail while lease renewals still succeed. This many
- * attempts take a few minutes.
+ * Maximum attempts per database if its store requests fail although lease renewals succeed. The attempts take
+ * a few minutes in total.
  */
 const STORE_ATTEMPTS_MAX = 10;
 
@@ -74,8 +74,8 @@ export class DailyCheck {
   }
 
   /**
-   * Whether a check is running or should start. If the previous check's start time came from a clock that was
-   * far ahead, it does not postpone the next check.
+   * Whether a check is running or should start. The time comparison uses the absolute difference, so that a
+   * wrongly recorded start time far in the future cannot postpone checks.
    */
   get isDue(): boolean {
     const { running, beganMs } = this.progress;
@@ -83,7 +83,7 @@ export class DailyCheck {
       Math.abs(this.#deps.clock.wallMs() - beganMs) >= this.#deps.periods.checkMs;
   }
 
-  /** The verification failure found by the running check or, if there is none, by the previous check. */
+  /** The verification failure that the running check found. Falls back to the previous check's failure. */
   get flaw(): string | undefined {
     return this.progress.running?.flaw ?? this.progress.flaw;
   }
@@ -145,8 +145,8 @@ export class DailyCheck {
   }
 
   /**
-   * @returns false if the database is skipped after repeated failures, so that it does not block other
-   * databases
+   * Runs `work` for one database. After repeated failures, skips the database so that the check can continue.
+   * @returns false if the database is skipped
    * @throws the error from `work` if the work should be retried
    */
   async #attempt(name: string, work: () => Promise<void>): Promise<boolean> {
@@ -201,29 +201,34 @@ export class DailyCheck {
   }
 
   /**
-   * Deletes all files of a database that was dropped before the retention window. Files left by another
-   * cluster are kept.
+   * Deletes all files of a dropped database once the drop is older than the retention window. Keeps files
+   * that another cluster wrote.
    */
   async #tidyGone(name: string): Promise<void> {
     const { pages, archiveOf, keepMs } = this.#deps;
     const { files, drops } = await this.#list(name);
     const drop = drops.at(-1);
-    // A deposed leader's upload can arrive after the drop note.
+    // Write a drop note if none covers the newest file. A deposed leader may have uploaded that file after
+    // the last note.
     if ((drop?.last ?? 0) < (newestOf(files)?.last ?? 0)) return await archiveOf(name).noteUnknownDrop();
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // The deletion order ensures that, after an interruption, the drop note still exists and any remaining
-    // snapshot still has all of its later files.
+    // Delete snapshots first and drop notes last. After an interruption, every remaining snapshot then still
+    // has its later files, and the drop is still recorded.
     const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
     const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);
     await archiveOf(name).remove([...snapshots, others, drops], true);
   }
 
   /**
-   * The retention settings and the current time. To keep a clock that is far ahead from expiring files, the
-   * time is the earliest of the leader's clock, the store's clock, and two check periods after the previous
-   * check began. The third bound is needed because a directory store shares the leader's clock.
+   * The retention settings and the time used for expiring files. A clock that is far ahead must not expire
+   * files early, so the time is the earliest of:
+   *
+   * - the leader's clock
+   * - the store's clock
+   * - the previous check's start plus two check periods (needed for a directory store, which uses the
+   * leader's clock)
    */
   get #keeping(): Keeping {
     const { clock, lease, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;

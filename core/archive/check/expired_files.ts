@@ -1,14 +1,14 @@
 /**
- * Decides which of a database's archive files can be deleted, and when a new snapshot is needed to allow
- * their deletion.
+ * Decides which of a database's archive files can be deleted. Also decides when to write a new snapshot,
+ * which makes older files deletable.
  */
 import type { Milliseconds } from "../../base/ids.ts";
 import { type ArchiveFile, SNAPSHOT_LEVEL } from "../names.ts";
 import type { ObjectInfo } from "../object_store.ts";
 
 /**
- * An archive file with its metadata from the store's listing. The timestamp of the file's state is never
- * later than the time at which the file was written.
+ * An archive file with its metadata from the store's listing. The database state in the file is never newer
+ * than `writtenMs`.
  */
 export type ListedFile = ArchiveFile & ObjectInfo;
 
@@ -34,12 +34,12 @@ export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: K
 }
 
 /**
- * Returns the number of the oldest state to keep, which is the newest snapshot from before the retention
- * window. Returns 0 if there is no such snapshot.
+ * Returns the file number of the oldest state to keep. That state is the last snapshot written before the
+ * retention window began. Returns 0 if there is no such snapshot.
  */
 export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): number {
-  // A snapshot counts as old only if the files before it are also old, because a clock may have been far
-  // behind when the snapshot was written.
+  // A snapshot may only look old, because the clock was far behind when it was written. Treat it as old only
+  // if all earlier files are also old.
   const firstYoung = files.reduce(
     (least, { last, writtenMs }) => writtenMs > nowMs - keepMs ? Math.min(least, last) : least,
     Infinity,

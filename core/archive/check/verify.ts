@@ -26,9 +26,10 @@ const FREE_SPACE_FACTOR = 3;
 
 /**
  * Restores a database from the archive into a temporary file and compares every page with this node's copy.
- * Only the comparison needs a view, so the Raft log is not pinned during most of the work.
- * @returns a description of the problem, or undefined if verification succeeded or the database was dropped
- * or replaced
+ * An open view blocks compaction of the Raft log, so the view is opened only after most of the restore is
+ * done.
+ * @returns a description of the problem. Undefined if verification succeeded, or if the database was dropped
+ * or replaced.
  */
 export async function findVerificationFailure(
   deps: VerifyDeps,

@@ -10,15 +10,21 @@ export interface ArchiveMemoryDeps {
   readonly log: CommittedLog & { lastIndex(): LogIndex };
 }
 
-/** Maximum number of sites to remember. The limit allows every node of a large cluster to move once. */
+/**
+ * Maximum number of sites (data directory locations) to remember. This is enough for every node of a large
+ * cluster to move once.
+ */
 const MEMBER_SITES_MAX = 64;
 /**
- * Nodes recompute the time at which the archive fell behind from each report. A difference smaller than this
- * is not worth a disk write.
+ * Changes to `behindSinceMs` that are smaller than this are ignored. The value is recomputed from every
+ * status report, and saving each small variation would waste disk writes.
  */
 const LAG_PRECISION_MS = 5_000;
 
-/** The in-memory form of the local record. The caller must save it whenever `isDirty` is set. */
+/**
+ * This node's archive state, which is saved as a `LocalRecord`. The caller must save it whenever `isDirty` is
+ * set.
+ */
 export class ArchiveMemory {
   readonly #deps: ArchiveMemoryDeps;
   readonly history: OwnHistory;
@@ -105,8 +111,8 @@ export class ArchiveMemory {
 }
 
 /**
- * Limits the epochs to the Raft log. If a data directory was copied while its node was running, the copied
- * record can be newer than the copied log.
+ * Trims the saved epochs to the entries that the Raft log contains. The epochs can be ahead of the log if the
+ * data directory was copied from a running node.
  */
 function withinLog(epochs: readonly Epoch[], log: ArchiveMemoryDeps["log"]): Epoch[] {
   return epochs

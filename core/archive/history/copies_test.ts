@@ -39,8 +39,8 @@ async function expectConflict(cluster: CopiedCluster, reason: RegExp): Promise<v
 }
 
 /**
- * Starts a copy of the cluster while the original is stopped, so that the copy looks like a moved cluster.
- * The copy then archives a change of its own.
+ * Stops the original cluster and starts a copy of it, which looks as if the cluster had moved. The copy then
+ * archives a change of its own.
  */
 async function overtaken(
   size: number,

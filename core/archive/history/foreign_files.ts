@@ -4,7 +4,7 @@ import type { ObjectStore } from "../object_store.ts";
 import { clusterHashOf, type Owner, readOwners } from "../owners.ts";
 import type { HistoryMark, OwnHistory } from "./own_history.ts";
 
-/** Whether a file or drop note belongs to a different history than that of the cluster reading it. */
+/** Returns true if a file or drop note is foreign, that is, not part of this cluster's history. */
 export type IsForeign = (origin: FileOrigin) => boolean;
 
 export function markOf({ index, stamp }: FileOrigin): HistoryMark {
@@ -12,8 +12,9 @@ export function markOf({ index, stamp }: FileOrigin): HistoryMark {
 }
 
 /**
- * Returns a predicate for foreign files. A cluster's history consists of its own files and its ancestors'
- * files. Files written by its copies or by later owners are foreign.
+ * Returns a predicate that detects files outside this cluster's history. The history consists of the files
+ * that this cluster and its ancestors wrote. It excludes files from copies of this cluster and from later
+ * owners of the archive.
  */
 export async function foreignFiles(
   store: ObjectStore,
@@ -37,8 +38,8 @@ export async function foreignFiles(
 }
 
 /**
- * Returns the last owner and its ancestors. If an owner took the archive over, any owners between it and its
- * most recent ancestor are omitted.
+ * Returns the archive's last owner and that owner's ancestors. A takeover discards history: the result omits
+ * all owners between the cluster that took over and its most recent ancestor.
  */
 function lineOf(owners: readonly Owner[]): Owner[] {
   let line: Owner[] = [];

@@ -19,13 +19,13 @@ export interface LocalRecord {
   /** The index in the last progress note that this cluster wrote; undefined if it has written none. */
   readonly notedIndex?: LogIndex | undefined;
   readonly conflict?: Conflict | undefined;
-  /** The wall-clock time since which the archive has been behind, or undefined while it keeps up. */
+  /** The wall-clock time at which the archive fell behind. Undefined if the archive is keeping up. */
   readonly behindSinceMs?: Milliseconds | undefined;
 }
 
 /**
- * Records that the cluster found either another history in the archive or a running copy of itself. The
- * cluster writes nothing to the archive until the owner note changes.
+ * A reason to stop archiving: the archive contains another cluster's history, or a copy of this cluster is
+ * running. The cluster writes nothing to the archive until the owner note changes.
  */
 export interface Conflict {
   /** The `key` of the archive's owner when the conflict was found. */

@@ -11,8 +11,8 @@ export interface HistoryMark {
 }
 
 /**
- * A run of consecutive entries in one term. A term has up to two epochs. The first covers the entries before
- * the term's first data entry, and the second covers the rest.
+ * A run of consecutive log entries within one term. A term has at most two epochs: one starts at the term's
+ * first entry, and the other starts at its first data entry.
  */
 export interface Epoch {
   readonly first: LogIndex;
@@ -39,8 +39,8 @@ export interface CommittedLog {
 export type Verdict = "own" | "foreign" | "unknown";
 
 /**
- * Maximum number of epochs kept. Each term has two epochs of about 70 bytes each. When an epoch is discarded,
- * every database that has been idle since that epoch must be uploaded in full.
+ * Maximum number of epochs kept. Each term has two epochs of about 70 bytes each. Discarding an epoch forces
+ * a full upload of every database whose last change was in that epoch.
  */
 const EPOCHS_MAX = 4_096;
 
@@ -66,7 +66,7 @@ export class OwnHistory {
     return this.#epochs;
   }
 
-  /** The earliest index from which the epochs cover the log, without gaps, up to the published index. */
+  /** The first index of the newest gap-free run of epochs. The run ends at the published index. */
   get knownFrom(): LogIndex {
     this.follow();
     let from = this.#log.publishedIndex() + 1;
@@ -84,8 +84,8 @@ export class OwnHistory {
     const log = this.#log;
     const published = log.publishedIndex();
     const newest = this.#epochs.at(-1);
-    // No information is lost if compaction stayed within one term, because the epoch continues until the term
-    // ends.
+    // Compaction may have removed entries that were never scanned. If they are in the newest epoch's term,
+    // they belong to that epoch, because an epoch with data lasts until its term ends.
     const isContinued = newest?.hasData === true && log.termAt(log.baseIndex()) === newest.term;
     if (isContinued && newest.last < log.baseIndex()) this.#extend(log.baseIndex());
     let index = Math.max(this.#scanned, this.#epochs.at(-1)?.last ?? 0, log.baseIndex());

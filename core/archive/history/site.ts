@@ -30,8 +30,8 @@ export interface Sites {
 }
 
 /**
- * Whether two sites are the same data directory. A restart, rename, reboot or recreated container keeps the
- * same site, whereas a copy or a disk snapshot is a different site.
+ * Whether two sites are the same data directory. A directory keeps its site across a restart, a rename, a
+ * reboot or the recreation of a container. A copy or a disk snapshot has a different site.
  */
 export function isSameSite(a: Site, b: Site): boolean {
   if (a.directory !== b.directory) return false;

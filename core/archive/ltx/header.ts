@@ -10,7 +10,7 @@ export interface LtxHeader {
   readonly pageSize: number;
   /** The database's page count after this file is applied. */
   readonly pageCount: number;
-  /** Set if the database is the copy preserved by a rollback. */
+  /** Set if a rollback replaced this database and kept it under a new name. */
   readonly isUndone?: true;
   /** The range of file numbers that this file covers. A file that starts at 1 contains every page. */
   readonly first: number;
@@ -32,7 +32,10 @@ export interface Stamp {
   /** `epoch` and `hash` identify the Raft log at `index`; see `HistoryMark`. */
   readonly epoch: number;
   readonly hash: number;
-  /** The id of the state that this file extends (see `stateIdOf`), or 0 if the file contains every page. */
+  /**
+   * The id of the state to which this file's changes apply (see `stateIdOf`), or 0 if the file contains every
+   * page.
+   */
   readonly base: number;
   /** Whether this level-0 file is to be followed by a snapshot with the same number. */
   readonly hasSnapshot: boolean;
@@ -57,7 +60,10 @@ export function stateIdOf({ stamp, ...header }: LtxHeader): number {
 
 export const HEADER_BYTES = 100;
 const MAGIC = 0x4c54_5831; // "LTX1"
-/** The flag that marks a file as having no database checksums. Litestream cannot merge files that have them. */
+/**
+ * The header flag that means "no database checksums". Litestream cannot merge files that have database
+ * checksums.
+ */
 const NO_DATABASE_CHECKSUM = 2;
 /**
  * The WAL offset that means "start of the WAL". Stock Litestream requires this value to continue an archive.

@@ -1,11 +1,12 @@
 /**
  * The LZ4 block format (https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md). A block is a series of
- * sequences, each consisting of literal bytes and a match that repeats earlier output. A token holds the two
- * lengths in four bits each, where 15 means that more length bytes follow.
+ * sequences. Each sequence has literal bytes, followed by a match that repeats earlier output. A sequence
+ * starts with a token byte, which stores the literal length and the match length in four bits each. A length
+ * of 15 means that more length bytes follow.
  */
 
 const MATCH_LENGTH_MIN = 4;
-/** The format requires the last 5 bytes to be literals and forbids a match from starting in the last 12. */
+/** The format requires a block to end with at least 5 literal bytes. No match may start in the last 12 bytes. */
 const LAST_LITERALS = 5;
 const MATCH_BEGIN_END = 12;
 const LENGTH_IN_TOKEN_MAX = 15;

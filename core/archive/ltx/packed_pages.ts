@@ -12,7 +12,10 @@ export interface PackedPages {
 
 /** Size of a frame header: the page number, flags and the length of the LZ4 block that follows. */
 export const FRAME_HEAD_BYTES = 10;
-/** Litestream versions before 0.5.16 wrote pages without this flag and without a length. */
+/**
+ * The page flag that marks the data as a length-prefixed LZ4 block. Litestream before 0.5.16 wrote neither
+ * the flag nor the length.
+ */
 export const IS_BLOCK = 1;
 
 /**

@@ -8,9 +8,9 @@ import { FRAME_HEAD_BYTES, IS_BLOCK } from "./packed_pages.ts";
 export type LtxSource = Pick<DiskFile, "readAt" | "size">;
 
 /**
- * Litestream versions before 0.5.16 wrote each page as a single-block LZ4 frame: this header, the block
- * length, the block and an 8-byte trailer. The trailer ends with a page checksum, which is ignored because
- * the file checksum covers the page.
+ * The header of an LZ4 frame. Litestream before 0.5.16 wrote each page as one such frame: the header, the
+ * block length, one block and an 8-byte trailer. The reader ignores the page checksum in the trailer, because
+ * the file checksum also covers the page.
  */
 const LZ4_FRAME_HEAD = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x64, 0x40, 0xa7);
 const LZ4_FRAME_END_BYTES = 8;
@@ -95,8 +95,8 @@ export class LtxReader {
   }
 
   /**
-   * Verifies the file checksum. The page index is needed only for random access, so it is read here only to
-   * compute the checksum.
+   * Verifies the file checksum. The checksum covers the page index, so this method reads the index but does
+   * not parse it.
    */
   #checkEnd(): undefined {
     const rest = this.#size - this.#start - this.#at;

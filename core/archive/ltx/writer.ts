@@ -11,9 +11,9 @@ const INDEX_CHUNK_BYTES = 1024 * 1024;
 const INDEX_ENTRY_BYTES_MAX = 5 + 8 + 5;
 
 /**
- * Produces an archive file in chunks. The file consists of `head`, the result of calling `add` for each run
- * of pages in ascending order, and the chunks from `end`. The writer keeps about 8 bytes per page in memory
- * to build the page index at the end of the file.
+ * Produces an archive file in chunks. The caller writes `head`, calls `add` for each run of pages in
+ * ascending order, and finishes with `end`. The file ends with a page index, for which the writer keeps about
+ * 8 bytes per page in memory.
  */
 export class LtxWriter {
   readonly head: Uint8Array;

@@ -40,13 +40,13 @@ export interface Admitted {
   readonly notes: readonly ProgressNote[];
   readonly progress: Progress;
   /**
-   * Whether the last writer was an unknown node that did not release the archive. If so, that node's progress
-   * note may not cover the last files that it wrote.
+   * Whether the last writer was an unknown node that stopped without releasing the archive. Such a node may
+   * have written files after its last progress note.
    */
   readonly wasAbandoned: boolean;
 }
 
-/** Thrown if another cluster, or a copy of this cluster, is or may be using the archive. */
+/** Thrown if the archive may be in use by another cluster or by a copy of this cluster. */
 export class ArchiveInUse extends NodeError {
   constructor(message: string) {
     super("archive_failed", message);
@@ -69,8 +69,8 @@ const EXPIRED_PERIODS = 15;
  */
 const RENEWALS_MIN = 2;
 /**
- * Maximum attempts to list the progress notes. If the previous leader replaces its note during a listing, the
- * result may contain only the removed note, or neither note.
+ * Maximum attempts to list the progress notes. A listing can miss the current note if the previous leader
+ * replaces the note at the same time.
  */
 const LISTINGS_MAX = 2;
 
@@ -95,8 +95,8 @@ export class Admission {
     const { store, clusterId, clock, memory } = this.#deps;
     const seen = await readOwner(store);
     const { conflict } = memory;
-    // Keep the conflict even if the archive was emptied, so that a copy of the cluster cannot acquire the
-    // original's archive that way.
+    // Emptying the archive does not clear the conflict. Otherwise, a copy of the cluster could acquire the
+    // original cluster's archive as soon as it was empty.
     if (conflict !== undefined && (seen?.key ?? conflict.owner) === conflict.owner) {
       throw new ArchiveInUse(conflict.problem);
     }
@@ -153,21 +153,25 @@ export class Admission {
   /** @returns the part of the progress that is valid for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Older releases write no history marks. Instead, an outdated copy of the cluster that runs such a
-    // release sets `isForked` in the note. The cluster that originally wrote the note can ignore that flag.
+    // Notes from older releases have no history marks. On those releases, an outdated copy of the cluster
+    // sets `isForked` when it finds the archive ahead of its log. The original cluster, which wrote the
+    // note's index, ignores the flag.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
       throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
     }
-    // A copy of the cluster may have written a progress note but no files. That is harmless, but an index in
-    // its note beyond the last file does not refer to this cluster's Raft log.
+    // A copy of the cluster may have written a progress note without writing any files, which is harmless.
+    // The note's index may then refer to the copy's Raft log, so trust it only up to the last archived state.
     const isShared = await this.judge(complete) !== "foreign";
     const index = isShared ? progress.index : Math.min(progress.index, reach.index);
     return { ...progress, index, reach: progress.reach ?? history.markAt(reach.index) };
   }
 
-  /** @returns whether the last writer was an unknown node that stopped without releasing the archive */
+  /**
+   * Checks that no unknown node is still writing to the archive.
+   * @returns whether the last writer was an unknown node that stopped without releasing the archive
+   */
   #checkLastWriter(owner: Owner, { writer, isReleased }: Progress, note: ProgressNote | undefined): boolean {
     const { store, clusterId, nodeId, clock, leaseRenewalMs, memory, sites } = this.#deps;
     if (writer?.site === undefined || sites === undefined || memory.isMemberSite(writer.site)) return false;

@@ -36,20 +36,21 @@ export type Standing = "own" | "unverified" | "inherited" | "replaced";
 const FRESH = 2;
 const VALID = 10;
 /**
- * Maximum number of previous owners to cache. There are normally few, but each file written by stock
- * Litestream appears to have a different owner.
+ * Maximum number of previous archive owners to cache. An archive normally has few owners. The limit matters
+ * for files from stock Litestream, because each of them appears to have a different owner.
  */
 const PREDECESSORS_MAX = 16;
 /**
- * Maximum number of databases to inspect before writing resumes in an abandoned archive. Inspecting this many
- * takes a few seconds. The rest are inspected when they change or when the patrol reaches them.
+ * Maximum number of databases to inspect before writing to an archive that its last writer did not release.
+ * The inspection takes a few seconds at most. Other databases are inspected when they next change, or by
+ * `Patrol`.
  */
 const INSPECTED_MAX = 100;
 
 /**
- * A leader's permission to write to the archive. The lease lasts as long as the cluster owns the archive and
- * this leader wrote the latest progress note. Each renewal writes a new note, which also lets copies of this
- * cluster detect that the archive is in use.
+ * A leader's permission to write to the archive. The lease holds while two conditions are true: the cluster
+ * owns the archive, and the latest progress note is from this leader. Each renewal writes a new note, which
+ * also shows copies of this cluster that the archive is in use.
  */
 export class ArchiveLease {
   readonly #deps: ArchiveLeaseDeps;
@@ -57,7 +58,7 @@ export class ArchiveLease {
   readonly owner: Owner;
   /** The number of the last progress note in the archive. */
   #number: number;
-  /** An upper bound on the states contained in the files written so far. */
+  /** No file written so far contains a state later than this mark. */
   #reach: HistoryMark | undefined;
   #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
   #lastRenewal: Promise<unknown> = Promise.resolve();
@@ -174,8 +175,8 @@ export class ArchiveLease {
   }
 
   /**
-   * Given a file from another owner, checks that this cluster took the archive over from that owner and not
-   * the other way around.
+   * Called for a file that another owner of the archive wrote. Checks that this cluster is still the current
+   * owner, which proves that the file is from an earlier owner.
    */
   async #checkPreviousOwner({ clusterHash, stamp }: LtxHeader): Promise<void> {
     const key = `${clusterHash}-${stamp?.owner}`;
@@ -186,8 +187,8 @@ export class ArchiveLease {
   }
 
   /**
-   * Call before archiving a state. Before the first file of each epoch, this writes a progress note, so that
-   * a copy of the cluster can detect the fork without reading any files.
+   * Call before archiving a state. If the state is the first in its epoch, this method writes a progress
+   * note. A copy of the cluster can then tell from the note alone that its history has diverged.
    */
   async announce(mark: HistoryMark): Promise<void> {
     if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;
@@ -198,7 +199,10 @@ export class ArchiveLease {
     if (!isAnnounced()) await this.#inTurn(() => isAnnounced() ? undefined : this.#renew(this.progress));
   }
 
-  /** Renews the lease, or ends it if another node has written a note or the archive was emptied or taken over. */
+  /**
+   * Renews the lease. Ends the lease instead if another node has written a progress note, or if the archive
+   * was emptied or taken over.
+   */
   renew(work?: Work): Promise<void> {
     return this.#inTurn(() => this.#renew(work ?? this.progress));
   }

@@ -106,10 +106,7 @@ export class ArchiveWriter {
     return { index: this.backlog.archived.index, check: this.check.progress, loss: this.#recentLoss };
   }
 
-  /**
-   * The verification failure found by the daily check or, if there is none, a description of recently lost
-   * files.
-   */
+  /** The verification failure that the daily check found. Falls back to a description of recently lost files. */
   get flaw(): string | undefined {
     return this.check.flaw ?? this.#recentLoss?.text;
   }
@@ -125,8 +122,8 @@ export class ArchiveWriter {
 
   async #onLoss(database: string): Promise<void> {
     const { lease, clock, events } = this.#deps;
-    // If the whole archive was emptied, the renewal ends the lease, and the loss is reported under the next
-    // lease instead.
+    // Renew the lease to find out whether the whole archive was emptied. If it was, the lease ends, and the
+    // next lease reports the loss.
     await lease.renew();
     lease.requireValid();
     const wallMs = clock.wallMs();
@@ -135,7 +132,7 @@ export class ArchiveWriter {
       "and earlier states may be lost";
     this.#loss = { wallMs, text };
     events.event("archive_lost", { database, problem: text });
-    // Force another renewal, so that the next leader also reports the loss.
+    // Force another renewal, which records the loss in the progress note for the next leader.
     lease.doubt();
   }
 
@@ -205,7 +202,7 @@ export class ArchiveWriter {
 }
 
 /**
- * A backlog entry that stands for all names that are in the archive but not in the cluster. It is not a valid
- * database name.
+ * A placeholder name in the backlog. It stands for all databases that exist in the archive but no longer in
+ * the cluster. No real database can have this name.
  */
 const UNKNOWN_DROPS = "*";

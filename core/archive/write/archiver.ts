@@ -15,8 +15,8 @@ export interface ArchiverDeps
 /** The interval at which a stopping node checks whether its last changes are archived. */
 const FLUSH_STEP_MS = 20;
 /**
- * The polling interval while the cluster is locked out of the archive, in multiples of `leaseRenewalMs`. Each
- * poll checks for a takeover or for a new progress note from the other writer.
+ * How often to poll the archive while another writer holds it, in multiples of `leaseRenewalMs`. Each poll
+ * checks for a takeover or a new progress note.
  */
 const LOCKED_OUT_PERIODS = 1 / 4;
 

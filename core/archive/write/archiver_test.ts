@@ -292,8 +292,8 @@ Deno.test("Archiver keeps the previous owner's history after a takeover with an 
   const [wallMs, last] = [lost.wallMs + 1_000, await lost.live()];
   lost.leader.member.group.archive.stop();
 
-  // The new cluster's clock starts at the same time as the first cluster's clock did, so the new cluster's
-  // last change predates the first cluster's. The same happens after `recover` on a lagging node.
+  // Both clusters' clocks start at the same time, so the new cluster's last change looks older than the first
+  // cluster's last change. Running `recover` on a lagging node has the same effect.
   await using next = await ArchivingCluster.start(1, { store }, {}, 2);
   await next.write(TABLE);
   next.cluster.network.clock.stepWall(60_000);

@@ -25,9 +25,9 @@ export interface Mark {
 }
 
 /**
- * The previous file's header is read before each upload only if the budget allows at least this many requests
- * per database in each round. A busy database needs 1.4 requests, or 2.4 with that read. The remaining
- * requests are for the lease and the daily check.
+ * The request budget per database and round that counts as having spare requests. With spare requests, each
+ * upload first reads the previous file's header. That read raises a busy database's average from 1.4 to 2.4
+ * requests, and the rest is left for the lease and the daily check.
  */
 const SPARE_REQUESTS_PER_NAME = 4;
 
@@ -84,7 +84,7 @@ export class Backlog {
     return everyMs * Math.max(1, Math.ceil(waitMs / everyMs));
   }
 
-  /** Whether the round would stay well within the request budget even with one extra request per database. */
+  /** Whether the request budget allows one extra request per database in this round, with a safety margin. */
   get hasSpareRequests(): boolean {
     const { everyMs, requestsPerSecond } = this.#deps;
     return this.#roundCount * SPARE_REQUESTS_PER_NAME <= requestsPerSecond * everyMs / 1_000;
@@ -144,8 +144,8 @@ export class Backlog {
       this.doneCount++;
     } catch (error) {
       due.backoff.failed(this.#deps.clock.nowMs(), error);
-      // A later round may have queued this name again. Overwrite that entry, because the failed upload covers
-      // more changes.
+      // Requeue the failed upload. Replace any newer entry for the same database, because the failed upload
+      // starts from an earlier index.
       this.#queue.set(name, due);
     }
     this.#running.delete(name);

@@ -10,8 +10,8 @@ import { PageSet } from "./page_set.ts";
 interface Changes {
   readonly pages: PageSet;
   /**
-   * The database's smallest page count since that index. Pages beyond this count may have become zeros
-   * without being written.
+   * The smallest page count that the database had during these changes. Later pages may now contain zeros
+   * even though no write touched them.
    */
   leastCount: number;
 }
@@ -28,7 +28,7 @@ interface Noted {
   timeMs: Milliseconds;
 }
 
-/** Records that a database was dropped and no other database took its name in the same step. */
+/** Records that a database was dropped without being replaced. */
 export interface Drop {
   readonly name: string;
   readonly index: LogIndex;
@@ -38,10 +38,9 @@ export interface Drop {
 const nothing = (): Changes => ({ pages: new PageSet(), leastCount: Infinity });
 
 /**
- * Tracks which pages of each database have changed since the database was last archived. Every node tracks
- * them, so that log compaction never waits for the archive and any new leader can continue archiving. Changes
- * are kept in two generations, so that pages changed during an upload are still tracked when the upload
- * finishes.
+ * Tracks the pages of each database that have changed since it was last archived. Every node tracks these
+ * pages, so any new leader can continue archiving, and log compaction never waits for the archive. Changes
+ * made during an upload go into a separate set, which is kept when the upload finishes.
  */
 export class ChangedPages implements PageChanges {
   readonly #databases = new Map<DatabaseId, Noted>();

@@ -29,8 +29,8 @@ export interface DatabaseArchiveDeps {
   readonly clusterHash: number;
   readonly windowsMs: readonly Milliseconds[];
   /**
-   * Returns the index up to which the archive is complete. Every database that already had its current name
-   * at that index has files in the archive.
+   * Returns the index up to which the archive is complete. If a database already had its current name at that
+   * index, the archive must have files for it.
    */
   readonly archivedIndex: () => LogIndex;
   /** Whether the request budget allows reading the previous file's header before each write. */
@@ -51,8 +51,9 @@ export interface ArchivedView {
 }
 
 /**
- * Maximum number of times that this writer may lose the race for the next file number. Leader changes alone
- * cannot explain more losses than this, so another cluster must be writing.
+ * Maximum attempts to claim the next file number. An attempt fails if another writer claims the number first.
+ * Leader changes cannot cause this many failures, so reaching the limit means that another cluster is
+ * writing.
  */
 const LOST_NAMES_MAX = 10;
 
@@ -148,14 +149,17 @@ export class DatabaseArchive {
     });
   }
 
-  /** Records that this cluster dropped the database, unless the newest file belongs to a later database of that name. */
+  /**
+   * Writes a drop note for the database. Does nothing if the archive already holds a newer database with the
+   * same name.
+   */
   noteDrop(drop: Omit<Drop, "name">): Promise<void> {
     return this.#inTurn(async () => this.#noteDrop(this.#newest ??= await this.#look(), drop));
   }
 
   /**
-   * Like `noteDrop`, but for a name that has no database in the cluster and no recorded drop. Databases that
-   * a restore skipped are not marked as dropped.
+   * Like `noteDrop`, but for a drop that this node did not see: the archive has the database, and the cluster
+   * does not. Does nothing if the database is missing only because a restore skipped it.
    */
   noteUnknownDrop(): Promise<void> {
     return this.#inTurn(async () => {
@@ -232,7 +236,10 @@ export class DatabaseArchive {
     throw this.#failure("another writer is also adding files; only one cluster may use this --archive");
   }
 
-  /** Returns the cached newest file, unless that file was deleted or replaced after this node wrote it. */
+  /**
+   * Returns the cached record of the newest file. Returns undefined if a check of the store shows that the
+   * file was deleted or replaced.
+   */
   async #confirmed(find: FindDatabase): Promise<Newest | undefined> {
     const { store, hasSpareRequests } = this.#deps;
     const [newest, database] = [this.#newest, find()];
@@ -289,8 +296,8 @@ export class DatabaseArchive {
     if (files.every(({ isComplete }) => isComplete)) view.close();
     await lease.announce(markOf(header));
     for (const file of files) {
-      // Only the plan's first file can lose the race to another writer, so ignore existing names for the
-      // other files.
+      // Writers compete only for the first file in the plan. If one of the other files already exists,
+      // continue.
       if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
@@ -304,15 +311,15 @@ export class DatabaseArchive {
     const { number, header: before } = newest;
     const { id, pageSize } = view.database;
     const { index, pageCount } = fileShapeOf(view);
-    // Both candidate times are at or after the last change, so a restore never includes changes made after
-    // its target time.
+    // Neither of these times is earlier than the last change. A restore therefore never includes a change
+    // made after its target time.
     const changedMs = Math.min(
       changed.timeOf(id, index) ?? Infinity,
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
     const leastMs = (before?.timeMs ?? 0) + 1;
-    // After `recover`, this state may be older than the previous cluster's last state. In that case, use the
-    // current time, because the previous cluster's state was in effect until now.
+    // After `recover`, this state may be older than the previous cluster's last archived state. Stamp it with
+    // the current time in that case, because it only now replaces the previous cluster's state.
     const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
     const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
@@ -332,17 +339,17 @@ export class DatabaseArchive {
   }
 
   /**
-   * Replaces a time from the Raft log with the local time if it is far in the future, unless the local clock
-   * is behind the archive's last file. The Raft log keeps the latest time that any leader's clock has shown.
-   * Without this correction, one bad clock would give all later files future timestamps, and restores would
-   * skip them.
+   * Returns the timestamp for the next file, normally the time from the Raft log. The log's time never goes
+   * back, so one leader with a fast clock can leave it far in the future. Restores would skip files with such
+   * timestamps, so the local time is used instead. The exception is a local time that is earlier than the
+   * previous file.
    */
   #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
     const nowMs = this.#deps.clock.wallMs();
     return loggedMs > nowMs + CLOCK_SKEW_MS_MAX && nowMs >= leastMs ? nowMs : Math.max(loggedMs, leastMs);
   }
 
-  /** Plans the next file, plus a merged file for each merge window that the next file closes. */
+  /** Plans the next file. If that file ends any merge windows, also plans a merged file for each window. */
   #plan(
     { header: before, isIntact, standing }: Newest,
     header: LtxHeader,
@@ -353,11 +360,12 @@ export class DatabaseArchive {
     const next = { level: 0, first: last, last };
     if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
       this.#windows = undefined;
-      // Write a level-0 file in addition to the snapshot, because that is how writers claim each file number
-      // after 1. With only a snapshot, two different states could get the same number.
+      // Write a level-0 file as well as the snapshot. Writers claim every file number after 1 by creating its
+      // level-0 file. Without that claim, two different states could get the same number.
       return last > 1 ? [{ ...next, pages: "all", base: 0 }, snapshot] : [snapshot];
     }
-    // Only a state that is verified as this cluster's own may be extended.
+    // Write only the changed pages if the previous file is known to be from this cluster's history.
+    // Otherwise, write all pages.
     const changes = standing === "own" ? this.#changedPages(database, before, header) : undefined;
     const pages = changes ?? wholeSet(pageCount);
     this.#windows ??= new MergeWindows(this.#deps.windowsMs);

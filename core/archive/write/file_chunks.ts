@@ -6,7 +6,10 @@ import { LtxWriter } from "../ltx/writer.ts";
 import type { ObjectChunks } from "../object_store.ts";
 import type { PageSet } from "./page_set.ts";
 
-/** Files up to this size are built in memory, so that their upload pins neither a view nor the log. */
+/**
+ * Files up to this size are built in memory. Their view can then be closed before the upload, so a slow
+ * upload does not block log compaction.
+ */
 const BYTES_IN_MEMORY = 1024 * 1024;
 
 export interface FileChunks {

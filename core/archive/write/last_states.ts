@@ -12,8 +12,8 @@ interface Held {
 }
 
 /**
- * Keeps a database readable if it was dropped or replaced before its last changes were archived. This matters
- * because a database's final state is the one that users most often want to restore.
+ * Keeps a dropped or replaced database readable until its last changes are archived. A database's final state
+ * is the one that users most often want to restore.
  */
 export class LastStates {
   readonly #clock: Clock;

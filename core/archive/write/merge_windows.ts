@@ -17,9 +17,9 @@ export interface MergedFile extends ArchiveFile {
 }
 
 /**
- * Accumulates the changes in the current merge window of each level. The first file of a new window closes
- * the previous window. The ranges of merged files therefore depend only on the timestamps of level-0 files,
- * so successive leaders choose the same file names.
+ * Collects changed pages for merged files. Each level divides time into fixed windows, and a window closes
+ * when the first file of a later window is added. Only the timestamps of level-0 files determine the merged
+ * ranges, so every leader chooses the same file names.
  */
 export class MergeWindows {
   /** Keyed by level. A window that began before this node started archiving is skipped. */
@@ -54,8 +54,8 @@ export class MergeWindows {
       this.#windows.set(level, { after: number, base: stateId, pages: new PageSet() });
       // Skip a range that a lower-level file already covers.
       if (window === undefined || number - window.after <= longest) return;
-      // Do not merge if the database was idle for longer than a window before this file. The state from that
-      // idle period must stay restorable.
+      // Do not merge across an idle period that is longer than the window. The database's state during that
+      // period must stay restorable.
       if (timeMs - beforeMs > windowMs) return;
       longest = number - window.after;
       merged.push({ level, first: window.after + 1, last: number, base: window.base, pages: window.pages });

@@ -34,8 +34,8 @@ export async function findNewest(store: ObjectStore, database: string): Promise<
 }
 
 /**
- * Finds any files and notes left by an interrupted deletion, so that they are not mistaken for a new
- * database's files. Usually there are none.
+ * Finds files and drop notes that an interrupted deletion left behind, so that a new database does not
+ * mistake them for its own. Usually there are none.
  */
 async function findLeftovers(store: ObjectStore, database: string): Promise<NewestFile> {
   let newest: ArchiveFile | undefined;

@@ -9,8 +9,8 @@ export interface PatrolDeps {
   readonly clock: Clock;
   readonly periodMs: Milliseconds;
   /**
-   * Returns the index up to which the archive is complete. Every database that already had its current name
-   * at that index has files in the archive.
+   * Returns the index up to which the archive is complete. If a database already had its current name at that
+   * index, the archive must have files for it.
    */
   readonly archivedIndex: () => LogIndex;
   /** Checks that a database's newest files are still as expected. */
@@ -23,8 +23,8 @@ export interface PatrolDeps {
  */
 const INSPECTED_PER_PERIOD = 2;
 /**
- * The number of names that one list request returns. With more databases than this, patrols run less often,
- * so that listing averages one request per period.
+ * The number of names that one list request returns. If listing all databases takes several requests, patrols
+ * run less often. Listing then still averages one request per period.
  */
 const NAMES_PER_REQUEST = 1_000;
 

@@ -47,8 +47,8 @@ export class RequestBudget implements ObjectStore {
   }
 
   /**
-   * Reserves one request while the work runs, so that concurrent tasks cannot together exceed the budget when
-   * they start.
+   * Runs `work` and reserves one request until it finishes. The reservation keeps many tasks from starting at
+   * the same time and exceeding the budget.
    */
   async begin(work: () => Promise<void>): Promise<void> {
     this.#left--;

@@ -24,8 +24,8 @@ interface Failure {
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
 /**
- * Maximum growth of the Raft log after a branch's entry while the branch is being copied, as a fraction of
- * the log's size limit.
+ * How much the Raft log may grow while a branch is being copied, as a fraction of the log's size limit.
+ * Growth is measured from the entry that created the branch.
  */
 const HELD_SHARE_MAX = 3 / 4;
 
@@ -45,16 +45,16 @@ export class BranchCopies {
 
   stateOf(id: DatabaseId): CopyState {
     const branch = this.#deps.store.get(id);
-    // Wait for the branch's entry to be published, because an uncommitted entry may differ from the leader's
-    // entry at the same index.
+    // Report "copying" until the branch's entry is published. Before then, this node's entry at that index
+    // may differ from the leader's.
     if (branch === undefined || id > this.#deps.store.publishedIndex) return "copying";
     if (branch.origin === undefined) return "copied";
     return isDiskFull(this.#failures.get(branch)?.error) ? "no_room" : "copying";
   }
 
   /**
-   * Whether the running copy pins the maximum share of the Raft log. If so, a follower accepts no entries
-   * until the copy ends.
+   * Whether the running copy has kept the Raft log from being compacted for too long (see `HELD_SHARE_MAX`).
+   * If so, a follower accepts no entries until the copy ends.
    */
   get holdsFullLog(): boolean {
     const origin = this.#running?.branch.origin;
@@ -103,8 +103,8 @@ export class BranchCopies {
   async #copy(branch: Database, source: Database): Promise<void> {
     const { disk, store, pool, checkpoints, clock, events, onPublished } = this.#deps;
     const startMs = clock.nowMs();
-    // Pin the Raft log, because the copy reads pages from the log until it finishes, even if the source is
-    // checkpointed up to the branch's entry in the meantime.
+    // The copy reads pages from the Raft log, so keep those entries until it finishes. Otherwise, a
+    // checkpoint of the source could allow them to be compacted.
     const hold = source.holdLog({ holdsFrom: source.oldestPosition ?? Infinity });
     try {
       this.#requireFreeSpace(branch);

@@ -16,8 +16,8 @@ function draftName({ id }: Database): string {
 }
 
 /**
- * Builds the request to create a branch's files. They match the files that the source would have after a
- * checkpoint at the branch's entry.
+ * Builds the executor request that creates a branch's files. The files will contain the source database as of
+ * the entry that created the branch.
  */
 export function orderBranch(branch: Database, source: Database): BranchOrder {
   return { ...orderCheckpoint(source, branch.id), into: draftName(branch) };

@@ -27,11 +27,14 @@ interface Making {
 }
 
 /**
- * Maximum growth of the Raft log before a majority has copied the branch, as a fraction of the log's size
- * limit. This is lower than the fraction at which followers stop accepting entries.
+ * How much the Raft log may grow before a majority has copied the branch, as a fraction of the log's size
+ * limit. Followers stop accepting entries at a higher fraction (see `branch_copies.ts`).
  */
 const HELD_SHARE_MAX = 1 / 2;
-/** The interval for polling the voters is a tenth of the elapsed time, clamped to these bounds. */
+/**
+ * Bounds of the interval for polling the voters. Within the bounds, the interval is a tenth of the elapsed
+ * time.
+ */
 const ASK_MS_MIN = 5;
 const ASK_MS_MAX = 250;
 
@@ -49,7 +52,11 @@ export class BranchMaker {
     this.#deps = deps;
   }
 
-  /** @returns null, without logging anything, if some node might be too old to read the entry */
+  /**
+   * Creates a branch.
+   * @returns null if some node might be too old to read a branch entry. Nothing is added to the Raft log in
+   * that case.
+   */
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfAnswer | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey } = request;

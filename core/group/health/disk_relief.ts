@@ -11,9 +11,9 @@ export interface DiskReliefDeps extends Pick<GroupOptions, "clock" | "handOverMs
 }
 
 /**
- * Bounds of the delay between leadership transfers. If every disk is full, leadership passes from node to
- * node and each new term uses more space. The delay therefore doubles after each transfer until space is
- * freed.
+ * Bounds of the delay between leadership transfers. The delay doubles after each transfer until space is
+ * freed. Without this backoff, a cluster whose disks are all full would keep changing leaders, and each new
+ * term uses more space.
  */
 const PAUSE_MS_MIN = 500;
 const PAUSE_MS_MAX = 10_000;

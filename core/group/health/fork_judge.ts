@@ -24,10 +24,10 @@ export interface ForkJudgeDeps
 const PAUSE_MS = 1_000;
 
 /**
- * Resolves forks. When two logs differ in a way that is impossible under Raft, one of them is corrupt, but
- * neither node knows which. This class asks every node for its entry at the index where the logs differ. A
- * node, whether leader or follower, stops only if a majority contradicts its entry (promise 4). If too few
- * nodes respond, no node stops, and the next sign of the fork triggers another poll.
+ * Resolves forks. A fork is a difference between two logs that is impossible under Raft. One of the logs is
+ * corrupt, but neither node knows which. This class asks every node for its entry at the index where the logs
+ * differ. A node, whether leader or follower, stops only if a majority contradicts its entry (promise 4). If
+ * too few nodes respond, no node stops, and the poll is repeated when the fork is next detected.
  */
 export class ForkJudge {
   readonly #deps: ForkJudgeDeps;
@@ -44,9 +44,9 @@ export class ForkJudge {
   }
 
   /**
-   * Compares the log found on disk at startup with the leader's log, once per run. New entries from a leader
-   * are checked on arrival, but an idle cluster has none. Without this comparison, the node could serve reads
-   * from a log that was never checked. Call on every tick.
+   * Compares this node's log with the leader's log once after startup. Receiving a new entry normally
+   * verifies the log, but an idle cluster sends no entries. Without this comparison, the node could serve
+   * reads from an unverified log. Call on every tick.
    * @param leader the leader's id, or 0 if unknown
    */
   sweep(leader: NodeId): void {
@@ -54,8 +54,8 @@ export class ForkJudge {
     const { nodeId, log } = this.#deps;
     const { index, mark } = this.#unchecked;
     const now = this.mark(index);
-    // Skip the check on a leader, because its followers check its log. Also skip it if an entry was appended
-    // or replaced since startup, because accepting that entry verified the preceding log.
+    // A leader skips the comparison, because its followers verify its log. A follower skips it after
+    // accepting any new entry, because the entry's running hash verified the preceding log.
     if (leader === nodeId || log.lastIndex() > index || now === null || !isSame(now, mark)) {
       this.#unchecked = undefined;
     } else this.#start(() => this.#compare(leader, index, now));
@@ -72,8 +72,8 @@ export class ForkJudge {
   suspect({ index, reason, leader }: Pick<Fork, "index" | "reason" | "leader">): void {
     switch (reason) {
       case "acknowledged_entries_missing":
-        // There is no need to poll other nodes, because this node's log lacks entries that the node itself
-        // acknowledged.
+        // This node acknowledged entries that its log no longer has. The fault is clearly local, so stop
+        // without polling other nodes.
         return this.#deps.onFatal(
           new Error(
             `Entry ${index}, which this node acknowledged, is not in its log: the disk lost it. Remove this node from the ` +

@@ -1,7 +1,7 @@
 /**
- * `fork.json` explains why a node stopped after a majority contradicted its log. The file is human-readable
- * because it is the first thing an operator looks for. The node does not start while the file exists;
- * otherwise a supervisor would restart it endlessly, and it would hit the same fork each time.
+ * A node writes `fork.json` when it stops because a majority contradicts its log. The file explains the fork
+ * to the operator in readable form. The node does not start while the file exists. Otherwise, a supervisor
+ * would restart it endlessly, and it would hit the same fork each time.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";

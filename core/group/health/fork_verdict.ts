@@ -1,17 +1,19 @@
 /**
- * Decides which of several conflicting logs is corrupt. One log alone cannot show this, because its checksums
- * and running hash may be valid. As elsewhere in Raft, the majority decides.
+ * Decides by majority which of several conflicting logs is corrupt. A corrupt log can have valid checksums
+ * and a valid running hash, so only a comparison reveals it.
  *
- * Not every difference is a fork. Two entries with the same term and hash mean that the logs are identical up
- * to that index. The same term with different hashes is a conflict, committed or not, because a term has one
- * leader, that leader writes each index once, and the running hash covers all earlier entries. Different
- * terms are a conflict only if both nodes know their entry to be committed, because the next leader may
- * replace an uncommitted entry.
+ * Two nodes' entries at the same index are compared as follows:
  *
- * The responses need not be simultaneous, because such a conflict is permanent.
+ * - Same term and same hash: the logs are identical up to that index.
+ * - Same term but different hashes: a conflict, whether or not the entries are committed. A term has only one
+ * leader, which writes each index once, and the hash covers all earlier entries.
+ * - Different terms: a conflict only if both nodes know that their entry is committed. A new leader may
+ * legitimately replace an uncommitted entry.
  *
- * There is one limitation. A corrupt leader that replicates its log to a lagging follower corrupts that
- * follower too. An intact node may then be in the minority. It stops and records both versions in its report.
+ * A conflict is permanent, so the nodes need not respond at the same time.
+ *
+ * The majority can be wrong. A corrupt leader may replicate its log to a lagging follower, leaving an intact
+ * node in the minority. That node then stops and records both versions in its report.
  */
 import type { NodeId, Term } from "../../base/ids.ts";
 import { type Electorate, voteOutcome } from "../../raft/quorum.ts";

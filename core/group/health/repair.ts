@@ -134,8 +134,8 @@ export class Repair {
   }
 
   /**
-   * Writes the fetched page. Returns false instead if the fetched page is a different version from the one
-   * that was corrupted. Must not be called while a checkpoint is running.
+   * Writes a page fetched from another node over the corrupt page. Returns false without writing if the
+   * fetched page may be a different version. Must not be called while a checkpoint is running.
    */
   async #putPage(
     database: Database,
@@ -151,10 +151,9 @@ export class Repair {
     const sum = crc32(bytes);
     const file = disk.openFile(databaseFile(fileName), "write");
     try {
-      // If the fetched page's index differs from the checkpoint's index, the page must either match the
-      // stored checksum, or come from a later index and match the bytes on disk. A page from an earlier index
-      // proves nothing by matching the disk, because a lost write could have left the same stale page on this
-      // node.
+      // Accept the fetched page if it matches the stored checksum or is from the checkpoint's index. Also
+      // accept a page from a later index if it equals the bytes on disk. For a page from an earlier index,
+      // equal bytes prove nothing: after a lost write, the local page would be equally stale.
       const isVerified = sum === expected || index === checkpoint.index ||
         (index > checkpoint.index && isAt(file, bytes, pageNumber));
       if (!isVerified) return false;

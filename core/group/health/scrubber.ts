@@ -109,8 +109,8 @@ export class Scrubber {
     const read = file.readAt(bytes, (pageNumber - 1) * database.pageSize);
     const expected = sums.get(pageNumber);
     if (read === bytes.length && crc32(bytes) === expected) return;
-    // Skip a page that has a newer version in the log. An interrupted checkpoint may have written that
-    // version to the file, and readers get the page from the log anyway.
+    // Ignore the mismatch if the log has a newer version of the page. An interrupted checkpoint may have
+    // written that version to the file, and readers use the log's version anyway.
     if (database.feed.replaces(pageNumber)) return;
     this.#deps.repair.page(database.id, {
       place: "file",

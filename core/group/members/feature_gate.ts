@@ -12,8 +12,8 @@ export interface FeatureGateDeps
 }
 
 /**
- * How long after the last branch or rollback its entry is compacted away. If branches are created at shorter
- * intervals, this early compaction never happens and the log keeps its usual length.
+ * How long the last branch or rollback entry stays in the log before it is compacted early. If branches are
+ * created more often than this, the log is never compacted early and keeps its usual length.
  */
 const KEPT_MS = 600_000;
 
@@ -65,8 +65,8 @@ export class FeatureGate {
   }
 
   /**
-   * Whether the message must be dropped because it carries a gated entry to a node that restarted with an
-   * older version.
+   * Whether the message must be dropped because its receiver cannot read a rollback or branch entry in it.
+   * That happens if the receiver was downgraded.
    */
   holdsBack(message: Message): boolean {
     const { versions, events } = this.#deps;
@@ -82,8 +82,8 @@ export class FeatureGate {
   }
 
   /**
-   * The index through which the log should be compacted so that older versions can open it again. This
-   * applies even if the log is short.
+   * The index of the last rollback or branch entry, once that entry is older than `KEPT_MS`. Even a short log
+   * should be compacted through this index, so that older versions can open the log again.
    */
   get outdatedIndex(): LogIndex | undefined {
     const { index, sinceMs } = this.#last;
@@ -91,8 +91,8 @@ export class FeatureGate {
   }
 
   /**
-   * Keeps the flag in `node.json` current. Call after entries are appended, on every tick, and when the files
-   * are closed.
+   * Updates the flag in `node.json` that keeps older versions from opening the data directory. Call after
+   * entries are appended, on every tick, and when the files are closed.
    */
   refresh(): void {
     const { store, clock, events, onGatedEntries } = this.#deps;
@@ -104,7 +104,8 @@ export class FeatureGate {
       events.event("log_readable_by_older_versions", {});
     }
     this.#wereInLog = areInLog;
-    // An older version would mistake the files of a rolled-back database for the files of its replacement.
+    // Keep the flag until the files of rolled-back databases are renamed. An older version would mistake
+    // those files for the files of the replacement databases.
     const isMarked = areInLog || (this.#isMarked !== false && store.misnamed.length > 0);
     if (isMarked !== this.#isMarked) onGatedEntries(isMarked);
     this.#isMarked = isMarked;

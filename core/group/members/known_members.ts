@@ -11,9 +11,9 @@ type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "o
 
 /**
  * The newest membership that this node knows, with each member's role and addresses. It normally comes from
- * the Raft log. Spares do not receive the log, so the leader sends them updates instead. An update stays in
- * effect until the local log reaches the update's index, which happens only after the spare is given another
- * role.
+ * the Raft log. A spare does not receive the log, so the leader sends it membership updates instead. An
+ * update overrides the local log until the log reaches the update's index. That happens only after the spare
+ * gets another role.
  */
 export class KnownMembers {
   readonly #options: KnownMembersOptions;
@@ -24,7 +24,7 @@ export class KnownMembers {
    */
   readonly forked = new Set<NodeId>();
   #reported: { readonly index: LogIndex; readonly membership: Membership } | undefined;
-  /** The actual addresses of nodes that responded at a different address from the one in the Raft log. */
+  /** The addresses at which nodes responded, if those differ from their addresses in the Raft log. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
 
   constructor(options: KnownMembersOptions, versions: MemberVersions) {

@@ -19,9 +19,8 @@ export interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | 
 }
 
 /**
- * Speeds up failover when the leader's process is known to be gone. Instead of waiting for the election
- * timeout, each follower immediately forgets the leader so that it can vote, and campaigns when its turn
- * comes.
+ * Speeds up failover when the leader's process is known to be gone. Followers do not wait for the election
+ * timeout. They immediately become free to vote, and take turns campaigning.
  */
 export class LeaderLost {
   readonly #deps: LeaderLostDeps;
@@ -39,16 +38,16 @@ export class LeaderLost {
     driver.schedule();
     const { voters, members } = raft.membership;
     const heirs = members.filter(({ id }) => voters.includes(id));
-    // Wait for leases to expire, because the leader may be alive and hold one despite the lost connection.
-    // All nodes add the same wait so that their turns do not overlap.
+    // Wait for any leader lease to expire, because the leader may still be alive despite the lost connection.
+    // All nodes wait equally long, so their turns to campaign stay separate.
     const pauseMs = raft.allFreeAfterMs +
       campaignPauseMs(heirs, { lost, self, term: driver.term }, random.next());
     this.#waitForTurn(raft.term, pauseMs);
   }
 
   /**
-   * Campaigns after the delay. If this node has voted for another candidate in a newer term by then, it waits
-   * again, because that candidate may already have won and a new campaign would depose it.
+   * Campaigns after `pauseMs`, unless another node has started an election in the meantime. In that case,
+   * waits again: the other candidate may already have won, and a new campaign would depose it.
    */
   #waitForTurn(term: Term, pauseMs: Milliseconds): void {
     const { raft, driver, clock } = this.#deps;

@@ -2,13 +2,13 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
 /**
- * How long a lower-weight voter must stay caught up before it becomes the leader. The wait excludes a machine
- * that keeps failing shortly after it starts.
+ * How long a lower-weight voter must stay caught up before it becomes the leader. The wait keeps leadership
+ * away from a machine that repeatedly fails soon after starting.
  */
 const WELL_MS: Milliseconds = 60_000;
 /**
- * Minimum time between transfers, in multiples of `WELL_MS`, which comes to one hour. A machine that fails
- * whenever it becomes the leader therefore causes only two leader changes an hour.
+ * Minimum time between transfers, in multiples of `WELL_MS` (one hour in total). If a machine fails every
+ * time it becomes the leader, it causes only two leader changes an hour.
  */
 const REST_TIMES = 60;
 /**

@@ -58,10 +58,12 @@ export class MemberAdmin {
   }
 
   /**
-   * Adds a node in the requested role. A future voter starts as a learner. An existing member with the same
-   * address is taken to be the same machine after a disk loss. That member is removed in the same step,
-   * because a node without its log must not vote under its old id. The new member inherits its role, weight
-   * and failure domain unless the request specifies them.
+   * Adds a node in the requested role. A future voter starts as a learner.
+   *
+   * If a member already has the same address, the new node is assumed to be that machine after a disk loss.
+   * The same membership change removes the old member, because a node that lost its log must not vote under
+   * its old id. The new member inherits the old member's role, weight and failure domain, unless the request
+   * specifies them.
    */
   async add(asked: NewMember, deadlineMs: Milliseconds): Promise<{ id: NodeId; membership: Membership }> {
     const member = this.#readable(asked);
@@ -97,9 +99,9 @@ export class MemberAdmin {
   }
 
   /**
-   * Removes a node. If the leader is asked to remove itself, it transfers leadership and fails with
-   * `not_leader`, so that the request is retried on the new leader. This avoids a period without a leader,
-   * and avoids sending the response over a connection that is closing.
+   * Removes a node. The leader never removes itself. Instead, it transfers leadership and fails with
+   * `not_leader`, and the request is retried on the new leader. The cluster thus always has a leader, and the
+   * response does not depend on a connection that is closing.
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     await this.#handOffLeadership(id, deadlineMs);
@@ -137,8 +139,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Returns the member that has this address in the log but is no longer reachable there. Machines can swap
-   * addresses on restart.
+   * Returns the member that is registered at this address but is no longer reachable there. Machines can swap
+   * addresses when they restart.
    */
   #goneFrom({ raftAddress }: NewMember): NodeId | undefined {
     const { driver, addresses, transport } = this.#deps;
@@ -150,8 +152,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Omits the certificate name while any member is too old to read it. The certificate's owner keeps
-   * announcing the name until it is recorded.
+   * Returns the member in a form that all nodes can read. The certificate name is omitted while any node is
+   * too old for it. The member keeps announcing its certificate name until the name is recorded.
    */
   #readable(member: NewMember): NewMember {
     const { certificateName: _, ...readable } = member;
@@ -171,9 +173,10 @@ export class MemberAdmin {
   }
 
   /**
-   * Checks that the remaining voters can form a quorum. Without one, the cluster could neither accept writes
-   * nor change its membership. Waits for fresh responses from a majority of those voters, because a node may
-   * have failed since its last response. Returns early if this node loses leadership.
+   * Checks that the other voters can form a quorum without node `id`. Without a quorum, the cluster could
+   * neither accept writes nor change its membership. Earlier responses do not count, because a voter may have
+   * failed since then, so this waits for new responses from a majority. Returns early if this node loses
+   * leadership.
    */
   async #requireQuorumWithout(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;
@@ -366,7 +369,7 @@ export class MemberAdmin {
       }
       const changes = plan(driver.raft.membership);
       if (changes.length === 0) {
-        // An earlier entry already made this change, but that entry may not be committed yet, so wait for it.
+        // An earlier entry already made this change. Wait until that entry is committed.
         await writes.barrier(deadlineMs);
         return [];
       }

@@ -22,8 +22,8 @@ export class MemberVersions {
   readonly #versions = new Map<NodeId, number>();
   readonly #mayGoBack: boolean;
   /**
-   * The name of the idempotency key table that all nodes recognize. Undefined if a node has not connected
-   * since this node started.
+   * The name of the idempotency key table that all nodes recognize. Undefined while any other node's version
+   * is unknown because it has not connected yet.
    */
   keyTable: KeyTableName | undefined;
 
@@ -55,8 +55,8 @@ export class MemberVersions {
   }
 
   /**
-   * Whether every node can read a membership with certificate names, which protocol version 4 added. Release
-   * 0.1 would crash on it.
+   * Whether every node can read certificate names in a membership. Protocol version 4 added these names, and
+   * release 0.1 would crash on them.
    */
   get readCertificates(): boolean {
     return !this.#others.some((id) => this.lacksAddresses(id));
@@ -64,8 +64,8 @@ export class MemberVersions {
 
   /**
    * Returns the reason why system tables cannot be created now, or undefined if all nodes support them.
-   * @param areReachable whether some database already has a system table. If so, nodes that have not
-   * connected are assumed to support system tables, because an older version would fail to start
+   * @param areReachable whether some database already has a system table. An older version cannot start in
+   * that case, so nodes of unknown version are assumed to support system tables.
    */
   systemTablesRejection(areReachable: boolean): string | undefined {
     return this.#rejection("procedures", RUNS_PROCEDURES, areReachable);
@@ -74,14 +74,18 @@ export class MemberVersions {
   /**
    * Returns the reason why rollback and branch entries cannot be logged now, or undefined if all nodes can
    * read them.
-   * @param areReachable whether the log already has such an entry. If so, nodes that have not connected must
-   * have confirmed their support earlier
+   * @param areReachable whether the log already has such an entry. All nodes confirmed their support before
+   * that entry was logged, so nodes of unknown version are assumed to support it.
    */
   featureGateRejection(areReachable: boolean): string | undefined {
     return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
   }
 
-  /** @param version the version from the node's call, used if the node is not participating in Raft yet */
+  /**
+   * Whether the node is too old to read rollback and branch entries.
+   * @param version the protocol version from the node's call. Pass it for a node that has not joined Raft
+   * yet.
+   */
   lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
     return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
   }

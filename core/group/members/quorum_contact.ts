@@ -18,15 +18,15 @@ export interface QuorumContactDeps
  */
 const SILENCE_MS_MIN = 2_500;
 /**
- * Within this many election timeouts, every voter that lost its leader will have campaigned and received a
- * response from every live node.
+ * How many election timeouts to wait before the quorum counts as lost. In that time, a voter without a leader
+ * campaigns and gets a response from every live node.
  */
 const ELECTION_TIMEOUTS = 2.5;
 
 /**
- * Tracks whether enough voters are responding to commit anything. An election does not count as quorum loss,
- * because live voters respond to vote requests. Time is counted in ticks so that a paused process does not
- * mistake its own pause for unreachable peers.
+ * Tracks whether a quorum of voters is responding. An election does not count as a lost quorum, because live
+ * voters respond to vote requests. Time is measured in ticks, which stop while this process is paused. A
+ * pause therefore does not make peers look unreachable.
  */
 export class QuorumContact {
   readonly #deps: QuorumContactDeps;
@@ -39,8 +39,8 @@ export class QuorumContact {
   #responded = 0;
   #isLost = false;
   /**
-   * For each node, the time at which the leader began expecting responses from it. Only the leader uses this
-   * map, because followers receive no responses from other nodes.
+   * The time at which the leader began expecting responses from each node. Followers expect no responses and
+   * do not use this map.
    */
   #expectedSince = new Map<NodeId, number>();
   /** Nodes that were logged as unreachable, with the tick at which they stopped responding. */
@@ -117,8 +117,9 @@ export class QuorumContact {
   }
 
   /**
-   * The number of ticks without contact after which the quorum is considered lost. Nonvoters get no responses
-   * because they do not campaign, so they wait long enough for an election to succeed on its second attempt.
+   * The number of ticks without contact after which the quorum counts as lost. A nonvoter never campaigns, so
+   * it receives no messages until a leader is elected. It waits twice as long, which allows for one failed
+   * election.
    */
   get #timeoutTicks(): number {
     const { tickMs, electionTimeoutMs, known, nodeId } = this.#deps;

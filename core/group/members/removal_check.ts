@@ -18,10 +18,10 @@ export interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" 
 const SILENCE_MS = 5_000;
 
 /**
- * Detects that this node was removed while it was unreachable, in which case it receives no further messages.
- * After a long time without a leader, this node asks the other nodes in turn whether it is still a member. It
- * may not know the current leader, so any node may respond once that node has caught up to the commit index.
- * Ids are never reused, so removal is permanent and a removed node exits.
+ * Detects that this node was removed from the cluster while it was unreachable. A removed node receives no
+ * messages, so after a long time without a leader, it asks the other nodes in turn. It may not know the
+ * leader, so any node can respond after catching up to the commit index. Removal is permanent because ids are
+ * never reused, so a removed node exits.
  */
 export class RemovalCheck {
   readonly #deps: RemovalCheckDeps;

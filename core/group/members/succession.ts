@@ -25,9 +25,9 @@ export interface Voter extends Pick<MemberTraits, "weight"> {
 
 /**
  * Returns how long a node waits before it campaigns to replace a leader whose process is gone. Nodes take
- * turns, because a split vote costs an election timeout. Nodes with lower weights go first. Among nodes with
- * equal weights, the order rotates each term, so a node that cannot win does not delay the others twice.
- * Pre-vote makes a mistaken campaign harmless.
+ * turns, because a split vote costs an election timeout. Nodes with lower weights go first. The order of
+ * nodes with equal weights rotates each term, so a node that cannot win does not go first twice. Pre-vote
+ * makes a mistaken campaign harmless.
  * @param voters the voters, in the same order on every node
  * @param random a number in [0, 1)
  */
@@ -62,9 +62,13 @@ export interface Successor extends MemberTraits {
 
 /**
  * Chooses the target of a leadership transfer, or returns undefined if there are no candidates. Voters near
- * the log's tip are ranked by lowest weight, then by being outside the leader's failure domain, and then by
- * longest log. The domain matters because a problem in the leader's domain is often the reason for the
- * transfer. If no voter is near the tip, the voter with the longest log is chosen.
+ * the log's tip are ranked by:
+ *
+ * 1. the lowest weight
+ * 2. a failure domain other than the leader's, because a problem in that domain often causes the transfer
+ * 3. the longest log
+ *
+ * If no voter is near the tip, the voter with the longest log is chosen.
  * @param candidates the reachable voters
  */
 export function chooseSuccessor(

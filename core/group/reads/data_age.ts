@@ -7,13 +7,13 @@ const ASK_EVERY_MS = 1_000;
 const ASK_MS_MAX = 10_000;
 /** Maximum data age of a ready node. Older data means that the node lacks entries or cannot accept them. */
 const READY_MS_MAX = 5_000;
-/** If the known data age exceeds a query's limit, the query waits at most this long for a new probe. */
+/** Maximum time that a query waits for a new probe of the leader when the data looks too old for the query. */
 const QUERY_WAIT_MS_MAX = 500;
 
 /**
- * Tracks an upper bound on the age of this node's data. Heartbeats give no such bound, because a lagging node
- * receives them too. Instead, the node probes the leader for its commit index. Once it reaches that index,
- * its data is no older than the probe.
+ * Tracks an upper bound on the age of this node's data. The node periodically asks the leader for its commit
+ * index (a probe). Once the node has published that index, its data is at least as new as the probe.
+ * Heartbeats cannot replace probes, because a lagging node also receives heartbeats.
  */
 export class DataAge {
   readonly #clock: Pick<Clock, "nowMs">;

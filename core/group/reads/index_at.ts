@@ -10,9 +10,9 @@ import { EntryType } from "../../raft/message.ts";
 const SCAN_BYTES = 1024 * 1024;
 
 /**
- * Returns the index of the last published entry whose time is at most `wallMs`. An entry's time is the latest
- * wall-clock time recorded up to that entry. The search uses sampled timestamps to narrow the range and then
- * scans the entries in that range.
+ * Returns the index of the last published entry whose time is at most `wallMs`. An entry's time is the
+ * highest wall-clock time in that entry or any earlier entry. The search narrows the range with sampled
+ * timestamps and then scans the remaining entries.
  * @throws NodeError `view_expired` if the whole log is newer than `wallMs`
  */
 export function indexAt(wallMs: Milliseconds, store: PageStore, log: Log): LogIndex {

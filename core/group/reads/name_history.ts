@@ -3,10 +3,12 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 
 /**
- * Whether a token must be denied access to the database that had this name at `index`, because the name was
- * dropped before the token was created. A dropped database normally disappears from the Raft log's history.
- * However, if a rollback renamed a database, its history stays readable under the former name, even after
- * that name is dropped and reused.
+ * Whether a token must be denied access to the database that was called `name` at `index`. A token may not
+ * read a name's history if the name was dropped before the token was created.
+ *
+ * A drop normally makes the history unreadable for all tokens. Rollbacks are the exception: the replaced
+ * database still exists under a new name. Its history stays readable under the old name, even after the old
+ * name is dropped and reused.
  * @param tokenCreatedMs when the token was created, or undefined for an admin
  */
 export function isHiddenInLog(

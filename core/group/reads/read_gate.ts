@@ -32,9 +32,9 @@ const ROUND_TIMEOUT_MS_MIN = 500;
 const ROUND_TIMEOUT_MS_MAX = 8_000;
 
 /**
- * Finds the index at which a linearizable read may be served (ReadIndex). Reads that arrive before a round
- * starts share that round. Every round, including a retry, gets a fresh number, so a late response to an old
- * round can never confirm a new one (etcd issue 20418).
+ * Finds the index at which a linearizable read may be served (Raft's ReadIndex). The index is confirmed by a
+ * round of messages to a quorum, which all waiting reads share. Every round, including a retry, gets a new
+ * number. A late response to an old round therefore cannot confirm a new round (etcd issue 20418).
  */
 export class ReadGate {
   readonly #deps: ReadGateDeps;
@@ -63,8 +63,8 @@ export class ReadGate {
   }
 
   /**
-   * A read index that is available without a round because this node holds a lease or is the sole voter.
-   * Otherwise undefined, in which case the caller must use `confirm`.
+   * A read index that needs no quorum round trip, because this node holds a lease or is the sole voter. If
+   * undefined, the caller must use `confirm`.
    */
   get confirmed(): LogIndex | undefined {
     if (this.#closed !== undefined) return undefined;

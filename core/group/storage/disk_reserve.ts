@@ -20,8 +20,8 @@ export interface DiskReserveDeps {
 }
 
 /**
- * A ballast file that is deleted when the disk fills up. Votes, heartbeats, membership changes and writes in
- * flight can then still be recorded while new writes are rejected. The file is recreated once there is space.
+ * A ballast file that is deleted when the disk fills up. The freed space is for votes, heartbeats, membership
+ * changes and writes in flight. New writes are rejected. The file is recreated once there is space.
  */
 export class DiskReserve {
   readonly #deps: DiskReserveDeps;

@@ -19,8 +19,8 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
-    // Skip a database whose rename is not published yet. At startup, its files may already have the new name
-    // although this node does not know yet that the rename is committed.
+    // Skip a database whose rename is not published yet. After a restart, the node may not know that the
+    // rename was committed, even though the files already have the new name.
     if (database.isBeingRenamed) return;
     removeFiles(disk, to);
     await disk.syncDirectory("db");
@@ -57,8 +57,8 @@ export async function finishRenames(disk: Disk): Promise<void> {
 }
 
 /**
- * Completes interrupted renames to `NAME~ID`. A renamed data file's `.meta` file may still have the old name,
- * so this looks for an orphaned `.meta` file with the same id.
+ * Completes interrupted renames to `NAME~ID`. The `.meta` file is renamed last, so it may still have the old
+ * name. It is found by the database id that it contains.
  */
 async function finishRenamesToId(disk: Disk): Promise<void> {
   const entries = new Set(disk.list("db"));

@@ -6,8 +6,8 @@ import { readCheckpoints } from "./checkpoints.ts";
 import { finishRenames, settleFileNames } from "./file_names.ts";
 
 /**
- * The state after several rollbacks. Two databases have each other's file names, and the third database's
- * file name consists of its former name and its id.
+ * The state after several rollbacks. Two databases have swapped file names. The files of the third database
+ * are named after its former name and its id.
  */
 const DATABASES = [
   { id: 2, name: "shop", file: "undone" },

@@ -35,8 +35,8 @@ export interface RetentionDeps {
 }
 
 /**
- * Nothing is compacted below this fraction of the limit, so that nodes that were briefly down can catch up
- * from the log.
+ * A log smaller than this fraction of its size limit is not compacted, so that nodes can catch up after a
+ * short outage.
  */
 const KEPT_SHARE = 1 / 4;
 /**
@@ -56,9 +56,9 @@ const UNRESPONSIVE_TICKS_MAX = 100;
 const WINDOW_STEP_MS = 1_000;
 
 /**
- * Decides how much of the Raft log to keep. Segments are deleted oldest first, once they are fully
- * checkpointed and are not needed for an open view, the retention window or a lagging node. When the log
- * reaches its size limit, checkpointed segments are deleted even if they are still needed.
+ * Decides how much of the Raft log to keep. Segments are deleted oldest first, and only after they are fully
+ * checkpointed. A segment is also kept while an open view, the retention window or a lagging node needs it.
+ * Those needs are ignored once the log reaches its size limit.
  */
 export class Retention {
   readonly #deps: RetentionDeps;
@@ -113,8 +113,8 @@ export class Retention {
   }
 
   /**
-   * Returns how many of the oldest segments must be deleted before older versions can read the log. Returns 0
-   * while the retention window still needs those segments.
+   * Returns how many of the oldest segments must be deleted to remove all rollback and branch entries, which
+   * older versions cannot read. Returns 0 while the retention window still needs those segments.
    */
   #withGatedEntries(list: readonly SegmentInfo[]): number {
     const { featureGate: { outdatedIndex: index }, store, clock, retainMs } = this.#deps;
@@ -173,7 +173,10 @@ export class Retention {
     return count;
   }
 
-  /** Returns how many of the oldest `count` segments can be deleted now if lagging nodes are ignored. */
+  /**
+   * Returns how many of the oldest `count` segments can be deleted now, even if a lagging node still needs
+   * them.
+   */
   #forcible(list: readonly SegmentInfo[], count: number): number {
     return this.#within(list, count, Infinity);
   }
@@ -183,8 +186,8 @@ export class Retention {
   }
 
   /**
-   * Limits `count` to the segments that are published and checkpointed (promise 3) and that precede
-   * `neededFrom`.
+   * Returns how many of the oldest `count` segments can be deleted. They must be published and checkpointed
+   * (promise 3), and must end before `neededFrom`.
    */
   #within(list: readonly SegmentInfo[], count: number, neededFrom: LogIndex): number {
     const { store } = this.#deps;
@@ -235,8 +238,8 @@ export class Retention {
     const term = log.termAt(through) as number;
     const hash = log.hashAt(through) as number;
     const trim = async (): Promise<void> => {
-      // An earlier attempt may have saved the base without deleting the segments. That happens if the log had
-      // not yet recorded that the next segment is durable.
+      // Skip saving the base if an earlier attempt already saved it. That attempt may have deleted nothing,
+      // because a segment is deleted only after the log records the next segment as durable.
       if ((hardState.base?.index ?? 0) < through) {
         await this.#saveCatalog();
         await hardState.saveBase({ index: through, term, hash, membership: raft.committedMembership() });

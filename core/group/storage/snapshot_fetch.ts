@@ -38,8 +38,8 @@ export interface SnapshotFetchDeps {
     request: GroupMethods[M]["request"],
   ) => Promise<GroupMethods[M]["answer"]>;
   /**
-   * Whether the local `.db` file can be kept: it matches the snapshot, possibly after a checkpoint, and no
-   * other database needs its file name.
+   * Whether the local `.db` file can be kept. The file must match the snapshot, possibly after a checkpoint,
+   * and no other database may need its file name.
    */
   readonly isCurrent: (database: SnapshotDatabase) => Promise<boolean>;
   /** Opens this node's pages of the database, if it has any. The caller closes them. */
@@ -98,7 +98,8 @@ export class SnapshotFetch {
     };
     await forEachConcurrently(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
     for (const database of databases) if (!isOneChunk(database)) await bring(database);
-    // Release the leader's views. If this call is lost, they merely stay open a little longer.
+    // Let the leader close the snapshot's views. If this call fails, the leader closes them after an idle
+    // timeout.
     await call("snapshot_end", { sessionId }).catch(() => {});
     events.event("snapshot_fetched", {
       index: metadata.index,

@@ -1,6 +1,7 @@
 /**
- * The directory in which an incoming snapshot is staged. The manifest is written last and is the commit
- * point: once it is on disk, the snapshot will be installed, either immediately or at the next startup.
+ * Manages the directory in which an incoming snapshot is staged. The manifest is written last and is the
+ * commit point. Once it is on disk, the snapshot will be installed, either immediately or at the next
+ * startup.
  */
 import { forEachConcurrently } from "../../base/concurrently.ts";
 import type { DatabaseId } from "../../base/ids.ts";
@@ -107,8 +108,8 @@ async function placeFiles(disk: Disk, { name, ...meta }: StagedDatabase): Promis
   const { databaseId } = meta;
   if (disk.exists(stagedSums(databaseId))) disk.rename(stagedSums(databaseId), sumFile(name));
   if (disk.exists(stagedFile(databaseId))) disk.rename(stagedFile(databaseId), databaseFile(name));
-  // Writing the `.meta` file syncs the directory, which also makes the two renames durable. After a crash
-  // before that point, the manifest allows all three steps to be redone.
+  // Writing the `.meta` file syncs the directory, which also makes the two renames durable. If the node
+  // crashes before the sync, it repeats the renames and the write from the manifest.
   await writeCheckpointMeta(disk, name, meta);
 }
 

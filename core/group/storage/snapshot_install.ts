@@ -37,8 +37,9 @@ const ATTEMPTS_MAX = 20;
 const ATTEMPT_PAUSE_MS = 200;
 
 /**
- * Installs a snapshot on this node when the leader has already compacted away entries that the node needs.
- * The node keeps serving its old state while it fetches the databases, and then switches over in one step.
+ * Installs a snapshot on this node. A snapshot is needed when the leader's log no longer has the entries that
+ * this node lacks. The node serves its old state during the download, and then switches to the new state in
+ * one step.
  */
 export class SnapshotInstall {
   readonly #deps: SnapshotInstallDeps;
@@ -151,10 +152,11 @@ export class SnapshotInstall {
   }
 
   /**
-   * Whether the snapshot is unnecessary because this node has since received the snapshot's last entry from
-   * another leader. If the log has a different entry at that index, the snapshot is still needed. The log is
-   * then discarded even if it is longer, because neither that entry nor any later one was committed (Raft
-   * paper, section 7).
+   * Whether this node already has the snapshot's last entry, which makes the snapshot unnecessary. Another
+   * leader may have sent the entry during the download.
+   *
+   * A different entry at the same index does not count. Neither that entry nor any later one was committed,
+   * so the install discards even a longer log (Raft paper, section 7).
    */
   #holds({ index, term }: SnapshotMetadata): boolean {
     const { log, store } = this.#deps;

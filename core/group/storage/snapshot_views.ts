@@ -13,9 +13,9 @@ interface Opened extends Pick<SnapshotDatabase, "pageCount" | "index"> {
 }
 
 /**
- * Views of all databases, at the index that was published when this object was created. The views are opened
- * in batches, because opening 100,000 in one event loop turn could stall a leader long enough to lose
- * leadership. If a database is about to change, its view is opened immediately.
+ * Views of all databases at one index: the published index when this object was created. The views are opened
+ * in batches, because opening 100,000 in one event loop turn could stall a leader until it loses leadership.
+ * If a database is about to change, its view is opened immediately.
  */
 export class SnapshotViews {
   readonly #store: PageStore;
@@ -32,14 +32,17 @@ export class SnapshotViews {
   }
 
   /**
-   * Call once, in the same turn as the constructor. Always call `close` afterward, even on failure.
-   * @param isOlder whether the receiver runs a version without rollbacks. If so, a renamed database is
-   * reported as changed, because that version would otherwise keep the database's files and overwrite them
+   * Opens the views. Call once, in the same event loop turn as the constructor. Always call `close`
+   * afterward, even on failure.
+   * @param isOlder whether the receiver's version predates rollbacks. Such a receiver would keep a renamed
+   * database's files under the old name and then overwrite them. Renamed databases are therefore reported to
+   * it as changed.
    * @throws NodeError if the snapshot should be retried
    */
   async open(clock: Clock, isOlder: boolean): Promise<SnapshotDatabase[]> {
     const { beforePublish, uncopied } = this.#store;
-    // Open uncopied branches now, because they change without a log entry when their copy finishes.
+    // Open the views of uncopied branches now. When a branch's copy finishes, the branch changes without a
+    // log entry, so `beforePublish` would not be called.
     for (const branch of uncopied.keys()) this.#beforePublish(branch);
     beforePublish.add(this.#beforePublish);
     const databases: SnapshotDatabase[] = [];
@@ -83,7 +86,7 @@ export class SnapshotViews {
 /** An uncopied branch with no writes is read from its source. A branch with writes must be copied first. */
 function openPresent(database: Database): Opened {
   const { id, origin, published } = database;
-  // The entry that drops the branch is committed, but this node has restarted and does not know that yet.
+  // The branch was dropped. This node has just restarted and does not know yet that the drop is committed.
   if (origin !== undefined && origin.source === undefined) return { pageCount: 0, index: 0 };
   const source = published === 0 ? origin?.source : undefined;
   const view = source === undefined ? database.openView() : source.openView(id);

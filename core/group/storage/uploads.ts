@@ -26,9 +26,9 @@ export interface RestoredFile {
 }
 
 /**
- * How an upload treats an existing database with the same name. Given an index, the upload replaces the
- * existing database only if that database has not changed since the index. Given `keepAs`, the existing
- * database is kept under that name.
+ * How an upload treats an existing database with the same name. With a log index, the upload replaces the
+ * database only if it has not changed since that index. With `keepAs`, the existing database is renamed to
+ * `keepAs`.
  */
 export type Replacing = LogIndex | { readonly keepAs: string };
 
@@ -164,8 +164,8 @@ export class Uploads {
 }
 
 /**
- * Returns the error that rejects a concurrent upload. Each upload occupies disk space until it ends, so
- * concurrent uploads could fill the disk despite the quota.
+ * Returns the error for a second concurrent upload to a database with a size quota. An upload occupies disk
+ * space until it ends, so concurrent uploads could fill the disk despite the quota.
  */
 function oneAtATime(name: string): NodeError {
   return new NodeError(

@@ -14,7 +14,7 @@ const ADD = `INSERT OR IGNORE INTO ${TABLE}(hash, database, code) VALUES (?, ?, 
 /** Whether any database references the hash, according to the system table list. */
 const IS_USED = `hash IN (SELECT substr(name, ${CODE_PREFIX.length + 1}) FROM own_tables
   WHERE substr(name, 1, ${CODE_PREFIX.length}) = '${CODE_PREFIX}')`;
-/** Matches rows that have become used, have become unused, or are due for deletion. */
+/** Matches rows whose `unused_ms` must be set or cleared, and rows that are due for deletion. */
 const OUTDATED = `${IS_USED} = (unused_ms IS NOT NULL) OR unused_ms < ?1`;
 const MARK =
   `UPDATE ${TABLE} SET unused_ms = iif(${IS_USED}, NULL, ?) WHERE ${IS_USED} = (unused_ms IS NOT NULL)`;
@@ -35,8 +35,8 @@ export interface ModuleCodeDeps extends SettingsReaderDeps {
 }
 
 /**
- * Stores large module code once per cluster in the settings database, keyed by hash. The code is stored
- * before any database references the hash and is kept as long as that database's history is readable.
+ * Stores large module code once per cluster, in the settings database and keyed by hash. The code is stored
+ * before any database references it. It is kept for as long as any readable history references it.
  */
 export class ModuleCode {
   readonly #deps: ModuleCodeDeps;

@@ -58,17 +58,17 @@ export interface SystemTableListDeps extends ModuleCodeDeps {
 }
 
 /**
- * The list of all databases that have system tables (`modules`, `jobs` and so on), stored in the `own_tables`
- * table of the settings database. The leader adds a row before it logs a table's creation and removes the row
- * after it logs the table's removal, so the list never misses a table.
+ * The list of all databases that have system tables (`modules`, `jobs` and so on). It is stored in the
+ * `own_tables` table of the settings database. The list never misses a table: the leader adds the row before
+ * creating the table, and removes the row only after dropping the table.
  */
 export class SystemTableList {
   readonly #deps: SystemTableListDeps;
   readonly #reader: SettingsReader<readonly [string]>;
   readonly code: ModuleCode;
   /**
-   * Caches the sorted table names that are listed for each database. A database is included only if its rows
-   * are known with certainty.
+   * A cache of each database's sorted table names in the list. A database is omitted if its rows are
+   * uncertain.
    */
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
   /** Serializes the changes to each database's rows. */
@@ -136,9 +136,9 @@ export class SystemTableList {
   }
 
   /**
-   * Call after logging a change to a database's system tables. Once the change commits, any tables other than
-   * `names` are removed from the list.
-   * @param committed rejects if the outcome is unknown
+   * Removes a database's rows from the list, except those for `names`, once a change to its system tables
+   * commits. Call after logging the change.
+   * @param committed resolves when the change commits, and rejects if the outcome is unknown
    */
   keep(database: string, names: readonly string[], committed: Promise<LogIndex>): void {
     if (database === SETTINGS_DATABASE) this.#known.clear();
@@ -161,8 +161,8 @@ export class SystemTableList {
   }
 
   /**
-   * Periodically removes stale rows, which would block a downgrade. A row becomes stale when a job queue
-   * becomes empty, or when a leader crashes before it can remove the row. Call on every tick on the leader.
+   * Periodically removes stale rows, because they would block a downgrade. A stale row remains after a job
+   * queue becomes empty, or after a leader crashes before removing the row. Call on every tick on the leader.
    */
   sweep(): void {
     const nowMs = this.#deps.clock.nowMs();
@@ -216,8 +216,8 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list and the module code into an uploaded settings database before it becomes visible, so that
-   * a leader crash cannot lose them.
+   * Copies the list and the module code into an upload that will replace the settings database. The copy
+   * happens before the upload becomes visible, so a leader crash cannot lose the data.
    * @param activate makes the upload visible
    * @throws NodeError if the copy fails, in which case nothing was replaced
    */

@@ -72,7 +72,10 @@ export class DueTimers {
     return { index, hasRun, next: next && { ...next, waitMs: Math.max(0, nextMs - clock.nowMs()) } };
   }
 
-  /** Reads the timers. A stale read is safe, because a run that has already happened cannot be claimed again. */
+  /**
+   * Reads the database's timers. A stale read cannot make a timer run twice, because each scheduled run can
+   * be claimed only once.
+   */
   async #timersOf(
     database: string,
   ): Promise<{ readonly timers: readonly Timer[]; readonly index: LogIndex }> {
@@ -100,7 +103,7 @@ export class DueTimers {
     if (lateMs >= LATE_MS) this.#events.event("timer_late", { ...about, lateMs });
     const failure = await this.#failureOf(database, timer);
     if (failure !== undefined) {
-      // Claim the run even though it failed. A retry would fail again and delay the other timers.
+      // Record the failed run as done. A retry would fail again and delay the other timers.
       await this.#take(database, timer, failure);
       this.failedCount++;
       if (failedBefore === null) this.#events.event("timer_failed", { ...about, error: failure });
@@ -147,8 +150,8 @@ function hasGone({ code, details }: NodeError): boolean {
 }
 
 /**
- * Returns the time until the timer is due. A due time more than two intervals in the future is treated as
- * overdue, because it may come from another leader's clock or from before a clock reset.
+ * Returns the time until the timer is due. A due time more than two intervals ahead is implausible, so the
+ * timer runs immediately. Such a time can come from another leader's clock or from before a clock reset.
  */
 export function waitOf({ due_ms, every_ms }: Schedule, wallMs: Milliseconds): Milliseconds {
   const waitMs = due_ms - wallMs;

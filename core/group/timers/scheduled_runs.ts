@@ -27,8 +27,8 @@ const REMOVE =
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
 /**
- * A run that is due sooner than this is not recorded, because checking the database costs less than recording
- * each run.
+ * Only timer runs at least this far in the future are recorded. For more frequent timers, recording every run
+ * costs more than having a new leader read the database.
  */
 const WORTH_MS = 600_000;
 /**
@@ -43,8 +43,8 @@ const PAUSE_MS = 10_000;
 const BATCH_SIZE_MAX = 1_000;
 
 /**
- * If a database's next timer run is far in the future, records that run in the settings database. A new
- * leader then need not read the timers of databases that have not changed since their run was recorded.
+ * Records each database's next timer run in the settings database, if the run is far in the future. A new
+ * leader uses the record instead of reading the database's timers, unless the database has changed since.
  */
 export class ScheduledRuns {
   readonly #deps: ScheduledRunsDeps;

@@ -30,7 +30,7 @@ const LISTED = "SELECT database FROM own_tables WHERE name = 'timers'";
 /** Delay after a failed attempt. It doubles after each failure. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 60_000;
-/** A database whose timers run longer than this frees its concurrency slot for another database. */
+/** After a database's timers have run for this long, the database stops counting toward the concurrency limit. */
 const SLOW_MS = 1_000;
 
 /**
@@ -171,8 +171,7 @@ export class TimerRunner {
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      // Timers do not run in the copy preserved by a rollback, because they continue to run in the database
-      // that replaced it.
+      // Skip a database that a rollback replaced and kept. The same timers already run in its replacement.
       const isUndone = store.find(timed.name)?.isUndone === true;
       waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
       timed.failureCount = 0;

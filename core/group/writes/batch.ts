@@ -26,8 +26,8 @@ import {
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
- * Maximum number of pages by which a DELETE may grow a database on a full disk. The allowance is needed
- * because the idempotency key is stored before any space is freed.
+ * Maximum number of pages by which a DELETE may grow a database on a full disk. A DELETE may need these pages
+ * to store its idempotency key before it frees any space.
  */
 const KEY_PAGES_MAX = 4;
 
@@ -78,9 +78,9 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Handles a batch that failed before anything was logged. If the batch crashed its executor or timed out
-   * and had a single write, that write fails. If it had several writes, the culprit is unknown, so each write
-   * is retried alone. A batch that was still waiting for the executor is retried as a whole.
+   * Handles a batch that failed before anything was logged. If the batch crashed its executor or timed out,
+   * the outcome depends on its size. A single write fails. Several writes are retried one at a time, because
+   * the culprit is unknown. If the batch was still waiting for the executor, it is retried as a whole.
    */
   #onFailed(error: NodeError | ExecutorLost): void {
     if (error instanceof NodeError) this.#fail(error);
@@ -99,7 +99,7 @@ export class Batch implements WriteLockHolder {
       if (outcome?.ok === false) write.reject(fromErrorRecord(outcome.error));
       else if (outcome === undefined || diedAt === -1) {
         write.reject(engineLost("Write stopped: the SQLite instance"));
-      } // A bundle's responses identify the request that caused the crash.
+      } // This write is a bundle. Resolve it, because its per-request responses already identify the request that crashed.
       else write.resolve({ result: this.#resultOf(write, outcome.value, false), index: 0 });
     });
     this.#leave(this.#writes.filter((_, i) => !isGuilty(i)));
@@ -138,8 +138,8 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * Every response, even an error or a read result, waits until the state that the statement saw is
-   * committed. The session sees the log's uncommitted tip, and clients must never observe uncommitted state.
+   * Returns a waiter that delays a write's response until the state that the write saw is committed. Errors
+   * and read results wait too. The session sees uncommitted entries, which clients must never observe.
    */
   #waiterFor(
     write: PendingWrite,
@@ -153,8 +153,8 @@ export class Batch implements WriteLockHolder {
         else write.resolve({ result: this.#resultOf(write, outcome.value, replayed), ...fate });
         return;
       }
-      // A timeout error is returned without confirming the state, because no time is left for that and the
-      // error reveals no data.
+      // Return a statement timeout even if the state could not be confirmed. No time is left to confirm it,
+      // and a timeout reveals no data.
       const isCertain = !(fate instanceof NodeError) || outcome.error.code === "statement_timeout";
       write.reject(isCertain ? fromErrorRecord(outcome.error) : asNotLogged(fate));
     };
@@ -196,8 +196,8 @@ export class Batch implements WriteLockHolder {
   }
 
   /**
-   * @param again the writes to retry because they changed nothing; any that were cancelled in the meantime
-   * are not retried
+   * Releases the write lock.
+   * @param again writes that changed nothing and should be retried. Cancelled writes are left out.
    */
   #leave(again: readonly PendingWrite[], oneByOne = false): void {
     for (const write of again) {

@@ -33,7 +33,7 @@ export interface CatalogChangesDeps {
 interface ActivateOptions {
   /** The existing database is not replaced if it changed after this index. */
   readonly since?: LogIndex;
-  /** Marks the database as the copy preserved by a rollback. */
+  /** Marks a database that a rollback replaced and kept. */
   readonly isUndone?: true;
 }
 
@@ -128,15 +128,14 @@ export class CatalogChanges {
   }
 
   /**
-   * Drops a database that was created implicitly by a failed write, so that the failure changes nothing
-   * (promise 5).
+   * Drops a database that a failed write created implicitly, so that the failure changes nothing (promise 5).
    * @returns false if the empty database may still exist
    */
   async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<boolean> {
     const { store, writers } = this.#deps;
     if (database.tipPageCount > 0) return true;
-    // If an earlier leader created the database, it may still be empty and unused. Only that leader knew
-    // whether the database was created for a write.
+    // This leader did not create the database implicitly, so keep it. If an earlier leader created it, return
+    // false, because that leader may have created it for a failed write.
     if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
     // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
@@ -155,7 +154,8 @@ export class CatalogChanges {
   /** Proposes a staged branch of the source as of the log's tip. It is invisible until `finishImport`. */
   beginBranch(from: string, name: string, key: string): Database | undefined {
     const { store, clock, quotas } = this.#deps;
-    // Append first, because the entry must record the source's size including all earlier proposals.
+    // Append earlier proposals first. The branch entry records the source's size, which those proposals may
+    // change.
     const problem = this.#log.appendProposed();
     if (problem !== undefined) throw problem;
     this.#log.requireLeadership();
@@ -251,12 +251,12 @@ export class CatalogChanges {
   async abortImport(databaseId: DatabaseId, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.requireLeadership();
     const { name } = this.stagedOrThrow(databaseId);
-    // Close the writer first, because a write may still be copying settings into the upload, and no write may
-    // follow the drop.
+    // Close the writer first, so that no write is logged after the drop. A write may still be copying
+    // settings into the upload.
     this.#deps.writers.close(databaseId, new NodeError("timeout", `The upload of ${name} was aborted`));
     const dropped = this.#proposeDrop(databaseId);
-    // Append immediately, so that a concurrent retry finds the upload closed instead of activating it after
-    // the drop.
+    // Append the drop immediately. Otherwise, a concurrent retry could still find the upload open and
+    // activate it after the drop.
     this.#log.appendProposed();
     return await this.#log.committed(dropped, deadlineMs);
   }

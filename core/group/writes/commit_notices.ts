@@ -2,14 +2,14 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 
 /**
- * How long a commit notice waits for new entries, which would carry the commit index anyway. A client that
- * writes sequentially sends its next write within this time.
+ * How long to delay a message that only announces the commit index. New entries also carry the commit index,
+ * and a sequential client sends its next write within this time.
  */
 const WAIT_MS = 2;
 
 /**
- * Sends the commit index to followers when no new entries carry it. Notices are delayed because each one
- * costs the leader and the follower an event loop turn.
+ * Sends the commit index to followers when there are no new entries to carry it. These notices are delayed,
+ * because each costs an event loop turn on both the leader and the follower.
  */
 export class CommitNotices {
   readonly #clock: Clock;

@@ -27,8 +27,8 @@ export interface CommitWaiter {
    */
   readonly write?: PendingWrite;
   /**
-   * Called once, either with the successful commit or with an error that explains why the commit failed or
-   * why its outcome is unknown.
+   * Called once, with either the commit or an error. The error explains why the commit failed or why its
+   * outcome is unknown.
    */
   readonly settle: (fate: Committed | NodeError) => void;
 }
@@ -74,8 +74,11 @@ export interface CommitQueueDeps {
 
 /**
  * The callers that are waiting for log entries to commit, ordered by index. A batch of writes commits as a
- * whole. Waiters are kept when leadership is lost, and whichever entry commits at their index decides the
- * outcome. Most writes caught by a leader change therefore get a definite result (promise 5).
+ * whole.
+ *
+ * Callers keep waiting after this node loses leadership. The entry that eventually commits at a caller's
+ * index shows whether its write succeeded. Most writes therefore get a definite result despite a leader
+ * change (promise 5).
  *
  * The clock is read once per batch, append, sync and publish, never per write.
  */

@@ -155,8 +155,8 @@ export class DatabaseWriter implements HeldWriter {
       batchNumber: nextBatchNumber(),
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
       systemTablesRejection: systemTables.refusal(this.database.name),
-      // Appending may end this node's leadership and close this writer. In that case, do not open a session,
-      // because its changes could not be logged.
+      // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
+      // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,
     };
   }
@@ -231,8 +231,8 @@ export class DatabaseWriter implements HeldWriter {
 function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
-  // On a full disk, each write runs alone. Otherwise, a write that frees space would be rejected along with
-  // the rest of its batch.
+  // On a full disk, each write runs alone. In a batch, a write that frees space would be rejected together
+  // with writes that need space.
   const countMax = writer.deps.log.isFull ? 1 : LIMITS.writesPerBatchMax;
   if (isWrite(first)) return new Batch(queue.takeBatch(countMax), writer);
   queue.takeFirst();

@@ -27,18 +27,19 @@ interface PointInTime {
   readonly database: Database;
   readonly index: LogIndex;
   /**
-   * The fixed time that the transaction's queries see, so that rerunning them on the same rows gives the same
+   * The fixed current time for the transaction's queries. A rerun on the same rows therefore gives the same
    * results.
    */
   readonly wallMs: Milliseconds;
 }
 
 /**
- * A transaction that was started by a plain BEGIN and has not written yet. It blocks no writer and runs on
- * any node. Its queries see the database as of the first query, and its commit is local. Its first write
- * queues for the write lock. If the database has changed in the meantime, the transaction's queries are rerun
- * on the new state. If every result matches what the client saw, the transaction is equivalent to one that
- * started just now, so it continues as a write transaction.
+ * A transaction that began with a plain BEGIN and has not written yet. It blocks no writer and can run on any
+ * node. Its queries see the database as of the first query, and committing it involves no other node.
+ *
+ * Its first write waits for the write lock. If the database has changed by then, the earlier queries are
+ * rerun on the new state. If all results are unchanged, the transaction might as well have started now, so it
+ * continues as a write transaction.
  */
 export class DeferredTransaction implements Transaction {
   readonly #name: string;
@@ -187,8 +188,8 @@ export class DeferredTransaction implements Transaction {
    */
   async #revalidateReads({ database, index }: PointInTime, deadlineMs: Milliseconds): Promise<void> {
     const { reads, pool, writes, clock } = this.#deps;
-    // Wait until everything that the writer sees is published. If the wait fails, do not report an unknown
-    // outcome, because this transaction has definitely written nothing.
+    // Wait until all of the database's logged writes are published. This transaction has written nothing, so
+    // a failed wait must not be reported as `commit_unknown`.
     try {
       await writes.barrier(deadlineMs);
     } catch (error) {
@@ -218,8 +219,8 @@ export class SeenResults {
   #responseBytes = 0;
 
   /**
-   * Whether the queries or results are too large to keep in memory, or too large to rerun while other writes
-   * wait.
+   * Whether there are too many queries or results to record. The limits bound memory use, and the time that a
+   * rerun blocks other writes.
    */
   get isTooMuch(): boolean {
     return this.#queryBytes > LIMITS.transactionReadsBytesMax ||
@@ -251,8 +252,9 @@ const QUERY_BYTES = 128;
 const UTF8 = new TextEncoder();
 
 /**
- * Returns the bytes that represent a query's outcome, or undefined for an error that reveals nothing about
- * the database. An error such as "no such table" does reveal something, and a client may act on it.
+ * Returns the bytes that represent a query's outcome. Some errors count as outcomes: "no such table" reveals
+ * the database's state, and a client may act on it. Returns undefined for an error that reveals nothing about
+ * the database.
  */
 function bytesOf(outcome: EncodedFields | NodeError): Uint8Array | undefined {
   if (!(outcome instanceof NodeError)) return outcome.bytes;

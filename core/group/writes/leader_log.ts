@@ -38,9 +38,8 @@ export class LeaderLog {
   }
 
   /**
-   * Proposes a transaction's changed pages. On a full disk, the pages must not grow the database. A
-   * transaction that does not fit on the disk is rejected up front, because a partial append would stall this
-   * node until space is freed.
+   * Proposes a transaction's changed pages. On a full disk, the pages must not grow the database. The free
+   * space is checked first, because a partial append would stall this node until space is freed.
    * @param pageCount the database's page count before the transaction
    * @throws NodeError if the proposal fails, in which case none of the pages take effect
    */

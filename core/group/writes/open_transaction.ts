@@ -25,10 +25,11 @@ interface RunningStep {
 
 /**
  * An interactive transaction, from the time it acquires the write lock until it ends. It runs one step at a
- * time, and no other work is sent to the database's writer in the meantime. The session sees the log's
- * uncommitted tip, so the first response waits until that tip is committed and this node's leadership at the
- * start of the transaction is confirmed. Later responses need not wait, because they reflect only that state
- * and the transaction's own changes.
+ * time, and the database's writer gets no other work in the meantime.
+ *
+ * The transaction may start on uncommitted log entries. Its first response therefore waits until those
+ * entries are committed and this node's leadership is confirmed. Later responses need not wait, because they
+ * reflect only those entries and the transaction's own changes.
  */
 export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
@@ -270,8 +271,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   /**
-   * Handles a session that was lost or could not be opened. A transaction that has not been returned to the
-   * client yet is retried, unless it caused the session to be lost.
+   * Handles a session that was lost or could not be opened. If the transaction was still beginning and did
+   * not cause the loss, it is retried. Otherwise, it fails.
    */
   #onLost(error: Error): void {
     if (this.#phase === "over") return;

@@ -20,9 +20,9 @@ export interface CheckedPages {
 }
 
 /**
- * Validates the pages that a transaction in an external SQLite instance wrote, and adds any missing pages
- * that the log needs. It checks page numbers, page sizes and the header on page 1, so that the pages can be
- * read as a file. It does not check page contents, which would require an `integrity_check`.
+ * Validates the pages written by a transaction in an external SQLite instance, and adds any missing pages
+ * that the log needs. Checks the page numbers, the page sizes and the header on page 1, so that the pages
+ * form a readable file. Does not check page contents, which would require an `integrity_check`.
  * @param first the previous version of page 1
  * @throws NodeError
  */
@@ -46,8 +46,8 @@ export function checkOutsidePages(
   if (changed !== undefined) checkHeaderUnchanged(first, changed);
   const pageCount = changed === undefined ? Math.max(1, tipPageCount) : readUint32(changed, Header.pageCount);
   checkTransactionSize(frames.size, pageCount - tipPageCount, pageSize);
-  // A database's first write must store page 1 even if SQLite did not change it, because clients have already
-  // seen that page.
+  // Clients see a page 1 even in an empty database. The first write must store that page, whether or not
+  // SQLite changed it.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
   // SQLite does not write pages that it allocated but left unused. Write zeros for them, to replace any older
   // versions in the log.
@@ -57,8 +57,8 @@ export function checkOutsidePages(
   const inside: Frame[] = [];
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
-    // A page beyond the end is valid only if page 1 changed, because a transaction may write a page and then
-    // shrink the database.
+    // A transaction may write a page and then shrink the database, which leaves the page beyond the end.
+    // Shrinking always changes page 1, so reject the page if page 1 is unchanged.
     else if (changed === undefined) {
       throw rejected(`there is no page ${pageNumber} in a database of ${pageCount} pages`);
     }
@@ -78,7 +78,8 @@ function checkHeaderUnchanged(before: Uint8Array, after: Uint8Array): void {
     throw rejected("page 1 has different payload fractions or a different amount of reserved space per page");
   }
   if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has a different text encoding");
-  // If these fields differ, SQLite derives the page count from the file size instead.
+  // SQLite trusts the header's page count only if these two fields are equal. Otherwise, it uses the file
+  // size.
   const isCounted = readUint32(after, Header.changeCounter) === readUint32(after, Header.versionValidFor);
   if (!isCounted || readUint32(after, Header.pageCount) === 0) {
     throw rejected(

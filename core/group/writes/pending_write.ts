@@ -71,8 +71,8 @@ export function engineLost(what: string): NodeError {
 }
 
 /**
- * Converts `commit_unknown` to `timeout` for a failed statement. Such a statement wrote nothing, whether or
- * not the state that it read is committed.
+ * Converts `commit_unknown` to `timeout` for a failed statement. The statement wrote nothing, so its outcome
+ * is known even if the state that it read never commits.
  */
 export function asNotLogged(error: unknown): NodeError {
   if (error instanceof NodeError && error.code !== "commit_unknown") return error;

@@ -28,8 +28,8 @@ export interface RollbackEntriesDeps {
 }
 
 /**
- * Performs a rollback on the leader. A single log entry reassigns a name to another database and keeps the
- * original database under a new name.
+ * Performs a rollback on the leader. A single log entry renames the original database and gives its old name
+ * to the replacement.
  */
 export class RollbackEntries {
   readonly #deps: RollbackEntriesDeps;
@@ -78,8 +78,8 @@ export class RollbackEntries {
     if (to !== undefined && to !== keepAs) systemTables.keep(to, [], committed);
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
-    // Both databases accepted writes until the rollback entry, so check their system tables again. If this
-    // check fails, it is retried at the next system table change.
+    // Rescan the system tables of both databases, because writes could change them until the rollback entry.
+    // A failed scan is retried at the next system table change.
     await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
@@ -116,8 +116,8 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    // Skip the quota check if `keepAs` is the default name. Otherwise, a database that is larger than the
-    // default quota could not be rolled back.
+    // Skip the quota check if `keepAs` is the automatically generated name. That name gets the default quota,
+    // so the check would prevent rolling back any larger database.
     if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }

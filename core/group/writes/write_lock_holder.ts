@@ -56,8 +56,8 @@ export interface HeldWriter {
   /**
    * Records system table changes and delivers module code to executors that lack it. Call with a session's
    * results before proposing its pages.
-   * @returns the results. If a call failed because code was missing and that code is now available, the call
-   * is added to `unfinished` so that it is retried.
+   * @returns the results. A procedure call that lacked its code is added to `unfinished` for a retry,
+   * provided that the code was delivered.
    * @throws NodeError if the system table list cannot be updated, in which case the results must be discarded
    */
   noted<R extends ToNote>(results: R): R | Promise<R>;
@@ -81,8 +81,8 @@ export interface WriteLockHolder {
   /** Whether a leader change would abort the holder through no fault of its client. */
   readonly needsLeader: boolean;
   /**
-   * Returns the error with which other requests are rejected while the lock is held. If this method is
-   * absent, other requests wait for the lock instead.
+   * Returns the error for other requests that arrive while the lock is held. If the holder omits this method,
+   * those requests wait for the lock instead.
    */
   refusal?(): NodeError;
   begin(): void;

@@ -143,8 +143,8 @@ export class WritePath {
   }
 
   /**
-   * Drops the database if it was created for the failed write. Returns the error to throw. If the empty
-   * database may still exist, the error mentions that.
+   * Handles a failed write, and drops the database if the write created it. Returns the error to throw, which
+   * includes a note if the empty database may still exist.
    */
   async #afterFailure(database: Database, error: unknown, deadlineMs: Milliseconds): Promise<unknown> {
     const isClean = await this.catalog.dropUnused(database, deadlineMs);
@@ -173,7 +173,8 @@ export class WritePath {
       },
       rollback: async () => {
         await transaction.rollback();
-        // A commit that changed no page may still be waiting for its confirmation.
+        // Keep the database while a commit is in progress. Even a commit that changed no page must wait for
+        // confirmation.
         if (!isCommitting) await this.catalog.dropUnused(database, deadline());
       },
     });

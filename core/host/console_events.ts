@@ -7,8 +7,8 @@ export type LogFormat = "text" | "json";
 const ORDER: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
 /**
- * The log level of each event. Unlisted events default to `warn`, so that an event that was left out by
- * mistake is still visible.
+ * The log level of each event. An event that is missing from this table is logged at `warn`, so an accidental
+ * omission does not hide it.
  */
 const LEVELS: Readonly<Record<string, LogLevel>> = {
   // Events that are useful only for troubleshooting.
@@ -102,8 +102,9 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
 };
 
 /**
- * A renamed event is also logged under its former names, so that existing alerts keep working. On a terminal,
- * the text format prints a single line instead, with the former names in a field.
+ * The former names of renamed events. Such an event is logged once under each name, so that existing alerts
+ * keep working. The exception is text output on a terminal, which prints one line and lists the former names
+ * in a field.
  */
 const FORMER_NAMES: Readonly<Record<string, readonly string[]>> = {
   dqlite_accept_failed: ["wire_accept_failed"],

@@ -5,9 +5,9 @@ import { endLeftExecutors } from "./executor/executor_file.ts";
 const LOCK_FILE = "lock";
 
 /**
- * An exclusive lock on a data directory. Two nodes that shared a Raft log would corrupt it. The OS releases
- * the lock no matter how the process exits, so a leftover lock file is harmless. Taking the lock also kills
- * any orphaned executors.
+ * An exclusive lock on a data directory. It prevents two nodes from sharing a Raft log and corrupting it. The
+ * OS releases the lock whenever the process exits, so a leftover lock file is harmless. Taking the lock also
+ * kills any orphaned executors.
  */
 export class DataDirLock {
   readonly #file: Deno.FsFile;
@@ -57,8 +57,8 @@ export class DataDirLock {
   }
 
   /**
-   * Releases the lock but keeps the file. Otherwise, one process could lock the deleted file while another
-   * locks a new one.
+   * Releases the lock but keeps the lock file. Deleting the file would allow two lock holders: one process
+   * could lock the deleted file while another locks a new file.
    */
   release(): void {
     this.#file.close();

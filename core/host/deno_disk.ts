@@ -15,7 +15,10 @@ export class DiskFullError extends NodeError {
   }
 }
 
-/** Query this permission before calling `statfs`. Otherwise Deno would block on a terminal prompt. */
+/**
+ * The permission that `statfs` needs. Query it first, because calling `statfs` without it blocks on a
+ * terminal prompt.
+ */
 const STATFS = { name: "sys", kind: "statfs" } as const;
 /** The error codes for a full device and an exhausted user quota. */
 const DISK_FULL_CODES = new Set(["ENOSPC", "EDQUOT"]);
@@ -89,7 +92,10 @@ export function makeDirectory(path: string): void {
   }
 }
 
-/** Whether the process has permission to read the path. Its permission may be limited to the data directory. */
+/**
+ * Whether Deno allows this process to read the path. The process may have read permission for the data
+ * directory only.
+ */
 function mayRead(path: string): boolean {
   return Deno.permissions.querySync({ name: "read", path }).state === "granted";
 }
@@ -101,7 +107,8 @@ export class DenoDisk implements Disk {
   /** @param root the data directory, which is created with its parents if missing */
   constructor(root: string) {
     this.#root = root.endsWith("/") ? root.slice(0, -1) : root;
-    // This does nothing if the directory exists, so it also works in executors that lack write permission.
+    // Executors without write permission can make this call too, because it does nothing if the directory
+    // exists.
     makeDirectory(this.#root);
   }
 

@@ -1,7 +1,7 @@
 /**
- * Coalesces concurrent calls to an expensive action, as in group commit. Callers that arrive during a run all
- * wait for the next run, because the current run may have started before their data was written. After a
- * failure, all later runs fail too, unless `isHarmless` returns true for the error.
+ * Coalesces concurrent calls to an expensive action, as in group commit. A caller that arrives during a run
+ * waits for the next run, because the current run may not cover that caller's data. After a failure, all
+ * later runs fail too, unless `isHarmless` returns true for the error.
  */
 export class GroupSync {
   readonly #action: () => Promise<void>;

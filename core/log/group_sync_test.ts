@@ -17,7 +17,7 @@ Deno.test("GroupSync coalesces callers and never overlaps runs", async () => {
   const first = group.run();
   const later = [group.run(), group.run(), group.run()];
   assert.equal(runs.length, 1);
-  // A call made just as the first run ends must not run concurrently with the queued one.
+  // This call arrives just as the first run ends. It must not overlap with the run that is already queued.
   const squeezed = first.then(() => group.run());
   runs[0]?.end();
   await first;

@@ -1,6 +1,6 @@
 /**
- * The `raft/state` file holds the term, the vote and the metadata of the snapshot that precedes the log.
- * README.md has the byte layout.
+ * The `raft/state` file holds the term, the vote and the latest snapshot's metadata. README.md has the byte
+ * layout.
  */
 import { assert } from "../base/assert.ts";
 import { isDiskFull } from "../base/errors.ts";
@@ -60,13 +60,13 @@ export class HardStateFile {
     const bytes = readWholeFile(disk, HARD_STATE_PATH);
     const begin: DurableState = { hardState: { term: 0, vote: 0 }, base: undefined };
     const file = new HardStateFile(disk, bytes === undefined ? begin : decodeState(bytes));
-    // The rename that created the file may not be durable yet. Rewrite the file, so that a crash cannot lose
-    // a vote that this node has acted on.
+    // The file was put in place by a rename, which may not be durable yet. Rewrite the file now, so that a
+    // crash cannot lose the vote after this node acts on it.
     if (bytes !== undefined) {
       await file.#group.run().catch((error) => {
         if (!isDiskFull(error)) throw error;
-        // If the rewrite fails on a full disk, syncing the directory is enough, and needs no free space. The
-        // file's contents were already synced before the rename.
+        // The disk is too full for a rewrite, so sync the directory instead, which needs no free space. This
+        // is enough, because the file's contents were synced before the rename.
         return disk.syncDirectory("raft");
       });
     }

@@ -62,7 +62,10 @@ export class Log implements LogReader {
    * durable.
    */
   readonly #dead: string[];
-  /** Set after a failed append. No new segment has replaced the dead segments yet, so they must not be deleted. */
+  /**
+   * Whether a failed append truncated the log without writing a replacement segment. While this is set, the
+   * segments in `#dead` must not be deleted.
+   */
   #truncationUnwritten = false;
   #directoryChanged = false;
   /** Whether the last sync failed on a full disk, so that unsynced data must be rewritten. */
@@ -73,22 +76,19 @@ export class Log implements LogReader {
   #durablePosition: LogPosition;
   #syncedIndex: LogIndex;
   /**
-   * The highest synced index stored in a durable record or header. Recovery can tell that the log was durable
-   * up to this index.
+   * The highest index that the files themselves record as durable. Each record and segment header stores the
+   * synced index, and recovery relies on those stored values.
    */
   #notedIndex: LogIndex;
   /**
-   * The values that `#syncedIndex` and `#notedIndex` reach when the current sync completes. A truncation
-   * lowers them.
+   * When the current sync completes, `#syncedIndex` advances to `#syncTarget` and `#notedIndex` advances to
+   * `#noteTarget`. A truncation lowers both targets.
    */
   #syncTarget: LogIndex = 0;
   #noteTarget: LogIndex = 0;
   /** The synced index stored in the latest record or header. */
   #writtenNote: LogIndex;
-  /**
-   * The index of the entry that precedes the last `noteEnd` marker, or 0 if the log has been written to since
-   * then.
-   */
+  /** The last index at the time that `noteEnd` wrote its marker. Any later write to the log resets it to 0. */
   #notedEnd: LogIndex = 0;
   /** Compacted segments that await deletion, oldest first. */
   readonly #gone: string[] = [];
@@ -143,10 +143,9 @@ export class Log implements LogReader {
   }
 
   /**
-   * Writes a marker that records the last entries as durable, so that recovery does not mistake later
-   * corruption of those entries for a torn tail. The marker is needed only at the end of the log, because
-   * elsewhere the following records carry this information. Does nothing if the marker exists or the disk is
-   * full.
+   * Writes an end marker, which records that the last entries are durable. Without the marker, recovery would
+   * mistake corruption of those entries for a torn tail. Earlier entries need no marker, because later
+   * records show that they were synced. Does nothing if the marker exists or the disk is full.
    */
   async noteEnd(): Promise<void> {
     const { lastIndex } = this.#table;
@@ -335,15 +334,15 @@ export class Log implements LogReader {
   }
 
   /**
-   * Removes the segments that contain only entries before `index`, and resolves when they are deleted. A
-   * segment is removed only if recovery can tell that its absence is intentional: either the snapshot
-   * metadata for `index` has been saved, or a later synced record shows that the next segment is durable.
+   * Removes the segments that contain only entries before `index`, and resolves when they are deleted.
+   * Recovery must be able to tell that a removal was intentional, so one of two conditions must hold. Either
+   * the snapshot metadata for `index` is saved, or a synced record shows that the next segment is durable.
    * `firstIndex` advances immediately. The files are deleted oldest first, so that a crash leaves no gap.
    */
   removeBefore(index: LogIndex, isBaseSaved = false): Promise<void> {
     this.#checkUsable("shorten");
-    // The first remaining segment must be known to be durable. Otherwise recovery would conclude that the
-    // node crashed while creating that segment.
+    // A segment may become the first one only if it is known to be durable. If it is not, recovery would
+    // conclude that the node crashed while creating it.
     const mayBeFirst = ({ firstIndex, startPosition }: SegmentInfo): boolean =>
       firstIndex <= index &&
       (firstIndex <= this.#notedIndex || (isBaseSaved && startPosition < this.#durablePosition));
@@ -406,8 +405,8 @@ export class Log implements LogReader {
         this.#group.fail(error instanceof Error ? error : new Error(String(error)));
       }
       this.#undo(staged, before, sizeBefore);
-      // The new segment implies the truncation and may survive a crash, so apply the truncation in memory
-      // too.
+      // The failed append may have left a new segment that survives a crash. Recovery would then truncate the
+      // log at that segment, so truncate the in-memory state too.
       this.#truncationUnwritten = true;
       this.#forgetFrom(base.index + 1, false);
       throw error;
@@ -579,8 +578,8 @@ export class Log implements LogReader {
 
   async #removeFiles(): Promise<void> {
     try {
-      // Dead segments are deleted without a directory sync. Sync now, so that a crash cannot restore a dead
-      // segment after the segment that replaced it has been removed.
+      // Earlier deletions of dead (fully truncated) segments may not be durable, so sync the directory first.
+      // A crash could otherwise restore a dead segment after its replacement is deleted below.
       await this.#disk.syncDirectory(LOG_DIRECTORY);
       for (let path = this.#gone[0]; path !== undefined; path = this.#gone[0]) {
         if (this.#disk.exists(path)) this.#disk.remove(path);
@@ -588,8 +587,8 @@ export class Log implements LogReader {
         this.#gone.shift();
       }
     } catch (error) {
-      // On a full disk, the remaining files wait for the next removal, which preserves the oldest-first
-      // order.
+      // If the disk is full, leave the remaining files in `#gone`. The next removal deletes them, still
+      // oldest first.
       if (!isDiskFull(error)) this.#group.fail(error instanceof Error ? error : new Error(String(error)));
       throw error;
     }

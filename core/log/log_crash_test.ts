@@ -25,8 +25,8 @@ class LogModel {
    */
   #versions: Version[] = [[]];
   /**
-   * After a truncating append fails, older versions can still reappear in a crash. They are ruled out only by
-   * a sync that starts when at least this many versions exist.
+   * After a truncating append fails, a crash can still restore older versions of the log. A sync rules them
+   * out only if `#versions` had at least this length when the sync began.
    */
   #forgetFrom = 0;
   /** The highest acknowledged index that has not been truncated since. */
@@ -72,7 +72,7 @@ class LogModel {
 
   /** Reverts the last append, but keeps its truncation. */
   appendFailed(first: LogIndex): void {
-    // append() forbids replacing the failed entries within the same term.
+    // Start a new term, because append() forbids replacing failed entries within the same term.
     this.term++;
     const before = this.#versions.at(-2) as Version;
     if (first <= before.length) this.#forgetFrom = Infinity;
@@ -305,7 +305,10 @@ Deno.test("Log keeps its guarantees through a power failure at every operation",
   }
 });
 
-/** Runs that exposed bugs or mutations: restored dead segments, a lost first segment, and failed truncations. */
+/**
+ * Runs that exposed real or injected bugs. The bugs restored dead segments, lost the first segment, or
+ * involved failed truncations.
+ */
 const REGRESSIONS = [
   [2073, 44],
   [2312, 3],

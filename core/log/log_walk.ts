@@ -20,7 +20,10 @@ export interface FoundSegment extends SegmentInfo {
   readonly header: SegmentHeader | string;
 }
 
-/** A discontinuity in the log. It is classified as a torn tail or as corruption after the walk. */
+/**
+ * A place where the log is missing or unreadable. After the scan, each break is classified as a torn tail or
+ * as corruption.
+ */
 interface Break extends CorruptRange {
   /** The index from which to truncate if this is a torn tail. */
   readonly cutIndex: LogIndex;
@@ -96,7 +99,10 @@ export class LogWalk {
     this.#break(path, from, this.syncedIndex, "records are missing at the end");
   }
 
-  /** Returns the breaks at which truncation would lose durable entries. All others belong to a torn tail. */
+  /**
+   * Returns the breaks that are corruption, meaning that truncating there would lose durable entries. The
+   * remaining breaks belong to a torn tail.
+   */
   damaged(): Break[] {
     return this.breaks.filter((found) =>
       found.certain || Math.max(found.fromIndex, this.#snapshotIndex + 1) <= this.syncedIndex
@@ -120,8 +126,8 @@ export class LogWalk {
       const certain = scanner.isUnreadable(0, SEGMENT_HEADER_BYTES);
       this.#break(segment.path, firstIndex, firstIndex, header, { certain });
     } else {
-      // The header is newer than all records in earlier segments, so use its synced index, even if a
-      // truncation made that index lower.
+      // This header is newer than every record in earlier segments, so its synced index replaces theirs.
+      // After a truncation, the new value may be lower.
       this.syncedIndex = header.syncedIndex;
       const { base } = header;
       const { table } = this;

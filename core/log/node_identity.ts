@@ -34,7 +34,10 @@ export interface NodeIdentity {
    * is stored as `joinToken`.
    */
   readonly birthId?: string;
-  /** The bootstrap configuration that this node agreed to, while `state` is `joining`. */
+  /**
+   * The initial membership that this node agreed to while bootstrapping. It is set only while `state` is
+   * `joining`.
+   */
   readonly first?: FirstMembership;
   /**
    * Whether any database has system tables, such as modules or jobs. A release without procedure support

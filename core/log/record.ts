@@ -24,8 +24,8 @@ export const RECORD_VERSION = 1;
 export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * The index stored in every note. A note always follows at least one entry, so a real entry in its place
- * would have a higher index. See `encodeNote`.
+ * The index stored in every note (see `encodeNote`). It distinguishes notes from entries: a note always
+ * follows an entry, so a real entry at that position would have an index above 1.
  */
 const NOTE_INDEX = 1;
 const CRC_OFFSET = 60;
@@ -46,8 +46,8 @@ export interface RecordHeader {
   readonly commitIndex: LogIndex;
   readonly hash: number;
   /**
-   * The header's own position in the log. It detects two problems: a write that went to the wrong place, and
-   * a copy of a record embedded in another record's body.
+   * The header's own position in the log. Checking it detects a write that went to the wrong place. It also
+   * prevents a record copy inside another record's body from being mistaken for a real record.
    */
   readonly position: LogPosition;
 }
@@ -86,9 +86,9 @@ export function writeRecordHeader(
 }
 
 /**
- * Encodes a note, which is a marker that follows the last entry and records that entry as durable. A note is
- * a record with an empty body and an index that is too low for its position. It is not part of the log, and
- * the next record overwrites it.
+ * Encodes a note: a marker after the last entry, which records that the entry is durable. A note looks like a
+ * record, but has an empty body and an impossibly low index. It is not part of the log, and the next record
+ * overwrites it.
  * @param last the last entry, with its running hash
  */
 export function encodeNote(last: Pick<Entry, "index" | "term" | "hash">, position: LogPosition): Uint8Array {

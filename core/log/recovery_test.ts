@@ -241,8 +241,8 @@ Deno.test("recovery truncates an unsynced batch whose records reached the disk o
 });
 
 /**
- * Writes entries 1 to 6, then replaces those from 4 onward with two new segments. `between` runs after the
- * first of them is written.
+ * Writes entries 1 to 6, then replaces entries 4 onward by writing two new segments. `between` runs after the
+ * first new segment is written.
  */
 async function replacedTail(
   between: (log: Log) => Promise<void>,

@@ -16,7 +16,10 @@ import { decodeSegmentHeader, type LogBase, SEGMENT_HEADER_BYTES } from "./segme
 import { SegmentScanner } from "./segment_scanner.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 
-/** Intact data on disk that can be used to verify a replacement for the last entry of a corrupt range. */
+/**
+ * Evidence that a peer's copy of a corrupt range is correct. It comes from intact local data and verifies the
+ * last entry of the range.
+ */
 type Proof =
   /** The entry's running hash. */
   | { readonly index: LogIndex; readonly hash: number }
@@ -34,16 +37,17 @@ interface Gap {
 }
 
 /**
- * Fetches a copy of each corrupt entry from a peer and writes it in place, provided that the running hash
- * proves that the copy is identical to the original. This restores the log exactly, including uncommitted
- * entries.
+ * Repairs corrupt entries by fetching copies from a peer and writing them in place. A copy is used only if
+ * the running hash proves that it is identical to the original. The repair restores the log exactly,
+ * including uncommitted entries.
  */
 export class LogRepair {
   readonly #disk: Disk;
   readonly #options: Omit<RecoverOptions, "onEntry">;
   /**
-   * The first corrupt range, cached because finding it requires reading the whole log. The value is
-   * `unproven` if no replacement can be verified, in which case no peer can repair the range.
+   * The first corrupt range. It is cached because finding it requires reading the whole log. The value
+   * `unproven` means that the range cannot be repaired, because no intact data is left to verify a peer's
+   * copy.
    */
   #gap: Gap | "unproven" | undefined;
   #repairedFrom: LogIndex | undefined;
@@ -92,7 +96,8 @@ export async function rewriteRecords(
   try {
     let position = from;
     for (const entry of entries) {
-      // The original synced index is unknown, but the preceding entry is certainly durable.
+      // Each record stores a synced index. The original value is lost, so use the preceding entry's index,
+      // which is certainly durable.
       const note = entry.index - 1;
       file.writeAt(encodeRecord(entry, position, note), position - segment.startPosition);
       position += recordSize(entry.data.length);
@@ -104,8 +109,8 @@ export async function rewriteRecords(
 }
 
 /**
- * Returns the first corrupt range, or undefined if there is no intact data after the range against which to
- * verify a replacement.
+ * Returns the first corrupt range. Verifying a replacement requires intact data after the range, so the
+ * result is undefined if there is none.
  */
 function findGap(disk: Disk, { table, segments }: Recovered): Gap | undefined {
   const index = table.lastIndex;

@@ -111,7 +111,8 @@ export class SegmentWriter {
     const { index, term, type, hash, data } = entry;
     bytes.set(data, offset + RECORD_HEADER_BYTES);
     bytes.fill(0, offset + RECORD_HEADER_BYTES + data.length, offset + size);
-    // Checksum the copy, so that data in shared memory cannot change between the checksum and the write.
+    // Checksum the buffered copy rather than `data`. `data` may be in shared memory and could change before
+    // the write.
     const body = bytes.subarray(offset + RECORD_HEADER_BYTES, offset + RECORD_HEADER_BYTES + data.length);
     const bodyCrc = crc32(body);
     assert(

@@ -22,14 +22,14 @@ export interface ActivitiesDeps extends Pick<NodeRuntimeOptions, "nodeId" | "clo
 /** How long to wait for another node's response. A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
 /**
- * Each process starts numbering its statements at an arbitrary value below this limit, so that an id from
- * before a restart is unlikely to match a new statement.
+ * Each process starts its statement ids at an arbitrary value below this limit. An id from before a restart
+ * is then unlikely to match a new statement.
  */
 const FIRST_ID_MAX = 1_000_000;
 
 /**
- * Reports the running and waiting statements on all nodes. Nothing is tracked in advance: the queues are
- * inspected on request, and a statement gets its id only then.
+ * Reports the running and waiting statements on all nodes. It inspects the queues when a report is requested,
+ * instead of tracking statements as they arrive. A statement gets its id when it is first reported.
  */
 export class Activities {
   readonly #deps: ActivitiesDeps;

@@ -34,9 +34,9 @@ export class Branches {
     // published, and cannot wait for the copy to finish.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
     const { name, asOf, timeoutMs } = options;
-    // The typed client sends an idempotency key whenever it branches the current state. Storing the key must
-    // not create the settings database, so if that database does not exist, the key is recorded only in the
-    // Raft log.
+    // Idempotency keys are normally stored in the settings database. The typed client sends a key with every
+    // branch of the current state, and that alone must not create the settings database. If it does not
+    // exist, record the key only in the Raft log.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
     const request = ["branch", from, asOf && pointInTimeOf(asOf)];

@@ -69,7 +69,8 @@ Deno.test("a bundled request that crashes SQLite fails, and the others are retur
       cluster.write(1, `CREATE VIEW v${level} AS SELECT a${"+1".repeat(990)} AS a FROM ${from}`),
     );
   }
-  // Only the unbundled writes in the batch are retried automatically.
+  // The failure affects the whole batch. This unbundled write is retried automatically, but the bundled
+  // writes must be resent.
   const beside = cluster.write(1, "INSERT INTO t VALUES (10)");
   const { responses } = await send(cluster, [insert(1), request("SELECT a FROM v19"), insert(2)]);
   deepStrictEqual(responses.map(textOf), ["send again", "engine_failed", "send again"]);

@@ -121,8 +121,8 @@ Deno.test("two voters lose no acknowledged write, regardless of the leader and t
       await cluster.advance(random.integer(0, 60));
     };
     for (let n = 0; n < 20; n++) await write(n);
-    // Corrupt only the entries written so far. Later entries may never reach the other node, so they could
-    // not be recovered.
+    // Limit the corruption to the entries written so far. Later entries may never reach the other node, which
+    // would leave no copy to repair them from.
     const shared = usedBytes(disk);
     cluster.network.partition([1], [2], random.chance(0.5));
     for (let n = 20; n < 30; n++) await write(n);

@@ -37,7 +37,7 @@ export async function diffDatabases(
       throw past.withCreation(error, options.from ?? name, options.fromAsOf);
     });
     const to = await hold(name, options.asOf);
-    // The diff counts as a query on this database, even if both sides are files.
+    // Open a view so that the diff counts as a query on this database, even if it only compares two files.
     const owner = reads.openView(name, undefined, true);
     held.push(owner);
     const run = (task: DiffTask, deadlineMs: Milliseconds): Promise<EncodedDiff> =>

@@ -18,8 +18,8 @@ export interface HiddenStates {
 }
 
 /**
- * Finds the archived states of a database name that must be hidden from a token. A state is hidden if it
- * belongs to a database that was dropped before the token was created.
+ * Finds the archived states that a token must not see under a database name. The name may have belonged to an
+ * earlier database. If that database was dropped before the token was created, its states are hidden.
  * @param tokenCreatedMs undefined for an admin
  */
 export async function hiddenStates(
@@ -28,8 +28,8 @@ export async function hiddenStates(
   tokenCreatedMs: Milliseconds | undefined,
 ): Promise<HiddenStates> {
   if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
-  // Read the in-memory record of drops before listing the archive's drop notes, because the record is removed
-  // as soon as its note is archived.
+  // A drop is remembered in memory only until its note reaches the archive. Read the memory before listing
+  // the notes, so that no drop is missed.
   const recent = changed?.drops.get(files.database);
   const current = store.find(files.database);
   const notes = await files.dropNotes();
@@ -46,8 +46,8 @@ export async function hiddenStates(
     if (last <= hiddenThrough) return true;
     const isOwn = clusterHash === ownHash;
     if (recent !== undefined && (!isOwn || index < recent.index)) return recent.timeMs <= tokenCreatedMs;
-    // If the current database was created empty, its predecessor must have been dropped. Without a drop note,
-    // the time of that drop is unknown.
+    // If the current database was created empty, older states belong to a dropped database with the same
+    // name. The time of that drop is unknown unless the archive has a drop note.
     const isPredecessor = isOwn && current !== undefined && current.visibleFrom === current.id &&
       index < current.id;
     return isPredecessor && last > notedThrough && timeMs <= tokenCreatedMs;

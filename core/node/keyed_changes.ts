@@ -32,25 +32,26 @@ interface Result {
   readonly index: LogIndex;
 }
 
-/** The database that currently has a given name, and the index at which it received that name. */
+/** The database that currently has a given name, and the log index at which it got the name. */
 interface Holder {
   readonly id: DatabaseId;
   readonly since: LogIndex;
 }
 
 /**
- * Describes the final call, which makes a change take effect. The plan is stored under the idempotency key
- * before that call is made. Any attempt may then make the call, because it can succeed only once.
+ * Describes the final call of a change, which is the call that makes the change take effect. The plan is
+ * stored under the idempotency key first. After that, any attempt may safely make the call, because the call
+ * can succeed only once.
  */
 interface Plan {
-  /** Distinguishes identical plans from concurrent attempts. */
+  /** A random id that distinguishes otherwise identical plans made by concurrent attempts. */
   readonly id: string;
   readonly call: FinalCall;
   /** The response, except for its index. */
   readonly facts: object;
   /**
-   * The databases that have the name before and after the call. Each is undefined if it does not exist or is
-   * unknown.
+   * `before` and `afterId` identify the database that has the name before and after the call. Each is
+   * undefined if that database does not exist or is unknown.
    */
   readonly before: Holder | undefined;
   readonly afterId: DatabaseId | undefined;
@@ -65,8 +66,8 @@ interface Plan {
 type Outcome = LogIndex | "pending" | "obsolete" | "unknown";
 
 /**
- * Maximum number of rounds. A few are enough, because a key passes to another attempt only when a concurrent
- * attempt fails.
+ * Maximum number of times that an attempt tries to claim or resume a key. A few tries are enough, because
+ * another try is needed only when a concurrent attempt fails.
  */
 const ROUNDS_MAX = 5;
 const PLAN_ID_BYTES = 8;
@@ -150,7 +151,7 @@ export class KeyedChanges {
       if (earlier === undefined) continue;
       const databaseId = stagedId(call);
       if (databaseId !== undefined) {
-        // If this call fails, the next leader removes the unused copy.
+        // Ignore a failure here, because the next leader removes unused staged databases.
         await calls.atLeader("import_abort", { databaseId }, clock.nowMs() + request.timeoutMs).catch(
           () => {},
         );
@@ -169,8 +170,8 @@ export class KeyedChanges {
     }
     if (call.method === "import_finish" || call.method === "import_finish_unchanged") return plan;
     if (call.method === "create_database" || plan.afterId !== undefined) return plan;
-    // Activating a staged database can succeed only once. The other calls need a precondition so that they
-    // also succeed only once.
+    // The calls above can succeed only once by nature. The remaining calls need the `expectedId` precondition
+    // to get the same guarantee.
     if (before === undefined) throw notFound(name);
     const conditional = { ...call, request: { ...call.request, expectedId: before.id } } as FinalCall;
     const to = call.method === "rollback" ? call.request.to : undefined;
@@ -198,7 +199,10 @@ export class KeyedChanges {
     }
   }
 
-  /** @throws the failed call's error, if the plan could still take effect */
+  /**
+   * Determines the outcome of a plan whose call failed with `error`.
+   * @throws `error` if the plan could still take effect
+   */
   async #outcomeAfter(
     error: unknown,
     request: KeyedRequest,

@@ -37,7 +37,8 @@ Deno.test("reads through any node need no quorum round trip while the leader hol
       await cluster.advance(30);
       await cluster.rows(1, COUNT);
     }
-    // The count may be higher, because followers also poll the leader to track the age of their data.
+    // The metric may exceed this test's own reads, because followers also poll the leader to track their
+    // staleness.
     ok(metric(leader, "lease_reads_total") >= before + 23);
     await cluster.advance(LEASE_MS);
     strictEqual(metric(leader, "lease_seconds"), 0);

@@ -187,13 +187,15 @@ export class Node implements NodeService {
     if (committed !== undefined) return committed;
     const { isWaiting, error } = await this.#atLeader("queued_write", { database, key }, timeoutMs).catch(
       (error) => {
-        // An older leader does not support queued writes, but it does store idempotency keys.
+        // An older leader has no queued writes, so this write cannot be waiting. The key lookup below still
+        // works on such a leader.
         if (isUnknownCall(error)) return { isWaiting: false, error: undefined };
         throw error;
       },
     );
     if (isWaiting) return { state: "waiting" };
-    // Check again, because the write may have committed since the first check. If it has not, it never will.
+    // Look up the key again, because the write may have committed since the lookup above. If the key is still
+    // missing, the write will never commit.
     return await this.#firstResponse(request) ??
       (error === undefined ? { state: "not_done" } : { state: "failed", error });
   }
@@ -309,7 +311,8 @@ export class Node implements NodeService {
     // Catch up even when reading a past point in time, because this node may lack entries from before that
     // time.
     await reads.reach(level, undefined, undefined, deadlineMs);
-    // Wait before reading the index, because more entries are published during the wait.
+    // If the database is a new branch, wait until it is copied. Read the published index only afterward,
+    // because it advances during the wait.
     await reads.copied(name, deadlineMs);
     const { index, pages } = asOf === undefined
       ? { index: store.publishedIndex, pages: await reads.openFile(name, undefined, deadlineMs) }
@@ -492,8 +495,8 @@ export class Node implements NodeService {
   }
 
   /**
-   * On a spare, throws `not_leader` to redirect the client to the leader. It is used for requests that are
-   * not worth forwarding.
+   * Throws `not_leader` if this node is a spare, which holds no databases. The error redirects the client to
+   * the leader. Use this method for requests that are not worth forwarding.
    */
   #requireDatabases(action: string): void {
     const { known, driver } = this.#group;

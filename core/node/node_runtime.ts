@@ -140,8 +140,8 @@ export class NodeRuntime implements TransportHandler {
   start(): void {
     for (const group of this.groups.values()) group.start();
     this.#tick();
-    // Start the executors while the first sync runs, but only after handling any messages that have already
-    // arrived.
+    // Start the executors at the end of this event loop turn. Pending messages are then handled first, and
+    // the executors start during the first sync.
     this.options.endOfTurn(() => this.pool.warm());
   }
 
@@ -206,8 +206,8 @@ export class NodeRuntime implements TransportHandler {
   }
 
   /**
-   * Reports an executor crash to another node, on a best-effort basis. A node that misses the report, or is
-   * too old to accept it, finds out when its own executors crash.
+   * Reports an executor crash to another node, on a best-effort basis. The other node may miss the report or
+   * be too old to accept it. It then detects the problem when its own executors crash.
    */
   #report(member: NodeId, ended: EndedExecutors): void {
     if (member !== this.options.nodeId) this.calls.to(member, "executor_ended", ended).catch(() => {});

@@ -125,7 +125,7 @@ export class Past {
     this.#requireLoggedIndex(asOf);
     const database = store.find(name);
     if ("index" in asOf && asOf.index === database?.id && asOf.index === database.visibleFrom) {
-      // The database was created empty, so this state needs no history.
+      // This is the index at which the database was created empty, so no history is needed.
       return {
         ...this.#loggedState(name, NOTHING.openView()),
         shows: this.#loggedPointInTime(name, asOf.index),
@@ -198,13 +198,13 @@ export class Past {
       );
     }
     await reads.copied(from, deadlineMs);
-    // A retry may return an earlier attempt's result, so `shows` is stored with the rest of the result.
+    // Store `shows` (the restored point in time) with the result, so that a retry returns the same value.
     const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
       store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
     const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
       const shows = this.#loggedPointInTime(from, pages.index);
       const chunks = fileChunks(pages);
-      // An upload that is rejected immediately never reads the chunks, which would leave the view open.
+      // Always close the chunks. If the upload is rejected before it reads them, their view would stay open.
       return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
         .finally(() => chunks.return?.());
     };
@@ -225,8 +225,8 @@ export class Past {
   }
 
   /**
-   * Rejects an index beyond the end of the log. The node has caught up, so such an index must be a mistake (a
-   * Unix timestamp, for example), and waiting for it would only time out.
+   * Rejects an index beyond the end of the log. This node has already caught up, so such an index is a
+   * mistake, such as a Unix timestamp. Waiting for the index would only time out.
    */
   #requireLoggedIndex(asOf: AsOf): void {
     const { publishedIndex } = this.#deps.store;
@@ -279,7 +279,8 @@ export class Past {
         isForeign,
       }).catch(
         (error) => {
-          // The original message would reveal the hidden database's timestamps.
+          // Replace the error, because its message would reveal the timestamps of a database that this token
+          // must not see.
           throw hidden.hasAny && error instanceof NoState && error.reason !== "lost"
             ? droppedBeforeToken(database)
             : error;
@@ -339,8 +340,8 @@ function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): Past
 }
 
 /**
- * Error codes that mean that one source (the Raft log or the archive) lacks the requested point in time. The
- * other source may still have it.
+ * Error codes for a point in time that is missing from the Raft log or from the archive. The other of the two
+ * may still have it.
  */
 const IS_PAST: ReadonlySet<string> = new Set(["view_expired", "database_not_found"]);
 

@@ -22,8 +22,8 @@ export class RecordedPeers {
     const isRecorded = raftAddress === this.#identity.raftAddress &&
       JSON.stringify(peers) === JSON.stringify(this.#identity.peers);
     if (isRecorded) return;
-    // A failed write is tolerated. The addresses are needed only for recovery, and a node that cannot write
-    // them will also fail to write its Raft log.
+    // Only log a failure. The addresses are needed only for recovery. If the disk is failing, the next write
+    // to the Raft log will fail too.
     this.#write({ peers, raftAddress }).catch((error) => {
       events.event("members_not_recorded", { reason: String(error) });
     });
@@ -35,8 +35,8 @@ export class RecordedPeers {
   }
 
   /**
-   * See `NodeIdentity`. A failed write is harmless: an older version still fails to start, only with a less
-   * helpful error.
+   * Records `NodeIdentity.hasNewEntries`. A failed write is harmless. Without the flag, an older version
+   * still fails to start, although its error is less helpful.
    */
   setGatedEntries(hasNewEntries: boolean): void {
     if (hasNewEntries === (this.#identity.hasNewEntries ?? false)) return;

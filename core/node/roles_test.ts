@@ -54,7 +54,8 @@ Deno.test("a spare replicates nothing and forwards requests to the leader", asyn
   await settle(cluster);
   deepStrictEqual(await cluster.rows(4, ALL), [[1]]);
   strictEqual(metric(cluster.node(4), "log_tip_index"), 0);
-  // The spare learns of its removal by asking the nodes that it knows from announcements or from joining.
+  // A spare receives no log, so it must ask other nodes to learn that it was removed. It knows their
+  // addresses from joining and from their announcements.
   await cluster.finish(cluster.node(2).removeMember(4, 5_000));
   await cluster.until(() => cluster.member(4).fatal.length > 0);
   cluster.member(4).fatal.length = 0;

@@ -38,7 +38,7 @@ Deno.test("a rollback gives the name to the past state, keeps the current state 
 Deno.test("a name's history follows the database that had the name at the time, even after compaction and a restart", async () => {
   const bench = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
   const { cluster } = bench;
-  // Fill a log segment, so that everything read below is in a later segment.
+  // Fill a log segment first, so that the history that this test reads is in a later segment.
   await bench.fillLog();
   bench.past = await bench.insert(3);
   const late = await bench.insert(4);
@@ -227,8 +227,8 @@ Deno.test("databases keep their files across crashes, and the files are renamed 
   await cluster.boot(1);
   deepStrictEqual(bench.files(1), ["main.db", "undone.db"]);
 
-  // After this rollback, each database uses files named after the other database, and only the catalog
-  // records this mapping.
+  // After this rollback, the two databases use each other's file names. Only the catalog records which files
+  // belong to which database.
   await bench.rollBack({ ...UNDO, keepAs: "undone" });
   await bench.fillLog();
   cluster.crash(1);

@@ -40,11 +40,10 @@ export interface CheckpointCopy {
 }
 
 /**
- * Copies page versions from the log into the `.db` file and their checksums into the `.sum` file, and makes
- * both durable. It runs in an executor. It is safe to retry after a crash or error at any point, because it
- * is idempotent and the log keeps the pages until the checkpoint is recorded (promise 3). Errors other than
- * those below are fatal to the process.
- *
+ * Copies page versions from the log into the `.db` file and their checksums into the `.sum` file, and syncs
+ * both. It runs in an executor. The copy is idempotent, and the log keeps the pages until the checkpoint is
+ * recorded (promise 3). A retry is therefore safe after any crash or error. Errors other than those below are
+ * fatal to the process.
  * @throws PageCorruptionError if a page in the log is corrupt; do not record the checkpoint, and retry after
  * the repair
  * @throws NodeError `disk_full`; do not record the checkpoint, and retry when there is space
@@ -52,8 +51,8 @@ export interface CheckpointCopy {
 export async function copyPages(disk: Disk, log: LogBytes, copy: CheckpointCopy): Promise<void> {
   const name = nameOfDatabaseFile(copy.file);
   if (copy.record !== undefined) {
-    // Record the target index before any page changes, so that after a crash the file is never used for an
-    // older view.
+    // Record the target index before overwriting any page. After a crash, this record prevents older views
+    // from reading the partly updated file.
     await writeCheckpointMeta(disk, name, { ...copy.record, copiedThrough: copy.index });
   }
   await writePages(disk, log, copy, name);
@@ -93,8 +92,8 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
 }
 
 /**
- * Releases the space used by an incomplete copy, so that it is available for the log and for writes that
- * shrink databases.
+ * Releases the disk space of an incomplete copy. The Raft log needs that space, as do writes that shrink a
+ * database.
  */
 function giveBack(file: DiskFile, { record, pageSize }: CheckpointCopy, sums: SumsCopy | undefined): void {
   const size = (record?.pageCount ?? 0) * pageSize;
@@ -169,8 +168,8 @@ class PageCopy {
   }
 
   /**
-   * Handles the pages in `[from, end)`, which are not in the log. Each is either kept or, if it was never
-   * written, filled with zeros.
+   * Handles the pages in `[from, end)`, which have no version in the log. Existing pages are kept, and pages
+   * that were never written are filled with zeros.
    */
   #leave(from: PageNumber, end: PageNumber): void {
     for (let pageNumber = from; pageNumber < end; pageNumber++) {
@@ -184,7 +183,8 @@ class PageCopy {
   }
 
   #keptSum(pageNumber: PageNumber): number {
-    // A missing checksum is not recomputed, so the next read of the page detects the corruption.
+    // If the `.sum` file lacks this checksum, store 0 instead of recomputing it. The next read of the page
+    // then reports corruption.
     if (this.#sums.kept !== undefined) return this.#sums.kept.get(pageNumber) ?? 0;
     const read = this.#file.readAt(this.#page, (pageNumber - 1) * this.#copy.pageSize);
     this.#page.fill(0, read);

@@ -49,8 +49,8 @@ export function planCheckpoint({ versions, ...order }: CheckpointOrder): Checkpo
   return {
     ...order,
     pageCount,
-    // A file without a record is left over from a dropped database or an incomplete first copy, so none of it
-    // is kept.
+    // If there is no checkpoint record, keep no pages. Any existing file is left over from a dropped database
+    // or an incomplete first copy.
     keepPageCount: record === undefined ? 0 : Math.min(pages.smallestPageCount(index), pageCount),
     ...pages.newestAt(index),
   };

@@ -61,8 +61,8 @@ export function sqliteVersionOf(header: Uint8Array): number {
 }
 
 /**
- * Restores the previous SQLite version number in page 1. SQLite overwrites the number on every change, which
- * would hide the fact that a different version built the indexes.
+ * Restores the previous SQLite version number in page 1, because SQLite overwrites the number on every
+ * change. The old number shows which version built the indexes.
  */
 export function keepSqliteVersion(page: Uint8Array, before: Uint8Array): void {
   page.set(before.subarray(SQLITE_VERSION_OFFSET, HEADER_BYTES), SQLITE_VERSION_OFFSET);

@@ -8,7 +8,7 @@ import type { Database } from "./database.ts";
  */
 export class DatabaseNames {
   readonly #byName = new SortedMap<Database[]>();
-  /** The names in `#byName` that contain uppercase letters, by their lowercase form. */
+  /** Maps a lowercase name to its other spellings in `#byName`, that is, those with uppercase letters. */
   readonly #spellings = new Map<string, Set<string>>();
   /** The databases whose file name may differ from their current name. */
   readonly #renamed = new Set<Database>();
@@ -41,7 +41,7 @@ export class DatabaseNames {
     this.#renamed.add(database);
   }
 
-  /** The databases whose files still have their name from before a rollback. */
+  /** The databases that a rollback renamed but whose files still have the old name. */
   get misnamed(): Database[] {
     return [...this.#renamed].filter(({ name, fileName, checkpoint }) =>
       checkpoint.index > 0 && nameInFile(fileName) !== name

@@ -2,8 +2,8 @@ import type { DatabaseId, LogIndex, LogPosition, PageNumber } from "../base/ids.
 import type { Database } from "./database.ts";
 
 /**
- * The offsets of a page version's fields in a flat array: the index at which it takes effect, the database's
- * page count from then on, the page number, the page's log position and its CRC-32.
+ * The layout of one page version in a flat array. The fields are the log index at which the version takes
+ * effect, the database's new page count, the page number, the page's log position and its CRC-32.
  */
 export const Field = { index: 0, pageCount: 1, pageNumber: 2, position: 3, checksum: 4 } as const;
 export const FIELDS = 5;
@@ -131,8 +131,8 @@ export class Feed {
   }
 
   /**
-   * Returns the index of the last change at or before `index`, and the number of page versions from the
-   * checkpoint through that change. Returns undefined if all changes through `index` are checkpointed.
+   * Finds the last change at or before `index`. Returns that change's index, and the number of uncheckpointed
+   * page versions up to and including it. Returns undefined if all changes through `index` are checkpointed.
    */
   lastChange(index: LogIndex): { readonly index: LogIndex; readonly versionCount: number } | undefined {
     const end = this.#endOf(index);

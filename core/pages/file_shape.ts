@@ -12,8 +12,8 @@ export interface FileShape {
 export function fileShapeOf({ database, index, namedAt }: View): FileShape {
   const pageCount = database.pageCountAt(index);
   return {
-    // An uploaded database receives its name after its pages are written, so `namedAt` may be the later
-    // index.
+    // Use the later of the last page change and the last name change. An uploaded database receives its name
+    // after its pages are written.
     index: Math.max(index, namedAt),
     pageCount: Math.max(1, pageCount),
     isEmpty: pageCount === 0,

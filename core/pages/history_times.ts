@@ -12,7 +12,7 @@ const STEP_MS_MIN = 10;
 export class HistoryTimes {
   readonly #indexes: LogIndex[] = [];
   readonly #times: Milliseconds[] = [];
-  /** For each sample, the time of the last entry before the next sample. */
+  /** The end time of each sample, which is the time of the last entry before the next sample begins. */
   readonly #endTimes: Milliseconds[] = [];
   readonly #countMax: number;
   #stepMs = STEP_MS_MIN;
@@ -89,7 +89,7 @@ export class HistoryTimes {
     return from === undefined ? undefined : { from, to: this.#indexes[at] };
   }
 
-  /** Returns a time by which entry `index` had been written, or undefined if no such time is known. */
+  /** Returns an upper bound on the time at which entry `index` was written, or undefined if none is known. */
   notBefore(index: LogIndex): Milliseconds | undefined {
     const at = countWhere(this.#indexes, (each) => each <= index) - 1;
     return at < 0 || this.#indexes[at] === index ? this.#times[Math.max(at, 0)] : this.#endTimes[at];
@@ -105,8 +105,8 @@ export class HistoryTimes {
 
   #thinOut(): void {
     this.#stepMs *= 2;
-    // Every second sample is discarded, so each remaining sample takes the end time of its discarded
-    // successor.
+    // Merge the samples in pairs. Each pair keeps the start of its first sample and the end time of its
+    // second.
     this.#endTimes.forEach((endMs, i, all) => all[i] = all[i + 1] ?? endMs);
     for (const list of [this.#indexes, this.#times, this.#endTimes]) {
       const kept = list.filter((_, i) => i % 2 === 0);

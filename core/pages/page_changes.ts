@@ -7,7 +7,9 @@ export interface PageChanges {
   /** Called at startup for logged changes that the `.db` file already contains. */
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void;
   /**
-   * @param before changes through this index were already reported, or were not read at startup
+   * Called with newly published page versions.
+   * @param before the index that these changes follow. Earlier changes were either already reported or not
+   * read at startup.
    * @param timeMs the time of the last change
    */
   published(id: DatabaseId, before: LogIndex, timeMs: Milliseconds, versions: Float64Array): void;

@@ -33,10 +33,10 @@ export class PageIndex {
   /** Flattened (index, page count) pairs in index order. Never empty. */
   #sizes: number[];
   /**
-   * Flattened (index, page count) pairs for the entries that shrank the database. They are needed because a
-   * database can grow again without writing every page: SQLite does not write a page that is allocated and
-   * freed in one transaction. If such a page was cut off earlier, it must read as zeros on every node,
-   * whether or not a checkpoint truncated the file in between (promise 4).
+   * Flattened (index, page count) pairs for the entries that shrank the database. A database can shrink and
+   * then grow again without writing every new page, because SQLite skips pages that one transaction both
+   * allocates and frees. These pairs make such a page read as zeros on every node, even where no checkpoint
+   * has truncated the file (promise 4).
    */
   #shrinks: number[] = [];
   /** The checkpoint index. Versions at or before this index are ignored, because the `.db` file has them. */

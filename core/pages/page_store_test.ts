@@ -240,8 +240,8 @@ Deno.test("PageStore: the log may begin inside a transaction of a dropped databa
   bench.store.publish(dropped);
   strictEqual(bench.store.find("a"), undefined);
 
-  // Once the log contains the start of one transaction, every later transaction must have its first entry
-  // too.
+  // Only the first transaction in the log may lack its beginning. After a complete transaction, a missing
+  // first entry is an error.
   const other = new Bench(new PageStore([], catalog));
   other.index = 3;
   other.append(first);

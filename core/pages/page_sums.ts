@@ -117,8 +117,8 @@ export class PageSumReader {
 }
 
 /**
- * Writes all checksums to a new file in page order, and then replaces the old file. An in-place update is
- * unsafe, because a torn write could destroy the only copy of the checksums of unchanged pages.
+ * Writes all checksums to a new file in page order, and then replaces the old file. Updating in place would
+ * be unsafe: a torn write could destroy the checksums of unchanged pages, which are stored nowhere else.
  */
 export class PageSumWriter {
   readonly #disk: Disk;

@@ -29,8 +29,8 @@ export function startCampaign(state: RaftState, campaign: Campaign): void {
   state.candidacy = { campaign, term, votes: new Map() };
   if (preVote) {
     state.role = "pre_candidate";
-    // A pre-vote is not binding, so the candidate counts its own immediately, without persisting it. Its real
-    // vote is counted in `onVotePersisted`.
+    // A pre-vote is not binding, so the candidate counts its own pre-vote immediately. Its real vote must be
+    // durable first, and is counted in `onVotePersisted`.
     state.candidacy.votes.set(state.id, true);
   } else {
     state.role = "candidate";
@@ -58,8 +58,8 @@ function askForVotes(state: RaftState, candidacy: Candidacy): void {
       lastTerm: state.log.lastTerm,
       transfer: candidacy.campaign === "transfer",
     } as const;
-    // Vote requests must wait for the sync. Otherwise a candidate could win, crash before its term is
-    // durable, and win the same term again with a different log.
+    // Send real vote requests only after the new term is durable. If they were sent earlier, the candidate
+    // could win, crash, forget the term, and win it again with a different log.
     if (preVote) state.outbox.sendNow(message);
     else state.outbox.sendAfterSync(message);
   }

@@ -6,14 +6,14 @@ interface Outstanding {
   readonly term: Term;
   readonly vote: NodeId;
   readonly takenTick: number;
-  /** The last entry that this output covers and that has not been replaced since. */
+  /** The last index that this output's sync makes durable. A later truncation lowers it. */
   lastIndex: LogIndex;
 }
 
 /**
- * Tracks how much of this node's log, term and vote is durable. Each numbered output records the log's last
- * index at that time. Replacing an entry lowers the recorded index of all earlier outputs, so a late sync can
- * never mark a different entry at the same index as durable (the ABA problem of asynchronous appends).
+ * Tracks how much of this node's log, term and vote is durable. For each output awaiting its sync, this class
+ * records the log's last index. A truncation lowers those recorded indexes. A late sync therefore cannot mark
+ * a replacement entry as durable (the ABA problem of asynchronous appends).
  */
 export class Durability {
   #outstanding: Outstanding[] = [];

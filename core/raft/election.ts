@@ -15,8 +15,8 @@ export function admit(state: RaftState, message: Message): boolean {
 function admitNewer(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     case "vote":
-      // A lease promise blocks the vote even during a leadership transfer, because the lease holder relies on
-      // the promise.
+      // A node that promised a lease must not vote, even during a leadership transfer, because the leader
+      // relies on that promise.
       if (state.promise.isBinding || (!message.transfer && hadRecentLeaderContact(state))) return false;
       // A pre-vote never raises the term.
       if (!message.preVote) state.becomeFollower(message.term, 0);
@@ -35,8 +35,9 @@ function admitNewer(state: RaftState, message: Message): boolean {
 }
 
 /**
- * Leader stickiness: a removed or partly connected node must not depose a leader that the others can reach
- * (thesis, 4.2.3). The leader itself relies on its quorum check instead.
+ * Whether this node believes that a leader is alive. If so, it ignores vote requests, so that a removed or
+ * partly connected node cannot depose that leader (thesis, 4.2.3). A leader always returns true, and relies
+ * on its quorum check to step down.
  */
 function hadRecentLeaderContact(state: RaftState): boolean {
   if (state.role === "leader") return true;
@@ -51,9 +52,9 @@ function handleOlder(state: RaftState, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      // This node has a higher term but no leader. Respond so that the old leader steps down and a single
-      // election reunites the cluster. Otherwise this node could neither rejoin nor, because of pre-vote, win
-      // an election.
+      // The sender leads an older term than this node's. Reply with the newer term, so that the sender steps
+      // down and one election reunites the cluster. Without the reply, this node would be stuck: it cannot
+      // follow the old leader, and its own pre-votes would fail.
       outbox.sendAfterSync({
         kind: "append_reply",
         from: id,

@@ -105,7 +105,8 @@ function appendFrom(state: RaftState, message: AppendMessage, first: number): vo
   const { entries } = message;
   const entry: Entry | undefined = entries[first];
   if (entry === undefined) return;
-  // Only a conflicting entry truncates the log. A delayed, shorter message does not invalidate later entries.
+  // Truncate only at a conflicting entry. A delayed message may end before the log does, and the entries
+  // beyond it are still valid.
   if (entry.index <= state.log.lastIndex) state.truncateFrom(entry.index);
   for (let at = first; at < entries.length; at++) state.appendEntry(entries[at]!);
 }
@@ -149,8 +150,8 @@ export function onHeartbeat(state: RaftState, message: HeartbeatMessage): void {
   if (!acceptLeader(state, message.from)) return;
   const { commitIndex } = message;
   if (commitIndex > state.log.lastIndex) {
-    // A heartbeat's commit index never exceeds what this node acknowledged as durable, so the disk has lost
-    // entries.
+    // The leader caps a heartbeat's commit index at the last entry that this node acknowledged as durable.
+    // That entry is missing, so the disk has lost data.
     reportFork(state, "acknowledged_entries_missing", message.from, commitIndex, undefined, undefined);
     return;
   }

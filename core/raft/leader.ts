@@ -46,7 +46,7 @@ export class Leader {
   #handOverWaits = false;
   /** Whether a read was served under the lease since the last output. */
   #renewalWanted = false;
-  /** Whether at least half of the lease had elapsed the last time that a read was served under it. */
+  /** Whether the lease was at least half over at the most recent lease read. */
   #mayBeDue = false;
   /** Index of the empty entry that began the term. */
   readonly #termStart: LogIndex;
@@ -57,7 +57,10 @@ export class Leader {
   #heartbeatElapsed = 0;
   #quorumElapsed = 0;
   #heartbeatDue = true;
-  /** The followers to contact for a new read round, if the round uses only a subset of the followers. */
+  /**
+   * The followers to contact for a new read round. It is empty unless the round contacts only some of the
+   * followers.
+   */
   #asked = NO_FOLLOWERS;
   #standsDown = false;
 
@@ -128,7 +131,8 @@ export class Leader {
   transferTo(target: NodeId): void {
     const follower = this.#progress.get(target);
     if (follower === undefined || !this.#state.membership.voters.includes(target)) return;
-    // A repeated request must not extend the period in which proposals are rejected.
+    // Proposals are rejected during a transfer, so a repeated request must not restart the transfer's
+    // timeout.
     if (target === this.transferTarget) return;
     this.transferTarget = target;
     this.#transferElapsed = 0;
@@ -224,7 +228,8 @@ export class Leader {
     if (leftMs === 0) return undefined;
     this.#state.leaseReadCount++;
     this.#renewalWanted = true;
-    // Remember whether a renewal may be due, so that most reads do not have to check the clock a second time.
+    // Remember whether a renewal may be due. `isLeaseRenewalDue` can then skip reading the clock for most
+    // reads.
     this.#mayBeDue = leftMs <= this.#lease.lastsMs / 2;
     return commitIndex;
   }
@@ -241,8 +246,8 @@ export class Leader {
     const follower = this.#progress.get(id);
     if (follower?.state !== "replicate") return;
     follower.becomeProbe(follower.match + 1);
-    // A read round may be waiting for this follower, so send heartbeats to let the other followers confirm
-    // the round.
+    // A read round may be waiting for this unreachable follower. Send heartbeats, so that the other followers
+    // can confirm the round instead.
     this.#heartbeatDue = true;
   }
 
@@ -269,8 +274,8 @@ export class Leader {
       }
       if (follower.state === "spare") continue;
       replicate(state, follower);
-      // Stop replicating to a new spare only at this point, so that it still receives the entry that changed
-      // its role.
+      // Switch the follower to the spare state only after replicating, so that it still receives the entry
+      // that made it a spare.
       if (isSpare(state.membership, follower.id)) follower.becomeSpare();
     }
     if (this.#heartbeatDue) this.#heartbeatElapsed = 0;
@@ -328,8 +333,7 @@ export class Leader {
     const state = this.#state;
     if (state.memberships.latestIndex > state.commitIndex) return;
     if (isJoint(state.membership)) this.#appendMembership(leaveJoint(state.membership));
-    // A removed leader steps down after its removal commits and it has notified the followers (thesis,
-    // 4.2.2).
+    // This leader's removal has committed. Notify the followers, and then step down (thesis, 4.2.2).
     else if (!state.membership.voters.includes(state.id)) {
       this.#standsDown = true;
       this.#heartbeatDue = true;

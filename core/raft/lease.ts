@@ -42,8 +42,8 @@ export class Lease {
   /** Whether a leadership transfer is in progress. */
   #isSuspended = false;
   /**
-   * Whether a follower was told to campaign despite its promise. If so, no lease is valid for the rest of the
-   * term.
+   * Whether this leader gave up its lease by telling a follower to campaign. If so, no lease is valid for the
+   * rest of the term.
    */
   #isGivenUp = false;
 
@@ -92,8 +92,8 @@ export class Lease {
   }
 
   /**
-   * Returns the start time of the promise in a response, or -Infinity if the promise does not count toward
-   * the lease.
+   * Evaluates a follower's promise from a heartbeat response. Returns the time from which the promise counts
+   * toward the lease, or -Infinity if it does not count.
    */
   countsFromMs(readRound: number, promisedMs: Milliseconds): Milliseconds {
     const options = this.#inUse;
@@ -174,8 +174,8 @@ export class LeasePromise {
   }
 
   /**
-   * The time until the promises of all followers have expired, even if other followers received the lease
-   * request later than this node. Returns 0 if this node's own promise has already expired.
+   * How long to wait until every follower's promise has expired. The value allows for followers that received
+   * the lease request later than this node. It is 0 if this node's own promise has already expired.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.isBinding ? Math.max(this.leftMs, this.#ms) : 0;

@@ -320,8 +320,8 @@ Deno.test("LeasePromise: a restarted node waits out any promise that it may have
   strictEqual(bench.vote(), undefined);
   strictEqual(bench.status.term, 3);
   bench.accept(0);
-  // This message could come from a stale leader, and the node does not know which leader received its
-  // promise.
+  // The restarted node does not know which leader it made a promise to. It must ignore this message, which
+  // could come from a stale leader.
   bench.receive({ kind: "timeout_now", from: 2, to: 1, term: 3 });
   bench.tick(30);
   strictEqual(bench.status.role, "follower");

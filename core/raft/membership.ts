@@ -86,8 +86,8 @@ export function isVoter(membership: Membership, id: NodeId): boolean {
 }
 
 /**
- * Whether the member receives only heartbeats. A new spare that is still an outgoing voter needs the log
- * until joint consensus ends.
+ * Whether the member receives only heartbeats. A voter that is being demoted to spare does not count yet,
+ * because it needs the log until joint consensus ends.
  */
 export function isSpare(membership: Membership, id: NodeId): boolean {
   return membership.spares.includes(id) && !membership.votersOutgoing.includes(id);

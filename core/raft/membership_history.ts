@@ -18,12 +18,10 @@ interface Era {
 }
 
 /**
- * Tracks recent memberships. A membership takes effect when its entry is appended, so truncating that entry
- * must restore the previous membership. The history holds the latest committed membership and all uncommitted
- * ones.
- *
- * At startup, only the latest membership is known. The uncommitted tail of the log is searched for the others
- * only when they are needed: on a truncation, or for a snapshot taken before the tail commits.
+ * Tracks the latest committed membership and all uncommitted ones. A membership takes effect when its entry
+ * is appended, so truncating that entry must restore the previous membership. At startup, only the latest
+ * membership is known. The earlier ones are read from the uncommitted part of the log on demand, when a
+ * truncation or a snapshot needs them.
  */
 export class MembershipHistory {
   readonly #log: LogReader;
@@ -65,8 +63,8 @@ export class MembershipHistory {
   committed(commitIndex: LogIndex): void {
     if (this.#unsearched !== undefined) {
       const { to } = this.#unsearched;
-      // Committed entries can be compacted at any time. There is no need to search them, because each
-      // membership entry includes the preceding membership.
+      // Exclude committed entries from the search, because they can be compacted at any time. Nothing is
+      // lost, because each membership entry also stores the preceding membership.
       this.#unsearched = commitIndex < to ? { from: commitIndex + 1, to } : undefined;
       if (this.#unsearched !== undefined) return;
     }

@@ -3,7 +3,10 @@ import { LIMITS } from "../base/limits.ts";
 import type { LeaseOptions } from "./lease.ts";
 import type { EntryType } from "./message.ts";
 
-/** Computes an entry's unsigned 32-bit running hash, which covers the whole log through `previousHash`. */
+/**
+ * Computes an entry's unsigned 32-bit running hash. It includes `previousHash`, so it also covers all earlier
+ * entries.
+ */
 export type ChainHash = (
   previousHash: number,
   term: Term,

@@ -37,8 +37,8 @@ export type MembershipChange =
   | { readonly kind: "assign"; readonly id: NodeId; readonly role: AssignableRole }
   | { readonly kind: "remove"; readonly id: NodeId }
   /**
-   * Changes a member's addresses. If another member previously used the new address, `gone` is that member's
-   * ID. The two members then swap addresses, until the `gone` member announces its real address.
+   * Changes a member's addresses. If the membership lists the new address for another member, `gone` is that
+   * other member's ID. That member is given this member's old address until it announces its real one.
    */
   | MemberAddresses & {
     readonly kind: "set_addresses";
@@ -128,8 +128,8 @@ class Draft {
       }
       case "set_traits": {
         const { id, kind: _, ...traits } = change;
-        // The certificate name is immutable. Removing a member bans its certificate name, and the member
-        // could otherwise evade that ban.
+        // Keep the existing certificate name. A removed member is banned by certificate name, so changing the
+        // name would let it evade the ban.
         const { certificateName = traits.certificateName } = member;
         if (this.#isCertificateTaken(certificateName, id)) return "certificate_taken";
         const all = { ...member, ...traits, ...(certificateName === undefined ? {} : { certificateName }) };

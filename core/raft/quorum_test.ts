@@ -79,8 +79,8 @@ function slowOutcome({ voters, votersOutgoing }: Electorate, of: (boolean | unde
 }
 
 Deno.test("voteOutcome() is decided exactly when the outstanding votes cannot change it", () => {
-  // The voter sets must be disjoint. If they share voters, a win may be possible in each set separately but
-  // not in both at the same time.
+  // Use disjoint voter sets. With shared voters, each set might be winnable on its own while no combination
+  // of votes wins both.
   const disjoint = fc.tuple(
     fc.uniqueArray(fc.integer({ min: 1, max: 4 }), { maxLength: 4 }),
     fc.uniqueArray(fc.integer({ min: 5, max: 9 }), { maxLength: 4 }),

@@ -81,8 +81,8 @@ export class Raft {
   }
 
   /**
-   * On the leader, the term of the entry that precedes the current term's first entry. Leaders of the terms
-   * in between, if there were any, committed nothing.
+   * On the leader, the last term in its log at the time that it was elected. Any leaders between that term
+   * and the current term committed nothing.
    */
   get termBefore(): Term {
     return this.#state.leading?.termBefore ?? this.lastTerm;
@@ -154,8 +154,8 @@ export class Raft {
 
   /**
    * Appends consecutive entries on the leader, either all of them or none. Returns the last entry's index and
-   * term. The entries are committed once `commitIndex` reaches the returned index, provided that the entry at
-   * that index still has the returned term.
+   * term. The proposal is committed when two conditions hold: `commitIndex` has reached that index, and the
+   * entry there still has that term.
    */
   propose(
     ...data: readonly Uint8Array[]
@@ -232,8 +232,8 @@ export class Raft {
 
   /**
    * The time until all followers' lease promises have expired, or 0 if this node is not bound by a promise.
-   * If the driver knows that the leader is down, it should wait this long, because `campaign` has no effect
-   * while the node is bound.
+   * `campaign` has no effect during a promise, so the driver should wait this long after it detects a failed
+   * leader.
    */
   get allFreeAfterMs(): Milliseconds {
     return this.#state.promise.allFreeAfterMs;
@@ -254,9 +254,8 @@ export class Raft {
   }
 
   /**
-   * Returns the latest committed membership, encoded. The result can also be used when compacting the log at
-   * an earlier index. In that case the later membership entries remain in the log, and each of them records
-   * the membership that preceded it.
+   * Returns the latest committed membership, encoded. The result is also safe to use when compacting the log
+   * at an earlier index. Any later membership entries stay in the log, and each one stores its predecessor.
    */
   committedMembership(): Uint8Array {
     const { memberships, commitIndex } = this.#state;

@@ -22,8 +22,8 @@ interface Round {
 const ROUNDS_IN_FLIGHT_MAX = 4;
 
 /**
- * If fewer reads than this are pending, a round contacts all followers, because that minimizes latency and
- * costs little.
+ * A read round contacts only a minimal quorum once this many reads are pending. With fewer reads, it contacts
+ * all followers, which minimizes latency and costs little.
  */
 const READS_WORTH_FEW_QUESTIONS = 4;
 

@@ -17,8 +17,8 @@ export function replicate(state: RaftState, follower: Progress): void {
       return;
     case "replicate":
       while (follower.next <= state.log.lastIndex && !follower.inFlight.full) sendEntries(state, follower);
-      // If the appends in flight were lost, the follower rejects this empty append, which triggers
-      // retransmission.
+      // Send an empty append to detect lost appends. If any were lost, the follower rejects this one and the
+      // leader resends them.
       if (follower.askDue) sendAppend(state, follower, []);
       return;
     case "snapshot":
@@ -28,7 +28,7 @@ export function replicate(state: RaftState, follower: Progress): void {
   }
 }
 
-/** Whether the follower has entries that it does not yet know are committed. */
+/** Whether the follower has committed entries but has not been told that they are committed. */
 export function isCommitNews(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }

@@ -76,8 +76,8 @@ export class RaftState {
     this.vote = start.hardState.vote;
     this.durability = new Durability(lastIndex, this.term, this.vote);
     if (lastTerm > this.term) {
-      // The node crashed after the entries became durable but before the new term was saved. The node
-      // therefore cannot have sent a vote in that term.
+      // The node crashed after syncing these entries but before saving their term. Votes are sent only after
+      // the term is saved, so the node has not voted in that term.
       this.term = lastTerm;
       this.vote = 0;
     }
@@ -96,9 +96,9 @@ export class RaftState {
   }
 
   /**
-   * Whether the membership allows this node to campaign. A voter whose removal is uncommitted may be the only
-   * node with a log recent enough to win. Such a voter campaigns without counting its own vote, and steps
-   * down after committing the removal (thesis, 4.2.2).
+   * Whether the membership allows this node to campaign. A removed voter may still campaign until its removal
+   * commits, because it may have the only log that is recent enough to win. It does not count its own vote,
+   * and it steps down after committing the removal (thesis, 4.2.2).
    */
   get #mayLead(): boolean {
     const { id, memberships, commitIndex } = this;

@@ -8,11 +8,14 @@ import type { PageView, PageWriter } from "./pages.ts";
 import type { Transaction, TransactionAccess } from "./sql.ts";
 
 export interface Call {
-  /** Set if the call can modify state, and so may have taken effect even if no response arrives. */
+  /** Set if the call can modify state. Such a call may have taken effect even if no response arrives. */
   readonly changes?: true;
-  /** The argument that stays in the calling process. */
+  /** The argument that cannot be serialized and so stays in the calling process. */
   readonly takes?: Place;
-  /** The result, or the part of it, that stays in the node's process. */
+  /**
+   * The part of the result that cannot be serialized and so stays in the node's process. It may be the whole
+   * result.
+   */
   readonly gives?: Place;
 }
 
@@ -27,8 +30,8 @@ export interface Place {
 }
 
 /**
- * Describes a synchronous getter with one argument. Its result for each argument in `of` is sent to the other
- * process in advance.
+ * Describes a synchronous getter with one argument. `of` lists the possible arguments, and the result for
+ * each is sent to the other process in advance.
  */
 export interface Facts {
   readonly of: readonly string[];

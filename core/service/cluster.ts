@@ -29,15 +29,15 @@ export interface Cluster {
   /**
    * Makes the cluster the owner of its archive, provided that the cluster was restored from that archive. The
    * call is idempotent.
-   * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). If undefined, the
-   * cluster takes back ownership of its own archive after a copy of the cluster or a later owner has written
-   * to it.
+   * @param fingerprint identifies the archive that was restored (`core/archive/owners.ts`). Pass undefined to
+   * reclaim this cluster's own archive after another cluster has written to it. That other cluster may be a
+   * copy of this one or a later owner.
    */
   takeOverArchive(fingerprint: string | undefined): Promise<ArchiveTakeover>;
   /**
    * Forwards a client's message to the node that holds the client's state, or to the leader. The target may
-   * be this node. A handler that fails with `not_leader` must have done nothing, because the message is then
-   * sent to the next leader.
+   * be this node. If the handler fails with `not_leader`, the message is resent to the next leader. A handler
+   * must therefore throw that error only before it has changed anything.
    */
   forward(to: NodeId | "leader", message: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /** Registers the handler for one protocol's forwarded messages. */
@@ -95,7 +95,10 @@ export interface ClusterStatus {
    * has not yet caught up for the first time.
    */
   readonly ageMs: Milliseconds | undefined;
-  /** How long the responding node keeps history, if its log has the space. Omitted only in protocol tests. */
+  /**
+   * How long the responding node keeps history, provided that its Raft log has enough space. Omitted only in
+   * protocol tests.
+   */
   readonly retainMs?: Milliseconds;
   /** The statements that are quarantined because they crashed executors. Omitted only in protocol tests. */
   readonly refusedStatements?: readonly RefusedStatement[];
@@ -125,7 +128,7 @@ export interface ArchiveStatus {
   readonly problem: string | undefined;
   /** Whether archiving has stopped because a copy of the cluster, or a later owner, wrote to the archive. */
   readonly hasConflict?: boolean;
-  /** Describes either the last verification failure or which archive files were deleted. */
+  /** The last verification failure, or a description of archive files that were deleted. */
   readonly flaw: string | undefined;
 }
 

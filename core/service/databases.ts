@@ -67,8 +67,9 @@ export interface Databases {
   /** Atomically creates a writable copy of a database. Fails with `database_exists` if the new name is taken. */
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
   /**
-   * Rolls a database back by reassigning its name to one of its past states or to another database. In the
-   * same atomic step, the current database is kept under a new name, so no acknowledged write is lost.
+   * Rolls a database back to one of its past states, or replaces it with another database. The rollback
+   * target takes over the name. In the same atomic step, the current database is kept under a new name, so no
+   * acknowledged write is lost.
    */
   rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
   /**
@@ -132,8 +133,8 @@ export interface RollbackAnswer {
   /** The point in time that was restored. Omitted if the target is a database. */
   readonly shows?: PastMoment;
   /**
-   * The name under which the former database was kept. It differs from `keepAs` if that name was generated
-   * and the request is a retry.
+   * The name under which the former database was kept. If a retry passes a newly generated `keepAs`, this is
+   * still the name from the first attempt.
    */
   readonly keptAs?: string | undefined;
 }
@@ -170,8 +171,8 @@ export interface DiffResponse {
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
   readonly fields: EncodedFields;
   /**
-   * The rows that `fields` counts but does not include. Each chunk has `table` and `rows`. Both database
-   * states stay open until the iterator is exhausted or closed.
+   * The remaining rows, which `fields` counts but does not include. Each chunk has `table` and `rows`. Both
+   * database states stay open until the iterator is exhausted or closed.
    */
   readonly rest: AsyncIterableIterator<EncodedFields>;
 }

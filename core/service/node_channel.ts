@@ -186,8 +186,8 @@ class ObjectChannel {
     const signal = signalOf(given[stoppedBy]);
     const sent = given.map((one, at) => at === stoppedBy ? { ...one as object, signal: undefined } : one);
     const packed = this.#pack(sent, call.takes);
-    // Release an upload when the response arrives, because the call may be rejected without ever reading the
-    // upload.
+    // Release the upload when the response arrives. The other process may reject the call without reading the
+    // upload, and would then never release it.
     const upload = call.takes?.kind.end === undefined ? undefined : this.#lastObject;
     const stop = (): void => this.#send({ kind: "stop", id });
     const answer = new Promise((resolve, reject) => {

@@ -42,14 +42,15 @@ const REMOVE_EXCESS = `DELETE FROM ${TABLE} WHERE rowid IN
   (SELECT rowid FROM ${TABLE} WHERE database = ? ORDER BY rowid DESC LIMIT -1 OFFSET ${LIMITS.requestKeysMax})`;
 const KEPT_MS = LIMITS.idempotencyKeyHours * 3_600_000;
 /**
- * The time limit for storing a response, which is long enough for an election. A node that has just removed
- * itself from the cluster always waits until this limit expires.
+ * The time limit for storing a response. It is long enough to outlast an election. A node that has just
+ * removed itself from the cluster cannot store the response, and always waits this long.
  */
 const RECORD_MS_MAX = 5_000;
 
 /**
- * Stores the idempotency keys of requests that drop or replace a database or change the cluster. They are
- * rows in the settings database, because a key stored in the affected database would disappear with it.
+ * Stores the idempotency keys of cluster changes and of requests that drop or replace a database. The keys
+ * are rows in the settings database. A key stored in the affected database would be lost when that database
+ * is dropped or replaced.
  */
 export class RequestKeys {
   readonly #node: Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
@@ -148,7 +149,8 @@ export class RequestKeys {
         return JSON.parse((await this.find({ ...request, timeoutMs }))?.response ?? stored.response);
       } catch (error) {
         if (!(error instanceof NodeError)) throw error;
-        // The request itself succeeded, so this error must not reach the client.
+        // The request succeeded and only storing its response failed, so do not pass this error to the
+        // client.
         if (!error.mayHaveCommitted) break;
       }
     }

@@ -35,8 +35,9 @@ export interface Sql {
    */
   runsHere(access: TransactionAccess): boolean;
   /**
-   * Lists the statements on all nodes that are either running or waiting for an executor, the write lock or a
-   * majority. It omits inline queries, backups, and statements that are waiting for a leader.
+   * Lists the running and waiting statements on all nodes. A statement may be waiting for an executor, the
+   * write lock or a majority. The list omits inline queries, backups, and statements that are waiting for a
+   * leader.
    */
   activity(database: string): Promise<ActivityReport>;
   /**
@@ -100,8 +101,8 @@ export interface QueryAnswer {
    */
   readonly index: LogIndex;
   /**
-   * The result includes everything that was committed at least this long before the query ran. The value is
-   * Infinity if the node does not know its staleness yet.
+   * An upper bound on the result's staleness. The result includes every write committed at least this long
+   * before the query ran. The value is Infinity if the node does not know its staleness yet.
    */
   readonly ageMs: Milliseconds;
 }
@@ -113,9 +114,9 @@ export interface WriteRequest {
   readonly statements: readonly Statement[];
   readonly idempotencyKey?: string;
   /**
-   * Runs the write on the leader and then rolls it back. The response is the same as for a real write. In the
-   * API formats, the response also includes `would_change`, which gives the changed rows per table if the
-   * engine can report them.
+   * Runs the write on the leader and then rolls it back. The response is the same as for a real write. The
+   * API formats add the field `would_change`, which gives the changed rows per table if the SQLite build can
+   * report them.
    */
   readonly isDry?: boolean | undefined;
   /**
@@ -210,8 +211,8 @@ export interface TransactionRunOptions {
 }
 
 /**
- * An interactive transaction. It holds its database's write lock from its start or from its first write, and
- * other writers wait.
+ * An interactive transaction. It takes its database's write lock either when it begins or at its first write.
+ * Other writers then wait for it.
  */
 export interface Transaction {
   /**

@@ -60,9 +60,9 @@ export interface EmbeddedNode extends Client {
 }
 
 /**
- * Starts a cluster node inside this program. Resolves once the node belongs to a cluster. With `join`, a
- * majority of the nodes must have started before that can happen. If the promise rejects, exit the process,
- * because the data directory stays locked until the process exits. A node that can no longer write to its
- * disk terminates the process, because it must not acknowledge any more writes.
+ * Starts a cluster node inside this program. Resolves once the node belongs to a cluster. With `join`, that
+ * requires a majority of the nodes to have started. If the promise rejects, exit the process, because the
+ * data directory stays locked until then. If the node later cannot write to its disk, it terminates the
+ * process to avoid acknowledging any more writes.
  */
 export declare function open(options: OpenOptions): Promise<EmbeddedNode>;

@@ -72,7 +72,10 @@ export class CallServer {
   }
 }
 
-/** The call has already taken effect, so the error must not use a code that implies that nothing happened. */
+/**
+ * Builds the error for a response that is too large to send. The call has already taken effect, so the error
+ * code must not suggest otherwise.
+ */
 function responseTooLarge(method: string, bytes: number): ErrorRecord {
   return {
     code: "commit_unknown",

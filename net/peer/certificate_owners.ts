@@ -13,10 +13,9 @@ export class CertificateOwners {
 
   /**
    * Returns the reason why the certificate `name` cannot authenticate `peer`, or undefined if it can. A peer
-   * that is missing from this node's member list is admitted, because it may be a new leader, and only the
-   * leader can send this node the current membership.
-   * @param peer 0 for a new node, or for a machine that lost its disk and is rejoining to replace its old
-   * membership
+   * is admitted even if this node's member list lacks it. That peer may be a new leader, and only the leader
+   * can bring the list up to date.
+   * @param peer 0 for a new node, or for a machine that is rejoining after losing its disk
    */
   problem(name: string, peer: NodeId): string | undefined {
     const owner = this.#members.find(({ certificateName }) => certificateName === name);

@@ -58,8 +58,8 @@ export class Connection {
   /** Whether the peer is suspected to be dead. If so, liveness checks run more often until data arrives. */
   #isDoubted = false;
   /**
-   * These fields count the liveness checks since the last byte was received and since the current incomplete
-   * frame began, respectively.
+   * `#unresponsiveChecks` counts the liveness checks since the last byte arrived. `#unfinishedChecks` counts
+   * the checks since the current incomplete frame began.
    */
   #unresponsiveChecks = 0;
   #unfinishedChecks = 0;

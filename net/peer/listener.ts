@@ -155,8 +155,8 @@ export class Listener {
     const { clock, events, tls, secrets } = this.#options.context;
     const text = error instanceof Error ? error.message : String(error);
     const code = error instanceof HandshakeRejected ? error.code : undefined;
-    // If this node authenticates with secrets, the dialer may retry with a different secret, so the rejection
-    // is not final.
+    // A final rejection is one that the dialer cannot overcome by retrying. If this node uses only secrets,
+    // the dialer may still succeed with another secret.
     const isFinal = code === "secret" && (tls !== undefined || secrets.length === 0);
     // Operators need to see final rejections. The event is rate-limited because a rejected peer may retry
     // indefinitely.

@@ -78,8 +78,8 @@ export class MemberTls {
   }
 
   /**
-   * Returns the time remaining before the current certificate expires. The current certificate is the one
-   * that new connections use.
+   * Returns the time until this node's certificate expires. After a reload, this is the new certificate,
+   * which new connections use.
    */
   leftMs(): Milliseconds {
     return this.#credentials.leftMs();

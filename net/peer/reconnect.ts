@@ -7,9 +7,8 @@ export interface BackoffRange {
 }
 
 /**
- * Returns the delay before the next connection attempt. The delay doubles with each failure and is jittered
- * between 50% and 100%, so that nodes that lost the same peer do not all reconnect simultaneously.
- *
+ * Returns the delay before the next connection attempt. The delay doubles with each failure. It is then
+ * scaled by a random factor from 0.5 to 1, so that nodes do not all reconnect to a peer simultaneously.
  * @param failures the number of consecutive failed attempts, starting at 1
  */
 export function backoffMs(failures: number, range: BackoffRange, random: Random): Milliseconds {

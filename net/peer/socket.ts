@@ -12,7 +12,8 @@ export const BEGIN_BYTES = 3;
 /** @param begun the first BEGIN_BYTES from the peer, or fewer if it sent no more */
 export function beginsTls(begun: Uint8Array): boolean {
   const [type, major, minor = 0] = begun;
-  // A walraft handshake cannot match this test. It starts with a small frame length, so its third byte is 0.
+  // A walraft handshake is never mistaken for TLS here. It starts with a small frame length, so its third
+  // byte is 0.
   return type === 22 && major === 3 && minor > 0;
 }
 

@@ -9,9 +9,9 @@ export interface PeerTiming {
   /** The interval used instead of `pingMs` while the peer is suspected to be dead. */
   readonly doubtMs: Milliseconds;
   /**
-   * A connection is considered dead after this many consecutive liveness checks without incoming data. The
-   * limit counts checks rather than elapsed time, so that a pause in the local process, however long, adds
-   * only one missed check.
+   * A connection is considered dead after this many consecutive liveness checks without incoming data.
+   * Counting checks instead of elapsed time tolerates pauses in the local process: even a long pause adds
+   * only one check.
    */
   readonly unresponsiveChecksMax: number;
   /**

@@ -18,17 +18,16 @@ export class ExecutorFile {
 
   /**
    * Allocates all records now, so that a full disk cannot prevent an executor from starting.
-   *
-   * @param dataDirectory must be locked, with no executors of an earlier node still running
+   * @param dataDirectory must be locked. All executors from the node's previous run must have exited.
    */
   constructor(dataDirectory: string, recordCount: number) {
     this.recordCount = recordCount;
     this.#file = Deno.openSync(`${dataDirectory}/${FILE}`, { write: true, create: true, mode: FILE_MODE });
-    // If an earlier node left a longer file, clear the whole file, because the process IDs in it may belong
+    // Clear the whole file, even if a previous run left it longer than needed. The old process IDs may belong
     // to other programs by now.
     this.#file.writeSync(new Uint8Array(Math.max(recordCount * RECORD_BYTES, this.#file.statSync().size)));
-    // Sync the file so that its length survives a power failure. The length shows which walraft versions have
-    // used the directory.
+    // Sync the file so that it is still non-empty after a power failure. At startup, a non-empty file shows
+    // that a version newer than 0.1 has used the directory.
     this.#file.syncDataSync();
   }
 
@@ -81,7 +80,7 @@ export class StopWord {
     this.#offset = record * RECORD_BYTES;
   }
 
-  /** Whether the parent node has exited, in which case another node may take over the directory. */
+  /** Whether the parent node has exited. If it has, another node may take over the data directory. */
   get isLeft(): boolean {
     return Deno.ppid !== this.#nodeProcessId;
   }
@@ -105,8 +104,8 @@ const ENDING_MS_MAX = 5_000;
 const PAUSE_MS = 5;
 
 /**
- * Kills the orphaned executors of a previous node. An orphan may still be running a long operation or copying
- * pages into a `.db` file, so the directory is unsafe to use until all of them have exited.
+ * Kills executors that outlived a previous node process. Such an orphan may still be running a long operation
+ * or copying pages into a `.db` file. The directory is therefore unsafe to use until all orphans have exited.
  */
 export function endLeftExecutors(dataDirectory: string): void {
   const path = `${dataDirectory}/${FILE}`;

@@ -19,7 +19,7 @@ export interface ExecutorSettings {
   /** Index of this executor's record in the `executors` file. */
   readonly record: number;
   readonly nodeProcessId: number;
-  /** The engine for databases that are not encoded in UTF-16. */
+  /** The SQLite build to use for all databases except UTF-16 ones. */
   readonly engine: EngineName;
   readonly engineFiles: Readonly<Record<EngineName, string>>;
   /** Path of the JavaScript engine that runs procedures. */
@@ -30,7 +30,10 @@ export interface ExecutorSettings {
 }
 
 export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "engine"> {
-  /** Called each time an executor starts, because a node learns the engine only when it joins a cluster. */
+  /**
+   * Returns the SQLite build to use. It is called each time an executor starts, because the node does not
+   * know the build until it joins a cluster.
+   */
   readonly engine: () => EngineName;
   /**
    * URL of main.ts or the bundle. Executors run the same program as the node, so a single file is enough to
@@ -46,8 +49,8 @@ export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "node
  * process can also write to the data directory.
  */
 export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
-  // A compiled binary cannot start a sandboxed Deno process. It would start a copy of itself, with all of its
-  // permissions.
+  // A compiled binary cannot start a sandboxed Deno process. It can only start a copy of itself, and that
+  // copy would have all of the binary's permissions.
   if (Deno.build.standalone) {
     throw new Error(
       "Cannot run SQL in a binary built with `deno compile`; use `deno task build` to create a single-file bundle",
@@ -88,7 +91,10 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
   };
 }
 
-/** Stands in for a process that could not be created, until `onDied` is called. */
+/**
+ * A no-op executor, returned when a process could not be created. The caller learns of the failure later,
+ * through `onDied`.
+ */
 const NOT_STARTED: Executor = {
   post: () => {},
   stopJob: () => {},
@@ -104,7 +110,7 @@ function connect(
 ): Executor {
   file.started(record, child.pid!);
   const pipe = new ProcessPipe(child.stdout, child.stdin);
-  // The `close` handler below reports the exit, along with its reason.
+  // Ignore the end of the pipe. The `close` handler below reports the exit and its reason.
   pipe.listen((message) => onMessage(message as MessageFromExecutor), () => {});
   let wasComputing: Promise<boolean> | undefined;
   // `close` fires only after all of the process's output has been read.
@@ -133,11 +139,11 @@ function connect(
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * A shell script that kills process `$0`. The script exits with 0 if the process used another 0.2 s of CPU
- * time before being killed. In that case the SQL was at fault, because an interruptible statement would have
- * noticed its timeout sooner, even on a busy machine. A process that is suspended or blocked on I/O does not
- * use that much CPU time within 5 s. If /proc is unavailable, the script exits with 1. A shell is needed
- * because Deno requires all permissions to read /proc.
+ * A shell script that kills the hung executor `$0` and determines whether its SQL was at fault. The script
+ * first watches the process for up to 5 s. If the process uses another 0.2 s of CPU time, the SQL is at fault
+ * and the script exits with 0. An interruptible statement would have noticed its timeout by then, even on a
+ * busy machine. A suspended or I/O-blocked process uses less CPU time. If /proc is unavailable, the script
+ * exits with 1. A shell is needed because Deno requires all permissions to read /proc.
  */
 const END_HUNG = `first=
 for look in $(seq 50); do
@@ -150,8 +156,9 @@ done
 kill -9 "$0"; exit 1`;
 
 /**
- * A command prefix that makes the Linux OOM killer kill executors before the node. A process may always raise
- * its own OOM score, but a shell has to do it here because Deno requires all permissions to write to /proc.
+ * A command prefix that raises an executor's OOM score, so that Linux kills executors before the node. Linux
+ * lets any process raise its own score. The prefix uses a shell because Deno requires all permissions to
+ * write to /proc.
  */
 const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
   ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
@@ -169,8 +176,8 @@ function lowerPriority(processId: number | undefined): void {
 }
 
 /**
- * Returns a Deno permission flag for the given paths. Deno treats commas as separators, so if a path contains
- * a comma, the returned flag allows all paths.
+ * Returns a Deno permission flag for the given paths. Deno splits the list at commas, so it cannot express a
+ * path that contains a comma. For such a path, the flag allows all paths.
  */
 function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
@@ -182,7 +189,7 @@ function selfArguments(program: string, permissions: readonly string[]): string[
   const flags = ["--v8-flags=--max-semi-space-size=2", "--no-prompt", "--cached-only"];
   // A bundle has no dependencies.
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
-  // Without these flags, Deno would look for newer package versions than the ones that the node loaded.
+  // Make the executor use the same package versions as the node. By default, Deno would look for newer ones.
   else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
   return ["run", ...flags, ...permissions, path];
 }

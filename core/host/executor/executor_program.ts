@@ -1,7 +1,7 @@
 /**
- * The entry point of an executor process, which also creates its components. It bypasses the event loop: each
- * cycle makes one blocking read, does the work and makes one write. This takes a third as long as
- * asynchronous I/O. The process exits at the end of its input.
+ * The entry point of an executor process. It creates the executor's components and then runs a loop: one
+ * blocking read, the requested work, and one write. Bypassing the event loop in this way takes a third as
+ * long as asynchronous I/O. The process exits at the end of its input.
  */
 import process from "node:process";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
@@ -34,7 +34,8 @@ export async function runExecutor(
   const given = JSON.parse(settings) as ExecutorSettings;
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
-  // Load the engine now. Otherwise the first job would appear slow and cause another executor to be assigned.
+  // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign
+  // another executor.
   void engineFor(false);
   const disk = new DenoDisk(given.dataDirectory);
   const events = new ConsoleEvents(...given.log);
@@ -72,8 +73,8 @@ export async function runExecutor(
 function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
   const totalMs = ({ user, system }: { user: number; system: number }): number => (user + system) / 1_000;
   const threadMs = (): number => totalMs(process.threadCpuUsage());
-  // Startup has already used some CPU time, so a reading of zero means that the system does not report CPU
-  // time per thread.
+  // Detect whether the system reports CPU time per thread. Startup has already used some CPU time, so a
+  // reading of zero means that it does not.
   const hasThreadTime = "threadCpuUsage" in process && threadMs() > 0;
   return {
     processMs: () => totalMs(process.cpuUsage()),

@@ -33,10 +33,10 @@ export class Announcements {
   }
 
   /**
-   * Notifies the leader if this node was started with addresses or traits that differ from its membership
-   * record. It may be called repeatedly while a leader is known. The weight and failure domain are announced
-   * only once, so that an operator's later changes are not overwritten. The other fields are announced
-   * whenever the record lacks them, because a leader drops fields that older members do not support.
+   * Notifies the leader if this node's configured addresses or traits differ from those in the membership. It
+   * may be called repeatedly while a leader is known. The weight and failure domain are sent only once, so
+   * that they do not overwrite an operator's later changes. The other fields are resent whenever the
+   * membership lacks them, because a leader drops fields that older members do not support.
    */
   toLeader(): void {
     const { clock, events, nodeId, addresses, known, calls } = this.#deps;
@@ -59,10 +59,10 @@ export class Announcements {
   }
 
   /**
-   * Called on every tick. A leader sends the membership to spares, because they do not receive the log. A
-   * leader or candidate also sends its address to nodes that run older versions. Such a node would have no
-   * address to reply to if it was down when this node joined. Newer nodes learn the address from each
-   * connection.
+   * Called on every tick. A leader sends the membership to spares, because spares do not receive the log. A
+   * leader or candidate also sends its own address to nodes that run older versions. If such a node was down
+   * when this node joined, it has no other way to learn where to reply. Newer versions learn the address from
+   * each connection.
    */
   sweep(): void {
     const { clock, nodeId: id, addresses: { raftAddress }, driver, versions, calls } = this.#deps;

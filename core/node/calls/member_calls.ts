@@ -33,9 +33,9 @@ const MEMBER_CALL_MS_MAX = 10_000;
 /** How long to wait before looking for a leader again. */
 const RETRY_MS = 20;
 /**
- * Extra time to wait for a response after the time limit. The called node stops at the limit and reports
- * whether it wrote anything to the Raft log. Without that response, a statement that timed out would look
- * like a write with an unknown outcome, and the client would retry it.
+ * Extra time to wait for a response after a call's time limit. At the limit, the called node stops and
+ * reports whether it wrote to the Raft log. If the caller missed that report, a timed-out statement would
+ * appear to have an unknown outcome, and the client would retry it.
  */
 const VERDICT_MS_MAX = 500;
 
@@ -95,8 +95,8 @@ export class MemberCalls {
   ): Promise<PeerMethods[M]["answer"]> {
     const { clock, quorum } = this.#deps;
     let unknown: NodeError | undefined;
-    // An error marked "safe" to retry describes only the last attempt, so an unknown outcome from an earlier
-    // attempt takes precedence.
+    // Chooses the error to report. The last attempt may be safe to retry while an earlier attempt has an
+    // unknown outcome. In that case, report the unknown outcome.
     const ofAll = (last: NodeError): NodeError => last.retry === "safe" ? unknown ?? last : last;
     for (;;) {
       if (this.#isStopped) throw ofAll(new NodeError("stopping", "The node is stopping; nothing was logged"));
@@ -148,8 +148,8 @@ export class MemberCalls {
 
   /**
    * Wakes the calls that are waiting for a leader, and asks the transport to check the connection to the
-   * previous leader. A machine that crashes does not close its connections, so without this check, calls to
-   * it would hang.
+   * previous leader. Without this check, calls to a crashed machine would hang, because such a machine does
+   * not close its connections.
    */
   onLeader(leader: NodeId): void {
     const before = this.#leader;

@@ -113,8 +113,8 @@ Deno.test("MemberCalls.atLeader() still reports an unknown outcome if the retry 
     bench.onSleep = () => end(bench);
     await rejects(bench.calls.atLeader("write", write, 100), { code: "commit_unknown" });
   }
-  // If the statement fails on retry, the first attempt cannot have committed. Otherwise the retry would have
-  // returned the stored response.
+  // A retry of a committed write returns the stored response. This retry fails instead, which proves that the
+  // first attempt did not commit.
   const bench = new Bench();
   bench.driver.leader = 2;
   bench.remoteError = new NodeError("commit_unknown", "connection lost");

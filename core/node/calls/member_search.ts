@@ -12,8 +12,8 @@ export interface MemberSearchDeps
 }
 
 /**
- * The search interval, which is longer than a successful connection attempt takes. While a node is missing,
- * each address is tried once per interval.
+ * The interval between searches. It is longer than a successful connection attempt takes. While a node is
+ * missing, each address is tried once per interval.
  */
 const EVERY_MS = 2_000;
 const RESPONSE_MS_MAX = 1_500;
@@ -54,8 +54,8 @@ export class MemberSearch {
     const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
-    // A node's own response overrides what other nodes report about it, because those nodes may still be
-    // connected to a machine that no longer exists.
+    // Prefer the address at which a node itself responded. Addresses reported by its peers may be stale,
+    // because a connection can outlive the machine at its other end.
     for (const [id, raftAddress] of new Map([...seen, ...met].map((peer) => [peer.id, peer.raftAddress]))) {
       if (missing.some((member) => member.id === id)) known.found({ id, raftAddress });
     }

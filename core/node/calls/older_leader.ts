@@ -3,12 +3,12 @@ import { NodeError } from "../../base/errors.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /**
- * A leader that is too old for a CALL statement returns an SQL error. This function replaces that error with
- * one that explains the cause.
+ * Explains a CALL statement that failed because the leader is too old to support it. Such a leader returns a
+ * generic SQL error, which this function replaces.
  */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
-  // An older leader parses the two CALL arguments as one row value. A current leader can return a similar
-  // error, but its message mentions the second argument.
+  // Detect an older leader that parsed the two CALL arguments as one row value. The pattern excludes a
+  // similar error from a current leader, whose message mentions the second argument.
   const rejectsMode = error instanceof NodeError &&
     /is no input of a procedure \(row value misused\).*\)$/.test(error.message) &&
     statements.some(({ sql }) => parseCall(sql)?.isPlain === true);

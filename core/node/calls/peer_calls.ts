@@ -47,8 +47,8 @@ export interface PeerMethods extends GroupMethods {
    */
   who: { request: Asker; answer: SelfReport };
   /**
-   * Asks to become a member. Older versions send no birth id, because they start listening only after they
-   * have joined.
+   * Asks to become a member. The leader uses `birthId` to check that the caller is reachable. Older versions
+   * omit it, because they do not accept connections until they have joined.
    */
   join: { request: NewMember & { birthId?: string }; answer: JoinResponse };
 }
@@ -71,8 +71,8 @@ export type TransactionCall =
      */
     readonly first?: SentStatement | undefined;
     /**
-     * Identifies the call, so that the caller can stop it before the response with the transaction's id has
-     * arrived.
+     * Identifies this call in a `stop` step. The caller needs it because the transaction's id is unknown
+     * until the response arrives.
      */
     readonly key?: number;
   }
@@ -160,9 +160,9 @@ export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMet
 const UNKNOWN = "which this version lacks";
 
 /**
- * Whether the error means that the called node is too old to have the method. The code `not_found` is not
- * enough, because an existing method can also fail with it, so the error also has `field` set to "method".
- * The `unrecognized` detail cannot be used, because a failure frame carries only a fixed set of details.
+ * Whether the error means that the called node is too old to have the method. Such an error has the code
+ * `not_found` and has `field` set to "method". The code alone is ambiguous, because existing methods return
+ * it too. `field` is used instead of the `unrecognized` detail, which failure frames cannot carry.
  */
 export function isUnknownCall(error: unknown): boolean {
   if (!(error instanceof NodeError) || error.code !== "not_found") return false;

@@ -23,13 +23,16 @@ export interface QueuedWrite extends WriteRequest {
 
 /** The state of a write with an idempotency key, as known to the leader. */
 export interface QueuedWriteState {
-  /** If this is false and the database does not have the key yet, the write will never be committed. */
+  /**
+   * Whether the write is still in progress. If not, the database either has the write's key already or never
+   * will.
+   */
   readonly isWaiting: boolean;
   /** The error from the last failed attempt with this key. */
   readonly error?: ErrorRecord | undefined;
 }
 
-/** The writes for which this node responded with `isWaiting: false` during one term as leader. */
+/** The writes that this node reported as `isWaiting: false` during one term as leader. */
 interface Announced {
   readonly term: Term;
   /** The value `all` means that there were too many to track. */
@@ -44,11 +47,11 @@ const NOTHING_YET = {
 
 /**
  * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each write has an
- * idempotency key, so the database records whether it committed. If it failed, this class remembers why. Once
- * a write has been reported as `not_done`, it must never commit. Only a leader that has committed an entry in
- * its term makes such a report. A new leader therefore accepts a write from a former leader on two
- * conditions: no other leader has committed anything in between, and the new leader has not already reported
- * on that key.
+ * idempotency key, so the database records whether it committed. If a write fails, this class remembers the
+ * error. A write that was reported as `not_done` must never commit. A new leader therefore accepts a former
+ * leader's write only if no leader can have made that report. This requires two conditions. First, the new
+ * leader has not reported on that key. Second, no leader in between committed an entry, which a leader must
+ * do before it reports.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
@@ -93,7 +96,7 @@ export class QueuedWrites {
   #checkHandover({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
     const { term, names } = this.#announcedInTerm();
     const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
-    // If the terms are equal, the write comes from this node, which is about to transfer leadership.
+    // Equal terms mean that this node forwarded the write to itself, just before a leadership transfer.
     if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
@@ -185,7 +188,8 @@ export class QueuedWrites {
       reported.names = "all";
     }
     const error = this.#failed.get(database, key);
-    // The write may be in the Raft log even though no request is waiting for it.
+    // The write may be in the Raft log even though no request is waiting for it. Wait until the whole log is
+    // committed.
     await writes.confirmTip(deadlineMs);
     return { isWaiting: false, error };
   }

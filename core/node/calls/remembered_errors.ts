@@ -8,8 +8,8 @@ interface DatabaseErrors {
 }
 
 /**
- * Stores the errors of queued writes. When a limit is reached, it finds the database whose errors use the
- * most memory and evicts that database's oldest error.
+ * Stores the errors of queued writes. When a limit is reached, it evicts the oldest error of the database
+ * that uses the most memory here.
  */
 export class RememberedErrors {
   readonly #databases = new Map<string, DatabaseErrors>();

@@ -27,7 +27,7 @@ export type SelfReport =
   | { readonly kind: "founding"; readonly self: NewNode; readonly first: FirstMembership }
   | MemberReport;
 
-/** Version 0.1 omits the cluster id, and version 0.2 omits the node id. */
+/** The report of a cluster member. Version 0.1 omits the cluster id, and version 0.2 omits the node id. */
 export interface MemberReport {
   readonly kind: "member";
   readonly clusterId?: string;
@@ -47,10 +47,10 @@ export type Undecided = Exclude<SelfReport, { readonly kind: "member" }>;
 export type Reports = ReadonlyMap<string, SelfReport | undefined>;
 
 /**
- * Whether a report is outdated. It is outdated if its sender has since called with a different birth id,
- * which means that the sender lost its disk. If this node trusted such a report, it could start a bootstrap
+ * Whether a report is outdated because its sender has since lost its disk. The sign of a lost disk is a later
+ * call from the same address with a different birth id. Trusting an outdated report could start a bootstrap
  * that no other node takes part in.
- * @param askers the nodes that have called this node since this node sent its `who` request
+ * @param askers the nodes that have called since this node sent its `who` request
  */
 export function isOutdated(report: SelfReport, askers: readonly Asker[]): boolean {
   if (report.kind === "member") return false;
@@ -142,10 +142,10 @@ function stepOfEmpty(
 }
 
 /**
- * The cluster starts once every initial node is known to have saved the initial membership. From then on, no
- * second cluster can be bootstrapped at these addresses, as long as at least one initial node keeps its disk.
- * A node starts only after notifying all the others that it saved the membership, so the others can proceed
- * even if it then fails.
+ * Decides the next step after this node has saved the initial membership. The cluster starts once every
+ * initial node is known to have saved it. After that, these addresses cannot bootstrap a second cluster
+ * unless every initial node loses its disk. Before a node starts, it notifies all the others of its save. The
+ * others can therefore proceed even if that node fails.
  */
 function bootstrapStep(
   first: FirstMembership,
@@ -175,7 +175,8 @@ function bootstrapStep(
     return { kind: "begin", first };
   }
   if (unresponsive.length > 0) return wait(`no response from ${addresses(unresponsive)}`);
-  // In a two-node cluster, the other node cannot have started without this one, so it is safe to start over.
+  // The only other initial node has lost its disk. It cannot have run the cluster without this node, so it is
+  // safe to start over.
   if (founders.length === 2 && present.length === 0) return { kind: "save", first: undefined };
   return wait(
     `most of the initial nodes of cluster ${clusterId} have lost their disks; ` +

@@ -126,8 +126,8 @@ function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
     const other = nodes.findIndex((_, each) => each !== at && node.responses[each] === undefined);
     if (other < 0) next.push(decide(nodes, at));
     else next.push(ask(nodes, at, other));
-    // A missing response matters only if the other node is in `savers`. Otherwise it is equivalent to not
-    // sending the request.
+    // Model a lost response only from a node in `savers`. For any other node, a lost response has the same
+    // effect as an unsent request.
     if (other >= 0 && node.savers.includes(birthOf(nodes, other))) {
       next.push(accept(nodes, at, other, "silent"));
     }

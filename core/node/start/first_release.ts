@@ -19,8 +19,8 @@ large databases that have indexes on expressions.
 `;
 
 /**
- * Every version after 0.1 writes to this file before it serves requests. The file is empty if such a version
- * only locked the directory.
+ * This file shows whether a version newer than 0.1 has served from the data directory. Newer versions write
+ * to it before serving requests. Merely locking the directory creates the file but leaves it empty.
  */
 const EXECUTORS_PATH = "executors";
 
@@ -33,7 +33,10 @@ export function noteFirstRelease(disk: Disk): Promise<void> {
   return replaceFile(disk, FIRST_RELEASE_NOTE_PATH, new TextEncoder().encode(FIRST_RELEASE_NOTE));
 }
 
-/** Detects a data directory that only version 0.1 has used. It must be called before anything else starts. */
+/**
+ * Detects and records that only version 0.1 has used the data directory so far. Call this function before
+ * anything else starts.
+ */
 export async function recognizeFirstRelease(disk: Disk, events: EventSink): Promise<void> {
   const isLater = (readWholeFile(disk, EXECUTORS_PATH)?.length ?? 0) > 0;
   if (disk.exists(NODE_IDENTITY_PATH) && !isLater) await noteFirstRelease(disk);

@@ -66,8 +66,8 @@ export class FirstStart {
   readonly #options: FirstStartOptions;
   readonly #join: readonly string[];
   /**
-   * This node's response to `who`. It is undefined during a disk write, because other nodes assume that the
-   * reported state is already durable.
+   * This node's response to `who`. Other nodes assume that a reported state is durable, so this field is
+   * undefined while the state is being written.
    */
   #report: SelfReport | undefined;
   /** The nodes that have called since this node began its current round. */
@@ -229,8 +229,8 @@ export class FirstStart {
   }
 
   /**
-   * Reports why the node is waiting. The reason is written to the server log only if the wait continues for
-   * the same reason.
+   * Reports why the node is waiting. A reason is written to the server log only after it has persisted for
+   * `REPORT_AFTER_MS`.
    */
   #notify(reason: string): void {
     const { clock, events, onWait } = this.#options;

@@ -1,7 +1,7 @@
 /**
- * If the durable part of a node's log is corrupt, the node has lost entries that it acknowledged. It stays
- * out of the cluster until it has recovered them (promise 6). It fetches intact copies of those entries from
- * any member. If no member still has them, it fetches a snapshot at a later index and starts a new log from
+ * Rebuilds a node whose Raft log is corrupt in its durable part. Such a node has lost entries that it
+ * acknowledged, so it stays out of the cluster until it recovers them (promise 6). It fetches intact copies
+ * from any member. If no member still has the entries, it fetches a later snapshot and starts a new log from
  * there.
  */
 import { NodeError } from "../../base/errors.ts";
@@ -116,8 +116,8 @@ function fetchFrom(options: RebuildOptions, address: string, atLeast: number): P
 }
 
 /**
- * Returns the pages of the local `.db` file. They may be corrupt, so the snapshot transfer compares their
- * digests.
+ * Returns the pages of the local `.db` file, for reuse in a snapshot transfer. The pages may be corrupt, so
+ * the transfer checks their digests against the sender's.
  */
 function filePages(disk: Disk, own: StoredCheckpoint | undefined, pageSize: number): OwnPages | undefined {
   if (own === undefined || own.pageSize !== pageSize || !disk.exists(databaseFile(own.name))) {

@@ -43,8 +43,8 @@ export interface RecoveryPlan {
   readonly nodeId: NodeId;
   readonly role: MemberRole | undefined;
   /**
-   * The last entry known to have existed. Among several data directories, the one whose last entry has the
-   * highest term has the most data. If the terms are equal, the higher index wins.
+   * The last entry known to have existed. Use it to choose among data directories: the highest term has the
+   * most data, and the highest index breaks a tie.
    */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -146,8 +146,8 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   await writeNodeIdentity(disk, { ...identity, state: "recovering" });
   const log = new SegmentReader(disk, segments);
   try {
-    // Copy branches oldest first, before their sources are checkpointed. A dropped branch may be the source
-    // of a later one.
+    // Copy branches before checkpointing their sources. Go oldest first and include dropped branches, because
+    // one branch may be the source of a later branch.
     for (const [branch, { source }] of [...store.uncopied]) {
       if (source === undefined || branch.isStaged || remains.lost.has(branch)) continue;
       const order = orderBranch(branch, source);
@@ -262,8 +262,8 @@ class Salvage {
   }
 
   /**
-   * Marks a database as lost if it has no files and the entry that staged it is missing. Without that entry,
-   * it is unknown whether the database is a branch.
+   * Marks a database as lost if it has no files and the log entry that created it as staged is missing. Such
+   * a database may be a branch, and only that entry would identify its source.
    */
   doubt({ id, visibleFrom }: CatalogDatabase): void {
     const database = this.#store.get(id);

@@ -3,7 +3,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 /** Each bucket's upper bound is 19% above the previous one, so a percentile is accurate to within 10%. */
 const BUCKETS_PER_DOUBLING = 4;
 const SHORTEST_MS = 0.01;
-/** The buckets cover up to 40 minutes, which is longer than any call. */
+/** The buckets cover latencies up to 40 minutes, which no call exceeds. */
 const BUCKET_COUNT = 28 * BUCKETS_PER_DOUBLING;
 
 export interface CallSummary {

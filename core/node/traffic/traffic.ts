@@ -99,7 +99,7 @@ export class Traffic {
     const nowMs = this.#deps.clock.nowMs();
     const elapsedMs = nowMs - this.#stepStartMs;
     if (elapsedMs < STEP_MS) return;
-    // Steps that were missed because the machine slept or the thread was blocked appear as a gap.
+    // If the machine slept or the thread was blocked, record the missed time steps as a gap in the series.
     const missed = Math.min(LIMITS.trafficStepsMax, Math.floor(elapsedMs / STEP_MS) - 1);
     for (let count = 0; count < missed; count++) this.#steps.push({ reads: ASLEEP, writes: ASLEEP });
     const summary = (times: CallTimes) => {

@@ -88,8 +88,9 @@ Deno.test("FrameReader detects any single bit flip", () => {
     for (let copy = 0; copy < 3; copy++) bytes.set(filler, good.byteLength + copy * filler.byteLength);
     const view = new DataView(bytes.buffer);
     view.setUint8(bit >> 3, view.getUint8(bit >> 3) ^ (1 << (bit & 7)));
-    // If the flipped bit increases the frame length, the reader could wait for bytes that never arrive. With
-    // a small frame limit, the reader either rejects the length or completes the frame from the filler bytes.
+    // A flipped bit may increase the frame length, which could leave the reader waiting for more bytes. The
+    // small frame limit prevents this: the reader either rejects the length or completes the frame with the
+    // filler bytes.
     throws(() => readFrames(bytes, 600), WireError, `bit ${bit} of ${JSON.stringify(expected)}`);
   }
 });

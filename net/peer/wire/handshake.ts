@@ -273,8 +273,8 @@ export class ListenerHandshake implements Handshake {
         );
       }
     } else {
-      // Throwing a plain Error closes the connection without sending a rejection, so the dialer keeps
-      // retrying until this node is a member.
+      // This node is not a member yet. A plain Error closes the connection without sending a rejection, so
+      // the dialer keeps retrying.
       if (identity.nodeId === 0) {
         throw new Error("Cannot accept a member connection: this node has not joined a cluster yet");
       }

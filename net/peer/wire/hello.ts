@@ -19,8 +19,8 @@ const CLUSTER_ID_LENGTH_MAX = 64;
 const RAFT_ADDRESS_LENGTH_MAX = 300;
 const REJECTION_TEXT_LENGTH_MAX = 512;
 /**
- * The maximum size of a handshake frame, which limits the memory that an unauthenticated peer can use. It is
- * large enough for a rejection frame whose text has 512 four-byte characters.
+ * The maximum size of a handshake frame, which limits the memory that an unauthenticated peer can use. The
+ * limit leaves space for an error message of 512 characters at four bytes each.
  */
 export const HELLO_FRAME_BYTES_MAX = 4 * 1024;
 

@@ -34,7 +34,7 @@ export class KeyExchange {
   }
 }
 
-/** @param proof the dialer's proof, which binds the keys to the handshake transcript */
+/** @param proof the dialer's proof. Including it makes the keys depend on the handshake transcript. */
 export function deriveKeys(shared: Uint8Array, secret: string, proof: Uint8Array): SessionKeys {
   const info = Buffer.concat([Buffer.from(PURPOSE), proof]);
   const keys = new Uint8Array(hkdfSync("sha256", shared, secret, info, 2 * KEY_BYTES));

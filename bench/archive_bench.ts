@@ -28,12 +28,12 @@ export interface ArchiveBenchOptions {
 }
 
 export interface ArchiveCost {
-  /** CPU time per write, summed over all nodes and their executors. */
+  /** CPU time per write in the cluster that has no archive, summed over all nodes and their executors. */
   readonly plainCpuMs: number;
   readonly archivingCpuMs: number;
   /**
-   * Archive lag, sampled five times per second. If all nodes failed, any writes made within the lag would be
-   * lost.
+   * The median archive lag, sampled five times per second. The lag is the window of writes that would be lost
+   * if all nodes failed.
    */
   readonly medianBehindSeconds: number;
   readonly longestBehindSeconds: number;

@@ -38,8 +38,8 @@ export interface BenchRun {
   /** Time to append one page to a file and sync it. */
   readonly syncMs: number;
   /**
-   * Native SQLite is measured both before and after the cluster. This is the ratio between the two results,
-   * or null if it was measured only once.
+   * The largest factor by which a native SQLite rate changed between the measurements before and after the
+   * cluster benchmark. Null if native SQLite was measured only once.
    */
   readonly drift: number | null;
   readonly lifecycle: Lifecycle | null;
@@ -79,8 +79,8 @@ export async function runBench(
       only: (id: WorkloadId) => id.startsWith("read_linearizable") && wants(`walraft, leases/${id}`),
     };
     lines.push(...await measureCluster({ ...options, ...leased }, onLine));
-    // Measure the baseline again, so that a burst of background load does not make the baseline look too
-    // slow.
+    // Measure the baseline again and keep the faster result. A burst of background load may have slowed the
+    // first measurement.
     const again = native(options);
     drift = driftBetween(baseline, again);
     baseline = fasterOf(baseline, again);

@@ -143,10 +143,7 @@ export async function prepareTables(leader: NodeProcess, rows: number): Promise<
   return body.index;
 }
 
-/**
- * Returns how many steps the analytical query needs in order to run for its target duration on this machine
- * when there is no other load.
- */
+/** Times the analytical query on an idle node. Returns the step count that gives the query its target duration. */
 async function calibrate(node: NodeProcess): Promise<number> {
   let fastestMs = Infinity;
   for (let round = 0; round < CALIBRATIONS; round++) {

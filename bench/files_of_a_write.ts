@@ -1,7 +1,7 @@
 /**
- * Counts the source files on the write path. It sends single-row INSERTs over HTTP to the leader of three
- * nodes, which runs them on its main thread. A file counts if one of its functions runs at least once per
- * INSERT, which excludes heartbeats and ticks.
+ * Counts the source files on the write path. The script sends single-row INSERTs over HTTP to the leader of a
+ * three-node cluster. The leader runs the INSERTs on its main thread. A file counts if one of its functions
+ * runs at least once per INSERT. This threshold excludes the code for heartbeats and ticks.
  *
  *     deno run -A bench/files_of_a_write.ts [--before PATH]
  */

@@ -254,8 +254,7 @@ class LoadConnection {
       run.requestsInAll++;
       if (sentMs >= run.startMs) run.latency.record(performance.now() - sentMs);
     } else {
-      // The server never closes the connection after a successful response, so only failed responses need to
-      // be decoded and checked.
+      // Only a failed response can close the connection, so successful responses skip this check.
       const text = decoder.decode(this.#kept);
       closes = /\r\nconnection: close\r\n/i.test(text);
       run.firstFailure ??= text.slice(text.indexOf("\r\n\r\n") + 4);

@@ -50,7 +50,7 @@ export class Inspector {
       socket.onerror = reject;
     });
     const inspector = new Inspector(socket);
-    // The inspector reports all existing workers before the second call returns.
+    // The inspector reports all existing workers before `Profiler.enable` returns.
     await inspector.#call(MAIN, "NodeWorker.enable", { waitForDebuggerOnStart: false });
     await inspector.#call(MAIN, "Profiler.enable");
     return inspector;
@@ -99,8 +99,8 @@ export class Inspector {
     const message = { id, method, params };
     if (session === MAIN) this.#socket.send(JSON.stringify(message));
     else {
-      // The response to the outer message only confirms that the inner message was forwarded, so it is
-      // ignored.
+      // A message for a worker is wrapped in `sendMessageToWorker`. The response to the wrapper only confirms
+      // the forwarding, so it is ignored.
       const wrapped = { sessionId: session, message: JSON.stringify(message) };
       this.#socket.send(
         JSON.stringify({ id: ++this.#lastId, method: "NodeWorker.sendMessageToWorker", params: wrapped }),

@@ -61,8 +61,8 @@ async function run(load: Load, seed: number): Promise<LoadOutcome> {
 const SEED_STEP = 7_919;
 
 /**
- * Returns a connection's request generator. The generator cycles through the request shapes in proportion to
- * their weights, starting at a position that depends on the seed.
+ * Returns a function that builds a connection's next request. The function cycles through `shapes` and
+ * repeats each shape according to its weight. The seed determines where the cycle starts.
  */
 function sender(shapes: readonly RequestShape[], seed: number): () => Uint8Array {
   const templates = shapes.map((shape) => new RequestTemplate(shape, seed));

@@ -146,9 +146,9 @@ async function syncedAppends(
 }
 
 /**
- * Measures whether writing zeros ahead of the log's end saves time overall, including the time spent writing
- * the zeros. Two logs are measured alternately, so that both see the same disk conditions. The mean exceeds
- * the median because of a few slow syncs, including the syncs that write zeros.
+ * Measures whether prefilling the log file with zeros saves time overall, counting the cost of the prefill. A
+ * log with prefill and a log without it are measured alternately, so that both see the same disk conditions.
+ * A few slow syncs, including the syncs that write zeros, raise the mean above the median.
  */
 async function fillAhead(root: string, bytes: number, syncs: number): Promise<LogBenchLine[]> {
   const kinds = [{ name: "none", fillAheadBytes: 0 }, { name: "1 MiB", fillAheadBytes: 1024 * 1024 }];

@@ -34,7 +34,10 @@ export type Step = keyof typeof STEPS;
 
 const CONNECTIONS = 32;
 const WRITES_PER_MINUTE = 1_000;
-/** The stride is prime, so every database is visited before any database is visited again. */
+/**
+ * The step from one database number to the next. The step is prime, so all databases are visited before any
+ * repeats.
+ */
 const STRIDE = 7_919;
 const COLD_QUERIES = 300;
 const SAMPLE_MS = 1_000;
@@ -86,7 +89,8 @@ async function watched(cluster: ProcessCluster, step: () => Promise<Figures>): P
 /** Creates each database implicitly, by writing to it. */
 async function create(cluster: ProcessCluster, { databases }: ManyBenchOptions): Promise<Figures> {
   const leader = await cluster.leader();
-  // An interrupted run may have left its last databases empty.
+  // Resume slightly before the point where an earlier run stopped. If that run was interrupted, its last
+  // databases may be empty.
   const first = Math.max(0, await metricOf(leader, "databases") - 2 * CONNECTIONS);
   const used = cpuMsSinceNow(cluster.running);
   let next = first;

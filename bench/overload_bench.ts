@@ -1,7 +1,10 @@
 /**
- * Does a busy machine make a node start more executors? Runs the same queries on a new node twice: on an idle machine, and next to
- * busy processes. The second run should start no more executors than the first. CPU time per query includes executor startup,
- * which the second run spreads over fewer queries. Linux only.
+ * Measures whether a node starts more executors when the machine is busy. The same queries run twice on a new
+ * node: first on an idle machine, and then alongside busy processes. The second run should start no more
+ * executors than the first.
+ *
+ * The CPU time per query includes executor startup. The second run completes fewer queries, so each query
+ * bears more of that cost. Linux only.
  *
  *   deno run -A bench/overload_bench.ts [--busy 16] [--seconds 30] [--before PATH]
  */

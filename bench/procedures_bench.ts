@@ -1,6 +1,7 @@
 /**
- * Compares three ways to run a read-modify-write: a procedure, an interactive transaction, and a batch, which
- * cannot branch on what it reads. Each purchase reads an item's stock, decrements it and records the sale.
+ * Compares three ways to run a read-modify-write transaction: a procedure, an interactive transaction and a
+ * batch. Only the batch cannot branch on the data that it reads. The transaction is a purchase, which reads
+ * an item's stock, decrements it and records the sale.
  *
  *   deno run -A bench/procedures_bench.ts [--seconds 3] [--rounds 5] [--clients 1,32]
  */

@@ -52,14 +52,17 @@ function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
 }
 
 /**
- * Configurations that can lose commits on power failure are not comparable with durable ones, so they appear
- * in the table but not in the chart.
+ * Whether the system keeps its commits after a power failure. Results that are not durable are not
+ * comparable, so they appear in the table but not in the chart.
  */
 function isDurable(system: string): boolean {
   return !system.endsWith(" NORMAL");
 }
 
-/** Baselines are charted at their best rate, and walraft at the fixed connection count. */
+/**
+ * Whether the chart should show `line` rather than `than`. For a baseline, the higher rate wins. For walraft,
+ * the connection count closest to CONNECTIONS wins.
+ */
 function isBetter(line: BenchLine, than: BenchLine): boolean {
   if (line.system !== "walraft") return line.rowsPerSecond > than.rowsPerSecond;
   return Math.abs(line.connections - CONNECTIONS) < Math.abs(than.connections - CONNECTIONS);

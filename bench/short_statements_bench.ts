@@ -1,6 +1,6 @@
 /**
- * Measures how long an inline statement can block the main thread, using random statements on worst-case
- * tables.
+ * Measures how long a statement can block the main thread when it runs there instead of in an executor. The
+ * benchmark runs random statements on worst-case tables.
  *
  *   deno run -A bench/short_statements_bench.ts [SEEDS]
  */

@@ -75,7 +75,7 @@ Deno.test("cluster_bench: the profile of a write names its stages", async () => 
   match(text, /^One write in ms: parse [0-9.]+, queue .* between members$/m);
   const { times } = profiles[0]!;
   ok(times !== undefined && times.logBytes > 100 && times.networkBytes > times.logBytes, text);
-  // The time of the network stage can be zero, because followers may sync before the leader does.
+  // The network stage can take zero time, because followers may sync before the leader does.
   for (const [stage, ms] of Object.entries(times.stagesMs)) ok(stage === "network" ? ms >= 0 : ms > 0, text);
   for (const stage of ["parse", "log", "SQLite", "Raft"]) {
     match(text, new RegExp(`^\\| ${stage} `, "m"));

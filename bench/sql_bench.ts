@@ -94,7 +94,7 @@ class EngineBench {
     if (batch.pages.length === 0) return;
     this.#index += 1;
     this.#pages.append(this.#index, batch.pages, batch.pageCount);
-    // As on a real node, a batch's log positions become known while the next batch runs.
+    // Report that the previous batch has reached the log. A real node also reports this one batch late.
     this.#writer.pagesLocated(this.#batchNumber - 1);
   }
 

@@ -26,7 +26,7 @@ export interface StageProfile {
   readonly syncsPerCall: number;
   /** Time to sync one page on the nodes' disk, measured separately. */
   readonly syncMs: number;
-  /** This field and all later fields are measured without the profiler. */
+  /** The mean latency. This field and the fields below are measured without the profiler. */
   readonly meanMs: number;
   readonly plainP50Ms: number;
   /** Undefined for read-only workloads. */

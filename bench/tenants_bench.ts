@@ -1,7 +1,7 @@
 /**
- * Measures whether long statements in one database delay the others. It runs single-row writes and point
- * reads on many databases on one node, first alone and then during a long write in one extra database and
- * eight long queries in another.
+ * Measures whether long statements in one database delay requests to other databases. The workload is
+ * single-row writes and point reads on many databases on one node. It runs first alone, and then alongside
+ * one long write and eight long queries. The long write and the long queries use two additional databases.
  *
  *   deno run -A bench/tenants_bench.ts [--databases 30] [--seconds 3] [--before PATH]
  */

@@ -82,7 +82,10 @@ function allocatedBytes(): number {
   return heapUsed + external;
 }
 
-/** Runs `work` in rounds for `runMs`. The allocation figure excludes any round in which garbage collection ran. */
+/**
+ * Runs `work` in rounds for `runMs`. A round is left out of the allocation result if garbage collection
+ * reduced memory use during that round.
+ */
 function measure(
   runMs: number,
   work: () => void,

@@ -70,8 +70,8 @@ export async function delaysOf(node: NodeProcess): Promise<Delays> {
 }
 
 /**
- * Subtracts one histogram from another. `longestMs` is the longest delay since startup, so it may predate the
- * measured interval.
+ * Returns the histogram of the delays between two samples. `longestMs` is an exception: it covers the whole
+ * time since startup.
  */
 function since(before: Delays, after: Delays): Delays {
   const atMost = [...after.atMost].map(([bound, count]) =>

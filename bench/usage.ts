@@ -33,9 +33,10 @@ export function cpuMs(processIds: readonly number[]): number | null {
 }
 
 /**
- * Returns the bytes sent on open connections at these ports according to `ss -i`, or null if `ss` is missing.
- * Use `sport` to count the bytes sent by the listening side, and `dport` for the connecting side. Closed
- * connections are not counted.
+ * Returns the bytes sent on the open connections of these ports, according to `ss -i`. Closed connections are
+ * not counted. Returns null if `ss` is missing.
+ * @param ends `sport` counts the bytes that the listening side sent, and `dport` counts the bytes that the
+ * connecting side sent
  */
 export async function bytesSentAtPorts(
   ports: readonly number[],

@@ -82,9 +82,9 @@ export function fillPoint(rows: number): string[] {
 }
 
 /**
- * Returns the statements that fill the indexed table. These keys have the same distribution as the keys that
- * the benchmark inserts later. As a result, earlier measurements do not affect how many pages an insert
- * touches.
+ * Returns the statements that fill the indexed table. The initial keys have the same distribution as the keys
+ * that the benchmark inserts later. An insert therefore touches the same number of pages, no matter how many
+ * measurements ran before it.
  */
 export function fillIndexed(rows: number): string[] {
   const key = `1 + (i * 2654435761) % ${KEY_BELOW - 1}`;
@@ -223,8 +223,8 @@ function analysis(sizes: WorkloadSizes): Workload[] {
 }
 
 /**
- * Given that `steps` steps took `elapsedMs`, returns the number of steps that makes the analytical query take
- * ANALYSIS_MS.
+ * Returns the step count at which the analytical query takes ANALYSIS_MS. The estimate is scaled from a trial
+ * run of `steps` steps that took `elapsedMs`.
  */
 export function analysisSteps(steps: number, elapsedMs: number): number {
   return Math.max(1, Math.round(steps * ANALYSIS_MS / Math.max(elapsedMs, 0.1)));

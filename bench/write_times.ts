@@ -10,7 +10,10 @@ export type WriteStage = typeof WRITE_STAGES[number];
 export interface WriteTimes {
   readonly writes: number;
   readonly stagesMs: Readonly<Record<WriteStage, number>>;
-  /** The part of the `sqlite` stage spent inside the executor, excluding messaging. */
+  /**
+   * The time that the `sqlite` stage spends inside the executor. It excludes the messages to and from the
+   * executor.
+   */
   readonly executorMs: number;
   /** Bytes the leader wrote to its log. */
   readonly logBytes: number;

@@ -55,8 +55,8 @@ class FaultyProxy implements Disposable {
           const head = new TextDecoder("latin1").decode(bytes.subarray(0, 200));
           if (!/^[A-Z]+ \//.test(head)) return Promise.resolve(bytes);
           fault = /^PUT \S+\.ltx/.test(head) ? this.fault : "none";
-          // Alter the object name so that the store rejects the upload. The store's response is replaced
-          // below.
+          // Alter the object name so that the store rejects the upload. The code below replaces the store's
+          // error with the injected one.
           if (fault === "503" || fault === "full") bytes[head.indexOf(".ltx") + 1] = "X".charCodeAt(0);
           return Promise.resolve(bytes);
         }),

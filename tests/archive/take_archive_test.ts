@@ -1,6 +1,6 @@
 /**
- * Tests reclaiming an archive after another node has written to it. That node was started from a copy of a
- * data directory.
+ * Tests reclaiming an archive from a second node, which started from a copied data directory and wrote to the
+ * same archive.
  */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { cpSync } from "node:fs";

@@ -5,8 +5,8 @@ import { freePorts } from "../support/free_ports.ts";
 import { NewUser } from "./new_user.ts";
 
 /**
- * Returns a page's `sh` blocks, in order. Each `ts` block becomes a command that writes the block to the file
- * named in its first line.
+ * Converts a page's code blocks to shell commands, in order. An `sh` block is used as is. A `ts` block
+ * becomes a command that saves the code to a file. The block's first line gives the file name.
  */
 async function commandsOf(path: string): Promise<string[]> {
   const page = await Deno.readTextFile(new URL(`../../${path}`, import.meta.url));
@@ -37,7 +37,7 @@ Deno.test(
       env,
     );
 
-    // The README's examples need the tutorial's cluster, so they must run before the tutorial's last block,
+    // The README's examples need the tutorial's cluster. Run them just before the tutorial's last block,
     // which stops the cluster.
     const tutorial = await commandsOf("docs/getting-started.md");
     const readme = await commandsOf("README.md");

@@ -7,8 +7,8 @@ const ROOT = new URL("../../", import.meta.url).pathname;
 /** Provides the system programs that npm, git and shells need. */
 const SYSTEM_PATH = "/usr/bin:/bin";
 /**
- * Matches the environment variables to remove, which hold the current user's directories and walraft
- * settings. All other variables are kept, because npm may need them to reach a registry.
+ * Matches the environment variables that hold the current user's directories and walraft settings. Only these
+ * variables are removed, because npm may need other variables to reach a registry.
  */
 const OF_THIS_USER = /^(XDG_\w+|DENO_DIR|npm_config_(cache|prefix|userconfig)|WALRAFT_\w+)$/i;
 /** The maximum wait for a process to start or exit. Only a hung process takes this long. */
@@ -120,7 +120,7 @@ export async function copyOfRepository(user: NewUser): Promise<string> {
   });
   for (const path of out.split("\0").filter((each) => each !== "")) {
     await Deno.mkdir(`${copy}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-    // Copying fails if a tracked file was deleted and the deletion is not committed yet.
+    // Ignore errors, because Git still lists a deleted file until the deletion is committed.
     await Deno.copyFile(`${ROOT}${path}`, `${copy}/${path}`).catch(() => {});
   }
   await user.run("git", ["init", "--quiet"], copy);

@@ -84,8 +84,8 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
 }
 
 /**
- * Checks the errors that are reported without a network, on Windows and on musl Linux. The two platforms are
- * simulated by patching `process`.
+ * Checks the launcher's errors in three cases: no network, Windows, and musl Linux. The test simulates the
+ * two platforms by patching `process`.
  */
 async function rejections(user: NewUser, walraft: string): Promise<void> {
   const home = `${user.folder}/second-home`;

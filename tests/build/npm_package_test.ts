@@ -170,8 +170,8 @@ async function printedByPage(browser: string, directory: string, url: string): P
     return new Response();
   };
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, serve);
-  // The browser exits when its debugging pipe closes, which happens no matter how the test ends. Sending a
-  // signal would not stop the browser, because the signal would reach only Debian's wrapper script.
+  // The browser exits when its debugging pipe closes, and the pipe always closes when the test ends. A signal
+  // would reach only Debian's wrapper script and leave the browser running.
   const child = new Deno.Command("sh", {
     args: [
       "-c",

@@ -49,8 +49,8 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
       if (args.includes(tarball)) args.push("--ignore-scripts", "--offline");
       await user.run("npm", args, args.includes(".") ? copy : project, env);
       const isGlobal = args.includes("--global");
-      // Import the client first. Running the command could build the client, which would hide an incomplete
-      // installation.
+      // Import the client before running the `walraft` command. The command might build a missing client and
+      // so hide an incomplete installation.
       if (!isGlobal) {
         assert.equal(
           await user.run("node", ["--input-type=module", "-e", IMPORT], project, env),

@@ -1,6 +1,6 @@
 /**
- * Data that passes an integrity check only if the SQLite build that checks it evaluates indexed expressions
- * exactly like the build that wrote it. The expressions format real numbers as JSON and apply LIKE to blobs.
+ * Test data whose indexes depend on the SQLite build. The indexed expressions format real numbers as JSON and
+ * apply LIKE to blobs. The integrity check fails if two builds evaluate these expressions differently.
  */
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import type { NodeProcess, ProcessCluster } from "./process_cluster.ts";

@@ -16,8 +16,8 @@ const LONG_RESPONSE = `SELECT hex(zeroblob(${25 * MIB}))`;
 /** A value just below the request body limit. The values from all clients add up to 640 MB. */
 const LARGE = "x".repeat(LIMITS.requestBodyBytesMax - 1_000);
 /**
- * This limit covers the `ClientMemory` budgets, plus the two or three short-lived copies that are made of
- * some of the buffered data.
+ * The node's memory limit. It allows for the `ClientMemory` budgets, plus two or three short-lived copies of
+ * some buffered data.
  */
 const MEMORY_MIB_MAX = 1_500;
 /** Memory use is considered stable once it has not grown for this long. */

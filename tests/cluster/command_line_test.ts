@@ -129,8 +129,8 @@ Deno.test("a new user can start and use a cluster from the command line", async 
     const env = { WALRAFT_CONFIG: `${directory}/config.json`, WALRAFT_MODE: "line" };
     const command = ["shell", "-c", "SELECT 1", "--timeout-ms", "2000"];
     const { code, stderr } = await walraft(command, { env });
-    // The cluster is stopped, so the command fails. If the error mentions the cluster's port, the URL was
-    // read from the file.
+    // The command fails because the cluster is stopped. The port in the error message shows that the command
+    // read the URL from the file.
     strictEqual(code, 1, stderr);
     match(stderr, new RegExp(`${port}`));
     await Deno.writeTextFile(`${directory}/config.json`, '{"no-such-flag":1}');

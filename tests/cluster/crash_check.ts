@@ -20,8 +20,8 @@ async function backupOf(node: NodeProcess, database: string): Promise<Backup> {
 }
 
 /**
- * Returns one backup per node, all at the same index. Several attempts may be needed, because a write that
- * was delayed on a slow node can still commit between two backups.
+ * Returns one backup per node, all at the same log index. This may take several attempts, because a delayed
+ * write can still commit between two backups.
  */
 async function backupsAtOneIndex(cluster: ProcessCluster, database: string): Promise<Backup[]> {
   let backups: Backup[] = [];

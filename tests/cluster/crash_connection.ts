@@ -45,7 +45,7 @@ export interface ConnectionOptions {
   readonly onAcknowledged: () => void;
 }
 
-/** The timeout is fixed because a retry must be identical to the original request. */
+/** The write timeout. It is constant because a retry must be identical to the original request. */
 const WRITE_MS_MAX = 10_000;
 const READ_MS_MAX = 5_000;
 /** Killed nodes are always restarted, so a write with an idempotency key must succeed within this time. */
@@ -132,8 +132,7 @@ export class CrashConnection {
     try {
       await database.batch(statements, { idempotencyKey: false, signal });
     } catch (error) {
-      // The batch can never commit, so the batch is known to have changed nothing even if the error is
-      // transient.
+      // This batch can never commit, so even a transient error means that nothing changed.
       if (isWalraftError(error, "constraint_failed") || isTransient(error)) {
         group.insert = "refused";
         model.tally.refused++;
@@ -193,7 +192,7 @@ export class CrashConnection {
   }
 
   /**
-   * Reads on any node at the index of the last response, and checks that the read sees all rows that were
+   * Reads from a random node at the log index of the last response. The read must see all rows that were
    * acknowledged up to that index.
    */
   async #readGroup(): Promise<void> {

@@ -109,7 +109,7 @@ export class CrashFaults {
         return [all[1], plan.choice % 4 < 2 ? all[0] : all[1]] as NodeProcess[];
       case "starting":
       case "two":
-        // The leader is included two times out of three.
+        // In two out of three cases, the leader is one of the victims.
         return plan.choice % 3 === 0 ? [all[1], all[2]] as NodeProcess[] : all.slice(0, 2);
     }
   }
@@ -145,8 +145,8 @@ export class CrashFaults {
   }
 
   /**
-   * Starts the nodes one at a time, with a delay before each. Waiting for writes between the starts would not
-   * work, because no write is acknowledged without a majority.
+   * Starts the nodes one at a time, with a delay before each. The delay cannot be replaced by waiting for
+   * writes, because writes succeed only once a majority is running.
    */
   async #startInTurn(plan: RoundPlan, nodes: readonly NodeProcess[]): Promise<void> {
     const order = plan.choice % 5 < 2 ? nodes : [...nodes].reverse();
@@ -171,8 +171,8 @@ export class CrashFaults {
     const watches = others.map((node) => new DirectoryWatch(`${node.dataDirectory}/raft`, node));
     try {
       await this.#kill(first);
-      // Votes arrive within milliseconds, so the watchers may miss them. In that case the election is already
-      // over, and the wait ends once enough writes are acknowledged.
+      // Votes arrive within milliseconds, so the watchers may miss them. Acknowledged writes also end the
+      // wait, because they show that the election is over.
       const voted = Promise.race(watches.map((watch) => watch.changed));
       const voter = await this.#load.moreAcknowledged(SERVING_WRITES, voted) ?? others[0] as NodeProcess;
       await this.#kill(voter);
@@ -254,7 +254,7 @@ class DirectoryWatch {
 
   async #first(node: NodeProcess): Promise<NodeProcess> {
     for await (const { kind } of this.#watcher) if (kind !== "access") return node;
-    // The watcher was closed, so no caller is waiting for this promise any longer.
+    // The watcher was closed. No caller needs the result any longer, so never resolve.
     return await new Promise(() => {});
   }
 

@@ -114,8 +114,8 @@ export class CrashLoad {
   }
 
   /**
-   * Resolves after `count` more writes are acknowledged. If the promise `or` resolves first, returns its
-   * value instead.
+   * Resolves after `count` more writes are acknowledged.
+   * @param or a promise that can end the wait early. If it does, its value is returned.
    */
   async moreAcknowledged<T = never>(count: number, or?: Promise<T>): Promise<T | undefined> {
     const target = this.acknowledged + count;

@@ -32,8 +32,8 @@ export interface DatabaseContent {
 }
 
 /**
- * The `keyed` counter is used by standalone increments that have an idempotency key. The outcome of these
- * increments is always known, so the model knows this counter's exact value.
+ * The names of the counters. Standalone increments with an idempotency key use the `keyed` counter. Their
+ * outcome is always known, so the model knows the exact value of `keyed`.
  */
 export const COUNTERS = ["keyed", "plain", "batches"] as const;
 export type CounterName = typeof COUNTERS[number];
@@ -77,8 +77,8 @@ export class CrashModel {
 
   /**
    * Records the outcome of an increment.
-   * @param before the highest value that had been returned when the request was sent
-   * @returns a description of the violation, or undefined if the returned value is valid
+   * @param before the highest counter value that any client had received before this request was sent
+   * @returns a description of the violation, or undefined if the increment returned a valid value
    */
   noteIncrement(
     database: string,
@@ -147,7 +147,8 @@ export class CrashModel {
         );
         continue;
       }
-      // Once an increment with an unknown outcome has been observed, it must never disappear.
+      // The counter shows that some increments with an unknown outcome committed. Count them as done, so that
+      // later checks fail if they disappear.
       counter.done = sum;
       counter.unknown -= sum - done;
     }
@@ -185,8 +186,8 @@ function groupProblem(group: Group, places: readonly number[]): string | undefin
 }
 
 /**
- * Records that a write with an unknown outcome committed, once its effect is observed. If the effect is not
- * observed, the outcome stays unknown, because the write may still be pending on a slow node.
+ * Resolves an unknown outcome to `done` if the write's effect is visible. Otherwise the outcome stays
+ * unknown, because the write may still be pending on a slow node.
  */
 function settle(group: Group, isPresent: boolean): void {
   if (isPresent) group.insert = "done";

@@ -2,12 +2,13 @@
 import type { SeededRandom } from "../support/seeded_random.ts";
 
 /**
- * - `leader`, `follower`: that node is killed.
- * - `two`, `all`: that many nodes are killed simultaneously.
- * - `starting`: a node is killed, and then killed again during startup up to three times.
- * - `voter`: the leader is killed, and then the first node that persists a vote in the election.
- * - `away`: a follower falls far behind, and it or the leader is killed while it catches up.
- * - `frozen`: the leader is paused (SIGSTOP) until it is replaced, and then killed or resumed.
+ * The fault that a round injects:
+ * - `leader`, `follower`: kills that node.
+ * - `two`, `all`: kills that many nodes simultaneously.
+ * - `starting`: kills a node, and then kills it up to three more times during startup.
+ * - `voter`: kills the leader, and then kills the first node that persists a vote in the election.
+ * - `away`: lets a follower fall far behind, and kills the follower or the leader during catch-up.
+ * - `frozen`: pauses the leader (SIGSTOP) until a new leader is elected, and then kills or resumes it.
  */
 export type FaultKind = "leader" | "follower" | "two" | "all" | "starting" | "voter" | "away" | "frozen";
 

@@ -88,8 +88,8 @@ Deno.test("load reads back what export wrote", async (test) => {
   const database = connect(url, { database: "shop", discover: false });
 
   /**
-   * Checks the round trip in every format for which `export` prints no warning. Returns the formats that did
-   * produce a warning.
+   * Exports the table in every format and checks that loading the file restores the same rows. A format is
+   * skipped if `export` prints a warning for it. Returns the skipped formats.
    */
   async function roundTrip({ definition, rows }: Table): Promise<string[]> {
     const insert = (row: readonly SqlValue[]) => ({

@@ -83,7 +83,7 @@ async function checkAll(cluster: ProcessCluster, tally: Tally): Promise<void> {
   }
 }
 
-/** How long a node waits for an unresponsive peer, unless a new leader replaces that peer first. */
+/** How long a node waits for an unresponsive peer. The wait ends early if a new leader replaces that peer. */
 const SILENCE_MS = 5_000;
 
 const CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)";
@@ -216,8 +216,8 @@ Deno.test("a partitioned leader acknowledges no write that is later lost (promis
     const read = await leader.query("SELECT count(*) FROM t", { timeout_ms: 1_000 });
     strictEqual(read.status, 503, JSON.stringify(read.body));
     for (const proxy of proxies) proxy.heal();
-    // Checking /readyz is not enough. For a few seconds, the old leader's data is fresh enough to pass that
-    // check even though the node has not reconnected.
+    // Send a query instead of checking /readyz. The old leader keeps passing /readyz for a few seconds
+    // without reconnecting, because its data is still fresh.
     await eventually(
       "the old leader serves queries again",
       async () => (await leader.query("SELECT 1")).status === 200,

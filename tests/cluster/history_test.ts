@@ -4,7 +4,7 @@ import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 interface PointInTime {
   readonly index: number;
-  /** A time that is no earlier than this write but earlier than the next write. */
+  /** A time at or after the write at `index`, and before the next write. */
   readonly time: Date;
   readonly rows: number;
 }
@@ -15,8 +15,8 @@ function at(node: NodeProcess): Database {
 }
 
 /**
- * Reads the current time, waits for the clock to advance, and returns the time that was read. Subsequent
- * writes therefore get a later timestamp.
+ * Returns the current time after waiting for the clock to move past it. Subsequent writes therefore get a
+ * later timestamp.
  */
 async function tickOfClock(): Promise<Date> {
   const time = new Date();

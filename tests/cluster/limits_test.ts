@@ -87,8 +87,8 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
       body: JSON.stringify({ sql: ENDLESS, timeout_ms: LIMITS.requestMsMax }),
       signal: leaving.signal,
     });
-    // The query occupies the only reader until the query is canceled. The query's timeout is ten minutes, so
-    // the test can pass only if cancellation works.
+    // The query occupies the only reader and has a ten-minute timeout, so the test can pass only if
+    // cancellation works.
     setTimeout(() => leaving.abort(), 200);
     await query.catch(() => {});
     await eventually(

@@ -159,8 +159,8 @@ Deno.test("no write is lost while members join, leave, move and rejoin", async (
     await writer.writes(20);
     const removed = await first.request("DELETE", `/v1/cluster/members/${id}`);
     strictEqual(removed.status, 200, JSON.stringify(removed.body));
-    // The removed node is not notified. When it stops receiving messages, it asks whether it is still a
-    // member and then exits.
+    // The cluster does not notify the removed node. When the node stops receiving messages, it asks for its
+    // membership status, learns of the removal and exits.
     const { code, output } = await fourth.ended();
     strictEqual(code, 1, output);
     match(output, new RegExp(`Node ${id} was removed from the cluster`));

@@ -1,6 +1,6 @@
 /**
- * A child process that accesses the node in its parent process over stdin and stdout. `node_client_test.ts`
- * runs this script.
+ * The script that `node_client_test.ts` runs as a child process. The node runs in the parent process, and
+ * this script accesses it over stdin and stdout.
  */
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import process from "node:process";

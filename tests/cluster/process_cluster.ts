@@ -74,8 +74,8 @@ export class NodeProcess {
   }
 
   /**
-   * If true, the node's stdin is a pipe. The OS closes the pipe no matter how the test process ends, and the
-   * node then exits.
+   * Whether the node exits when the test process ends. If so, the node's stdin is a pipe, which the OS closes
+   * even if the test process is killed.
    */
   get #endsWithParent(): boolean {
     return this.extra.includes("--exit-with-parent");

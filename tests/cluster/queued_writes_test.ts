@@ -34,7 +34,8 @@ Deno.test("across a failover, each queued write commits or is resent, and applie
       const found = await db.outcome(key);
       if (found.state === "not_done") {
         sentAgain++;
-        // The write is resent with a new key, so it would be duplicated if the `not_done` outcome were wrong.
+        // Resend the write with a new key. If `not_done` was wrong and the first write committed, a duplicate
+        // row will appear.
         keys.delete(key);
         await send(number);
         return true;

@@ -85,8 +85,8 @@ class Scene implements AsyncDisposable {
   }
 
   /**
-   * With state `empty`, the database does not exist yet. With state `full`, it has an AUTOINCREMENT table in
-   * which a row was inserted and then deleted.
+   * Sets up a database for a script. If `state` is `empty`, the database is not created. If `state` is
+   * `full`, the database gets an AUTOINCREMENT table that has already used an ID.
    */
   async database(name: string, state: "empty" | "full"): Promise<Database> {
     const db = connect(this.url, { database: name });
@@ -234,7 +234,8 @@ Deno.test("a statement can exceed 4 MiB, and a dump can exceed the request size 
     COMMIT;`;
   const query = "SELECT count(*), sum(length(data)), typeof(max(data)) FROM t";
   for await (const { way, db, code, printed } of scene.ways(sql)) {
-    // If the database has tables, the shell must send the transaction as a single request.
+    // The shell rejects this script if the database has tables, because it would have to send the whole
+    // transaction as one request.
     if (/^(?:standard input|\.read), full/.test(way)) {
       deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
       continue;
@@ -286,9 +287,8 @@ Deno.test("an older leader does not silently ignore a batch's foreign key option
       member.start();
       await cluster.ready();
       strictEqual(await cluster.leader(), leader);
-      // Each call uses a new client, which has not discovered the leader and therefore goes through the
-      // follower. If the client contacted the leader directly, the leader's older version would reject the
-      // unknown field.
+      // Create a new client for each call, so that the client does not know the leader and goes through the
+      // follower. The leader runs the older version and would reject the unknown field in a direct request.
       const through = () => connect(member.url, { database: "main", discover: false });
       const db = through();
       await db.batch(FAMILY);

@@ -1,6 +1,6 @@
 /**
- * Tests the systemd unit that `walraft service` generates. The unit's command is run directly, and also under
- * systemd if systemd is available.
+ * Tests the systemd unit that `walraft service` generates. The tests run the unit's command directly. If
+ * systemd is available, they also run the unit under systemd.
  */
 import { match, strictEqual } from "node:assert/strict";
 import { freePorts } from "../support/free_ports.ts";

@@ -1,6 +1,6 @@
 /**
- * Tests undone databases, in which a rollback saves the state that it replaced. Name patterns skip these
- * databases, and a restore keeps them marked as undone.
+ * Tests "undone" databases. A rollback creates such a database to preserve the state that the rollback
+ * replaces. Name patterns do not match undone databases, and a restore preserves their undone status.
  */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";

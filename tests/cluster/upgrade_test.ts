@@ -18,8 +18,8 @@ const CONNECTION_COUNT = 3;
  */
 const WRITES_BETWEEN = 100;
 /**
- * This is more data than the smallest Raft log retains. A node that misses these writes must therefore
- * receive a snapshot, which comes from a node that runs the other version.
+ * The amount of data to write while a node is down. The smallest Raft log cannot retain this much, so the
+ * node must catch up from a snapshot. The snapshot's sender runs a different version.
  */
 const MISSED_MEGABYTES = 14;
 const FLAGS = [
@@ -70,7 +70,8 @@ fromEachRelease("rolling upgrade and downgrade under load", FLAGS, upgradeAndRet
 async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirst: boolean): Promise<void> {
   const older: Version = { program, flags: [] };
   const present: Version = { program: PRESENT_PROGRAM, flags: [] };
-  // If the older version does not encrypt, a cluster with a secret must upgrade in two steps.
+  // The intermediate step of a two-step upgrade. A cluster with a secret needs this step if the older version
+  // does not encrypt peer traffic.
   const between: Version = { program: PRESENT_PROGRAM, flags: ["--allow-old-members"] };
   for (const node of cluster.nodes) start(node, older);
   await ready(cluster);
@@ -255,8 +256,8 @@ fromEachRelease(
 );
 
 /**
- * Waits until `node.json` has this format version. Nodes raise the version as soon as they receive a module
- * or rollback, and lower it when no module or rollback remains.
+ * Waits until every node's `node.json` has this format version. A node raises the version as soon as it
+ * receives a module or a rollback. It lowers the version again when no module or rollback remains.
  */
 async function haveVersion(cluster: ProcessCluster, version: number): Promise<void> {
   await eventually(`node.json has version ${version} everywhere`, async () => {

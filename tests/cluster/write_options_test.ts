@@ -59,7 +59,7 @@ async function assertOptionsRespected(
   await older.execute("INSERT INTO t VALUES (1), (2)");
   for (const leader of [older, present]) {
     await lead(cluster, leader);
-    // The older node's HTTP layer rejects the unknown fields, whichever node is the leader.
+    // The older node rejects the unknown fields in its HTTP layer, even when it is not the leader.
     for (const options of [{ guard: true }, { dry_run: true }, { queued: true }]) {
       for (const [status, code] of await deleteAll(older, options)) {
         deepStrictEqual([status, code], [400, "bad_request"]);

@@ -160,7 +160,7 @@ for (const engine of ENGINE_NAMES) {
     const misspelt = /no such column: "nme"/;
     await assert.rejects(() => read(pages, engine, 'SELECT "nme" FROM t'), misspelt);
     for (const sql of ['DELETE FROM t WHERE "nme" = 1', 'INSERT INTO t(a) VALUES (1) RETURNING "nme"']) {
-      // Test both before and after the connection has compiled the trigger.
+      // Run the statement twice: before and after the connection compiles the trigger.
       await assert.rejects(() => say(sql), misspelt);
       await assert.rejects(() => say("INSERT INTO t(a) VALUES ('two')", sql), misspelt);
     }

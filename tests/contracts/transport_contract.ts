@@ -200,7 +200,8 @@ function messageContract(withPair: WithPair): void {
     one.send(append(1, 2, 0, 100_000));
     await harness.until("the append arrives", () => heardByTwo.messages.length === 1);
     await settle(harness, one.call(2, "echo", new Uint8Array(10_000), 1_000));
-    // The call's body is echoed back. Framing adds a small overhead to each byte count.
+    // Node 2 echoes the call's 10,000 bytes. The counts are approximate because framing adds a small
+    // overhead.
     isAbout(one.traffic.sentBytes - before.sent, 110_000);
     isAbout(two.traffic.receivedBytes - before.received, 110_000);
     isAbout(two.traffic.sentBytes, 10_000);

@@ -177,9 +177,9 @@ Deno.test({
 });
 
 /**
- * The benchmark starts its own dqlite node and asks that node for the cluster members. This function prepares
- * the node's directory as if the node had already bootstrapped a single-node cluster. It lists the walraft
- * nodes as the servers that receive the statements.
+ * Prepares a directory for the benchmark. The benchmark starts its own dqlite node and asks that node for the
+ * cluster members. The files make the node appear to be an existing single-node cluster. They also list the
+ * walraft nodes as the servers that receive the statements.
  */
 async function prepareBenchmark(directory: string, own: string, addresses: readonly string[]): Promise<void> {
   await Deno.mkdir(`${directory}/${own}`, { recursive: true });

@@ -8,8 +8,8 @@ import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 
 /**
- * A query may have to be repeated many times before it runs inline, because the main thread opens at most one
- * session per second.
+ * How many times to repeat a query while waiting for it to run on the main thread. Many repeats may be
+ * needed, because the main thread opens at most one session per second.
  */
 const RUNS_MAX = 10_000;
 

@@ -49,7 +49,7 @@ Deno.test("a dropped connection rolls back its transaction and unblocks waiting 
   await first.run("BEGIN; INSERT INTO t VALUES (1, 1)");
   const waiting = second.run("INSERT INTO t VALUES (2, 2)");
   first.close();
-  // The write must complete promptly, without waiting for the idle transaction timeout to release the lock.
+  // Closing the first connection must release the lock immediately, well before the idle transaction timeout.
   await within(waiting, "the write of the second client");
   deepStrictEqual(await second.values("SELECT a FROM t"), [[2]]);
 });

@@ -35,8 +35,8 @@ const SKIPPED = named(
 );
 
 /**
- * The fields that hold the sequence number of an output. Only the difference between that number and the last
- * durable output's number matters.
+ * The fields that hold the sequence number of a Raft output. Absolute numbers do not matter, so each is
+ * serialized relative to the last durable output's number.
  */
 const SEQUENCES = named(["sequence"], ["sequence", "persisted"]);
 
@@ -57,8 +57,8 @@ export function nodeText(node: unknown, renaming: Renaming): string {
     Number.isInteger(frame.sequence),
     "The core's output counter was moved or renamed; update canonical_text.ts",
   );
-  // Serialize the node's state separately. `textOf` always skips fields named `state`, because the leader has
-  // a back-reference with that name.
+  // Serialize the node's state separately, because `textOf` skips every field named `state`. That rule avoids
+  // following the leader's back-reference to the state.
   return textOf(node, frame) + textOf(state, frame);
 }
 
@@ -130,8 +130,8 @@ function membershipText(membership: Fields, { renaming }: Frame): string {
 }
 
 /**
- * Serializes the pending part of an output that is waiting for its sync. The messages are sorted, because
- * their original order depends on node IDs. Sorting loses no information, because the network reorders
+ * Serializes the pending part of a Raft output that is waiting for its sync. The messages are sorted so that
+ * their order does not depend on node IDs. The original order does not matter, because the network reorders
  * messages anyway.
  */
 function outstandingText(output: Fields, frame: Frame): string {

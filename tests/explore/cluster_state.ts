@@ -22,8 +22,9 @@ export function use(used: number, name: keyof Budget): number {
 }
 
 /**
- * Returns the list of messages that results from adding `sent` and removing the message at position
- * `removed`. If `removed` is -1, no message is removed.
+ * Returns the messages in flight after an event.
+ * @param removed the position of the message to remove, or -1 for none
+ * @param sent the messages to add
  */
 export function messagesAfter(
   messages: readonly number[],

@@ -11,8 +11,8 @@ import { World } from "./world.ts";
 const STATES_MAX = 500_000;
 
 /**
- * The scopes in which the canonical serialization is verified. They were chosen because they change the
- * nodes' state the most. Verifying every scope would take twice as long.
+ * The scopes that also verify the canonical serialization. These scopes cause the most changes to node state.
+ * Verifying every scope would take twice as long.
  */
 const TEXTS_PROVED: ReadonlySet<string> = new Set(["divergence", "heartbeats", "duplicates", "transfer"]);
 
@@ -41,7 +41,7 @@ for (const { name, scope, budget, lost, depthMax, edit, finds } of PLANTED_BUGS)
     const bounds = { depthMax: depthMax ?? Infinity, statesMax: STATES_MAX };
     const { violation } = new Explorer(world, bounds).run();
     assert.match(violation?.text ?? world.spent.prove() ?? "nothing", finds);
-    // Replaying the path must reproduce the violation, which shows that hashing and renaming lost no
+    // Replay the path to confirm the violation. This shows that state hashing and node renaming lost no
     // information.
     if (violation !== undefined) assert.ok(reportLines(world, violation).includes(violation.text));
   });

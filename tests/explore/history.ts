@@ -8,7 +8,7 @@ import { PartHashes } from "./part_hashes.ts";
 interface Commit {
   readonly hash: number;
   readonly term: Term;
-  /** The current term of the first node that saw the entry commit. Leaders of later terms must have the entry. */
+  /** The term in which a node first saw the entry as committed. Leaders of later terms must have the entry. */
   readonly committedIn: Term;
 }
 
@@ -17,7 +17,7 @@ interface History {
   readonly leaders: readonly NodeId[];
   /** The committed entries, starting at index 1. */
   readonly commits: readonly Commit[];
-  /** For each read, the commit index at the time that the read began, or -1 once the read has completed. */
+  /** For each pending read, the commit index when the read began. Completed reads have the value -1. */
   readonly readFloors: readonly LogIndex[];
 }
 

@@ -18,8 +18,9 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
   const { raft } = node;
   switch (input.kind) {
     case "deliver":
-      // When a vote request arrives, assume that the election timeout has passed. Otherwise the node would
-      // ignore the request, and that case is already covered by the network losing the request.
+      // Before delivering a vote request, assume that the election timeout has passed. A node ignores vote
+      // requests before that timeout. The model need not explore that case, because it is equivalent to
+      // losing the request.
       if (input.message.kind === "vote" && input.message.term >= raft.term) raft.forgetLeader();
       raft.step(input.message);
       break;

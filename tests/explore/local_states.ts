@@ -17,7 +17,10 @@ import { PartHashes } from "./part_hashes.ts";
 export interface Transition {
   readonly input: LocalInput;
   readonly to: number;
-  /** The IDs of the messages sent, excluding the kinds that the network always loses in this scope. */
+  /**
+   * The IDs of the messages that the node sent. A message is omitted if the scope always loses messages of
+   * its kind.
+   */
   readonly sent: readonly number[];
   readonly responses: readonly ReadState[];
   /** Whether the input had no effect on the node or the network. */
@@ -44,7 +47,7 @@ interface Path {
 }
 
 export interface LocalStart {
-  /** The terms of all log entries except the first. */
+  /** The term of each log entry after the first entry. */
   readonly terms: readonly number[];
   readonly term: number;
   /** Kinds of messages that the network loses. */
@@ -127,9 +130,9 @@ export class LocalStates {
   }
 
   /**
-   * Verifies the canonical serialization by reaching each state along a second path and repeating the state's
-   * transitions. If the serialization omitted a relevant field, the two paths would produce different
-   * results.
+   * Verifies that states with the same serialization behave the same. Each state is rebuilt from a second
+   * sequence of inputs, and its transitions are run again. The results differ if the serialization omits a
+   * relevant field.
    * @returns a description of the first difference, or undefined if there is none
    */
   proveTexts(): string | undefined {
@@ -206,7 +209,8 @@ export class LocalStates {
     const known = this.#ids.get(text);
     if (known !== undefined) {
       const state = this.#states[known]!;
-      // Ignore a path that only adds a no-op input to the first path.
+      // Record a second path to this state, unless it is just the first path plus an input that has no
+      // effect.
       if (path?.before !== state.path) state.otherPath ??= path;
       return known;
     }

@@ -4,9 +4,9 @@ import { RENAMINGS } from "./canonical_text.ts";
 const WIDTH = 2 * RENAMINGS.length;
 
 /**
- * The hashes of interned parts. A state's hash is the sum of its parts' hashes, so it does not depend on the
- * order of the parts. Ignoring the order loses no information, because a node's serialization includes its
- * ID.
+ * The hashes of the interned parts of cluster states. A state's hash is the sum of its parts' hashes. The sum
+ * ignores the order of the parts, but nodes stay distinguishable because each node's serialization includes
+ * its ID.
  */
 export class PartHashes {
   #values = new Int32Array(WIDTH * 64);

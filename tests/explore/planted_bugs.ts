@@ -5,10 +5,7 @@ import type { Budget, LostKind } from "./scope.ts";
 export interface PlantedBug {
   readonly name: string;
   readonly scope: string;
-  /**
-   * Overrides for the scope's budget. They are needed if the default budget would find the bug slowly or not
-   * at all.
-   */
+  /** Overrides for the scope's budget. With the default budget, some bugs would be found slowly or not at all. */
   readonly budget?: Partial<Budget>;
   readonly lost?: readonly LostKind[];
   readonly depthMax?: number;

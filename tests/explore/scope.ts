@@ -45,7 +45,7 @@ export interface Scope {
   /** A one-line description of the scope. */
   readonly story: string;
   readonly start: {
-    /** For nodes 1, 2 and 3, the terms of all log entries except the first. */
+    /** The initial logs of nodes 1, 2 and 3. Each list gives the terms of the entries after the first entry. */
     readonly logs: readonly (readonly Term[])[];
     /** The initial term of every node. No node has voted in this term. */
     readonly term: Term;

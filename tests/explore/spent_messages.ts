@@ -5,9 +5,9 @@ import type { MessageTable } from "./message_table.ts";
 import type { NodeFacts } from "./node_facts.ts";
 
 /**
- * Discards messages that can no longer affect their receiver. This merges states that differ only in such
- * messages. The class uses the receiver's term to guess whether a message can be discarded. A bug in the core
- * could make a guess wrong, so every guess is recorded and later verified against the core.
+ * Discards messages that can no longer affect their receiver. States that differ only in such messages then
+ * count as one state. The decision to discard is a guess based on the receiver's term. A bug in the Raft core
+ * could make a guess wrong, so `prove` verifies every guess afterward.
  */
 export class SpentMessages {
   readonly #messages: MessageTable;
@@ -28,9 +28,9 @@ export class SpentMessages {
   }
 
   /**
-   * Verifies the guesses by delivering each discarded message in every state that its receiver reached
-   * afterward. This check is complete: on any path on which a discarded message has an effect, the first such
-   * delivery starts from a state that was explored.
+   * Verifies that the discarded messages had no effect. Each message is delivered in every state that its
+   * receiver reached after the discard. No other states need checking: until a discarded message first has an
+   * effect, a path visits only explored states.
    * @returns a description of a wrong guess, or undefined if all guesses were correct
    */
   prove(): string | undefined {
@@ -58,9 +58,9 @@ export class SpentMessages {
 }
 
 /**
- * Whether the message's term is older than the receiver's durable term, or the message is a vote in an
- * election that is already decided. Stale appends and reads do not qualify, because they still get a
- * response.
+ * Whether the message probably cannot affect its receiver. A message qualifies if its term is older than the
+ * receiver's durable term. A vote also qualifies if its election is already decided. Stale appends and reads
+ * never qualify, because the receiver still responds to them.
  */
 function mayBeSpent(message: Message, { term, diskTerm, role }: NodeFacts): boolean {
   switch (message.kind) {

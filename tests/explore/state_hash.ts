@@ -35,7 +35,7 @@ export class StateHasher {
     return { high, low };
   }
 
-  /** Returns the number of distinct states that `state` represents under symmetry reduction. */
+  /** Returns how many distinct states can be obtained from `state` by permuting the node IDs. */
   orbitOf(state: ClusterState): number {
     const sums = this.#sumsOf(state);
     return new Set(RENAMINGS.map((_, at) => `${sums[2 * at]}/${sums[2 * at + 1]}`)).size;

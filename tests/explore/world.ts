@@ -117,8 +117,8 @@ export class World {
     const localKind = kind === "duplicate" ? "deliver" : kind;
     const transition = this.locals.step(from, localKind, argument, () => this.#inputOf(from, event));
     if (transition.violation !== undefined) return { kind: "violation", text: transition.violation };
-    // Delivering a message that has no effect is equivalent to losing the message. The model already covers
-    // that case, in the paths on which the message is never delivered.
+    // Skip a delivery that has no effect. It is equivalent to losing the message, and the model already
+    // explores paths that never deliver the message.
     if (transition.isNothing) return NOTHING;
     const { to, sent } = transition;
     const before = kind === "read" ? this.histories.readBegins(state.history, argument) : state.history;

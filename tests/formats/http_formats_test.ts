@@ -29,7 +29,7 @@ interface ResponseCase {
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string;
   };
-  /** An error that the node should throw. It is used in cases where the request itself is valid. */
+  /** An error for the node to throw. This field lets a valid request produce an error response. */
   readonly failure?: {
     readonly code: "commit_unknown" | "constraint_failed" | "view_expired";
     readonly statement_index?: number;
@@ -60,7 +60,7 @@ function toSql({ storage, value }: ValueCase) {
   }
 }
 
-/** Returns a parameter that binds the value with the value's storage class. */
+/** Returns a parameter that SQLite binds with the case's storage class. */
 function toParameter(value: ValueCase): SqlParameter {
   const sql = toSql(value);
   const looksLikeInteger = Number.isInteger(sql) && !Object.is(sql, -0);
@@ -130,7 +130,7 @@ Deno.test("response values are unchanged when sent back as parameters", () => {
   }));
 });
 
-/** Returns the storage class and value that `SqlParameter` specifies for binding. */
+/** Returns the storage class and value that SQLite should receive for this parameter. */
 function storageOf(value: SqlParameter | undefined): readonly [string, unknown] {
   if (typeof value === "boolean") return ["integer", value ? 1 : 0];
   if (typeof value === "bigint") return ["integer", value];

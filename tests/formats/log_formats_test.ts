@@ -41,8 +41,8 @@ function entry(before: LogBase, term: number, type: EntryType, length: number): 
 }
 
 /**
- * Returns entries 101 to 106, and the two entries from a higher term (104 and 105) that replaced entries 104
- * to 106.
+ * Returns the entries in the golden log. Entries 101 to 106 were written first. A higher term then replaced
+ * entries 104 to 106 with new entries 104 and 105.
  */
 function expectedEntries(): { readonly first: Entry[]; readonly replaced: Entry[]; readonly last: Entry[] } {
   const first: Entry[] = [entry(SNAPSHOT, 8, EntryType.empty, 0)];

@@ -52,8 +52,8 @@ function golden(): Map<string, Uint8Array> {
 }
 
 /**
- * The checksums of three 512-byte pages, filled with the bytes 1, 0 and 3 respectively. They were computed
- * independently.
+ * The checksums of three 512-byte pages, computed independently of walraft. The pages are filled with the
+ * byte values 1, 0 and 3, respectively.
  */
 const CHECKSUMS = [0x83e5_c6ff, 0xb2aa_7578, 0xe17a_a1f1] as const;
 

@@ -1,7 +1,4 @@
-/**
- * Golden files for the parts of the data directory that hold state after it has been compacted out of the
- * Raft log.
- */
+/** Golden files for the parts of the data directory that preserve state after Raft log compaction. */
 import { deepStrictEqual } from "node:assert/strict";
 import { LEASE_NOTE } from "../../core/group/lease_note.ts";
 import { decodeManifest, encodeManifest, type Manifest } from "../../core/group/storage/snapshot_files.ts";

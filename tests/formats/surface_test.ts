@@ -14,8 +14,8 @@ for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));
 
 /**
- * Returns the exports that are missing from `now`. Members of derived types are skipped because the recorded
- * interface does not list them; `client_types_test.ts` covers them.
+ * Returns the exports that are missing from `now`. The recorded interface does not list the members of
+ * derived types, so this function skips those members. `client_types_test.ts` checks them instead.
  */
 function lostExports(then: readonly string[], now: readonly string[] = []): string[] {
   const listed = new Set(now.filter((name) => name.includes(".")).map((name) => name.split(".")[0]));
@@ -26,8 +26,8 @@ function lostExports(then: readonly string[], now: readonly string[] = []): stri
 }
 
 /**
- * These differences are accepted. The older document allowed any number as a member ID, but real IDs were
- * always within the new bounds.
+ * Accepted differences from the older OpenAPI document. That document allowed any number as a member ID, but
+ * real IDs were always within the new bounds.
  */
 const CORRECTED = ["maximum is lower", "minimum is higher"].map((change) =>
   `POST /v1/cluster/members/{member} ?member: ${change}`

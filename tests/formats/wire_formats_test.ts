@@ -196,7 +196,7 @@ const messagesOf = (version: number): readonly Golden[] =>
   );
 
 /**
- * Returns one side's first encrypted frame, which is a ping encrypted with keys derived from a fixed
+ * Returns the first encrypted frame that one side sends. The frame is a ping, and its keys come from a fixed
  * handshake.
  */
 function sealedPing(side: "dialler" | "listener"): Golden {

@@ -52,8 +52,8 @@ export class CrashRounds {
   async run(victim: Victim, transactionCount: number): Promise<void> {
     const leader = await this.#cluster.leader();
     const [follower] = await this.#cluster.followers();
-    // Connect to a follower when the leader is the victim, because killing a node also ends the mounts that
-    // it serves.
+    // If the leader will be killed, connect to a follower. A mount does not survive the death of the node
+    // that its client is connected to.
     const own = victim === "leader" ? follower! : this.#random.chance(0.5) ? leader : follower!;
     const killAt = this.#committed + 1 + this.#random.integer(0, transactionCount - 1);
     const last = this.#committed + transactionCount;

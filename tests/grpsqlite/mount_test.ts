@@ -15,8 +15,7 @@ for (const version of [1, 2] as const) {
     await using pages = await PagesNode.start();
     await pages.execute("CREATE TABLE t (a)");
     const reader = await pages.mount("folder/main", "ro", { version });
-    // The file grows after it is opened but before the first transaction, and grows again during each
-    // transaction.
+    // The file grows between the mount and the first transaction. It also grows during each transaction.
     for (const expected of [5_000, 10_000, 15_000]) {
       await pages.execute(MANY_ROWS);
       await reader.run("BEGIN");
@@ -109,7 +108,8 @@ Deno.test("version 2: a transaction that does not fit into SQLite's cache can be
   for (const [end, count] of [["ROLLBACK", 0], ["COMMIT", 5_000]] as const) {
     writer.calls.length = 0;
     await writer.run(`BEGIN; UPDATE t SET a = 'changed'; ${MANY_ROWS}; ${end}`);
-    // On rollback, SQLite writes back the original pages. If that write failed, SQLite would retry it.
+    // Expect exactly one Commit call. Even on rollback, SQLite writes the original pages back. A second call
+    // would mean that the write failed and SQLite retried it.
     equal(writer.calls.filter((call) => call === "Commit").length, 1);
     const rows = await writer.run("SELECT count(*) FROM t WHERE a = 'changed'; PRAGMA integrity_check");
     deepStrictEqual(rows, [[count], ["ok"]]);
@@ -124,7 +124,7 @@ Deno.test("an operator can see who has mounted a database and cancel the mount",
   const [mount] = (await pages.node.activity("main")).activities;
   equal(mount?.sql, 'MOUNTED BY "a program at 127.0.0.1"');
   equal(await pages.node.cancel("main", mount.id), "cancelled");
-  // The mount stays canceled even though the next writer changed nothing.
+  // Another client mounts the database and changes nothing. The canceled mount must stay canceled.
   await (await pages.mount("main", "rw", { version: 2 })).close();
   await rejects(writer.heartbeat(), /no longer mounted/);
   await pages.execute("INSERT INTO t VALUES (1)");

@@ -33,7 +33,10 @@ export type Report =
   | { readonly rows: readonly (readonly unknown[])[] }
   | { readonly error: string };
 
-/** The shared memory holds a ready flag, the status and the length, followed by the response or error message. */
+/**
+ * The size of the header in shared memory, which holds a ready flag, the status and the length. The response
+ * or error message follows the header.
+ */
 export const HEAD_BYTES = 12;
 export const SHARED_BYTES = HEAD_BYTES + 256 * 1024;
 

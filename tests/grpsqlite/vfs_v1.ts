@@ -15,9 +15,9 @@ import {
 const CHARACTERISTICS = 0x1 | 0x1000 | 0x200 | 0x400 | 0x4000;
 
 /**
- * Mimics version 1 of gRPSQLite's VFS, including its flaws: each process has only one lease, one read
- * timestamp and one cached copy of page 1. The VFS caches every page that it reads, and sends the cached
- * page's checksum the next time that it reads the page.
+ * Mimics version 1 of gRPSQLite's VFS, including its flaws. Each process has only one lease, one read
+ * timestamp and one cached copy of page 1. The VFS caches every page that it reads. When it rereads a page,
+ * it sends the checksum of the cached copy.
  */
 export class VfsV1 extends VfsBase {
   readonly #ask: Ask<typeof CALLS_V1>;

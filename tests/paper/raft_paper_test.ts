@@ -142,7 +142,8 @@ Deno.test("5.3: only a conflicting entry truncates the log (figure 2, AppendEntr
 
 Deno.test("5.3: a follower commits only entries known to match the leader's (figure 2, 5)", () => {
   const { bench, leaderLog } = followerAndLeader([1, 1, 1, 2, 2], [1, 1, 1, 3, 3]);
-  // Entries 5 and 6 are from another leader. The message proves only that the logs match up to 4.
+  // The follower's entries 5 and 6 are from another leader. The message proves only that the logs match up to
+  // index 4.
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 3, leaderLog.entries(4, 4, 99), 6));
   strictEqual(bench.raft.commitIndex, 4);
 });

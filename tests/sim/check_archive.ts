@@ -35,9 +35,9 @@ interface Directory {
 const RESTORED_MAX = 2;
 
 /**
- * Checks every change to the object store. No matter which files a restore chooses, the result must match the
- * database's contents at the index of the last file. A file must therefore produce the same correct result
- * regardless of which eligible state it is applied to.
+ * Checks every change to the object store. A restore may choose among several chains of files. Every chain
+ * must reproduce the database as of the index of the chain's last file. The checker therefore applies each
+ * file to every state that could precede it.
  */
 export class ArchiveChecker {
   readonly #model: LogModel;
@@ -100,8 +100,8 @@ export class ArchiveChecker {
   }
 
   /**
-   * Checks a removal. A state may be removed only if it is outside the retention window or was merged at
-   * least `mergedKeepMs` ago.
+   * Checks that removing these files is allowed. Each state that disappears must be outside the retention
+   * window, or must have been merged at least `mergedKeepMs` ago.
    */
   #remove(database: string, names: readonly string[], nowMs: Milliseconds): void {
     const { keepMs, periods: { mergedKeepMs } } = this.#plan;
@@ -164,7 +164,8 @@ export class ArchiveChecker {
       const { drops } = this.#directory(database);
       for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
         const { index, timeMs, clusterHash, last } = random.pick(states);
-        // Restoring by time would fail if the database was dropped at the same timestamp as its last change.
+        // If the database was changed and dropped at the same timestamp, a restore by time would fail.
+        // Restore by index in that case.
         const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
         await mustBe(index, {
           clusterHash,
@@ -209,8 +210,8 @@ function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
 }
 
 /**
- * Returns the page checksums that result from applying the file to a state. If a page is in neither the file
- * nor the state, its checksum is NaN.
+ * Applies the file to the state `before` and returns the resulting page checksums. A page that is missing
+ * from both gets the checksum NaN.
  */
 export function unpacked({ pageCount, pages }: FileSums, before: PageSums): PageSums {
   return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);

@@ -11,8 +11,8 @@ interface WrittenFile extends FileSums {
 }
 
 /**
- * Checks that applying a file reproduces the state of the cluster that wrote the file. This must hold for
- * every starting state that a restore could use.
+ * Checks each archive file against the history of the cluster that wrote it. Applying the file must reproduce
+ * that cluster's state, whichever starting state a restore uses.
  */
 export class HistoriesChecker {
   readonly #files = new Map<string, WrittenFile>();

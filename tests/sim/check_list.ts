@@ -1,9 +1,9 @@
 import type { History, Read, Write } from "./history.ts";
 
 /**
- * Checks the appends to a database's list. Every read must return a prefix of the final list that matches the
- * read's index and has no duplicates. A linearizable read must also include everything that was acknowledged
- * or read before it began (Kingsbury and Alvaro 2020, list append).
+ * Checks the appends to a database's list (Kingsbury and Alvaro 2020, list append). Every read must return a
+ * prefix of the final list, without duplicates. The prefix must match the read's log index. A linearizable
+ * read must also include every item that was acknowledged or read before that read began.
  * @param final the list after all faults have ended
  * @throws Error if a check fails
  */
@@ -37,7 +37,8 @@ export function checkList(history: History, database: string, final: readonly nu
 
 /**
  * Checks serializability. Each transaction reads either the even items or the odd items, and then appends an
- * item. The read must have returned exactly the even or odd items that precede the appended item.
+ * item. In the final list, the items of that parity before the appended item must equal the items that the
+ * transaction read.
  */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {

@@ -9,8 +9,8 @@ export interface KnownPage {
 }
 
 /**
- * Checks that a page at a given index is identical on every node, whether it comes from the Raft log, the
- * `.db` file or a long-running backup (promises 3 and 4).
+ * Checks that all nodes have identical bytes for a page at a given log index (promises 3 and 4). The page may
+ * come from the Raft log, the `.db` file or a long-running backup.
  */
 export class PageChecker {
   readonly #sums = new Map<string, { readonly sum: number; readonly who: string }>();

@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from "../../core/base/ids.ts";
 import type { AppendMessage, AppendReply, Message } from "../../core/raft/message.ts";
 
 interface Leadership {
-  /** The leader's commit index. The initial value is the leader's commit index at the time of its election. */
+  /** The leader's commit index. It starts at the value that the node had when it was elected. */
   committed: LogIndex;
   /** The index of the first entry in the leader's term. */
   start: LogIndex;
@@ -11,10 +11,11 @@ interface Leadership {
 }
 
 /**
- * Checks that each node stays consistent with the messages that it has sent, even across crashes. A node
- * never returns to an older term, votes at most once per term, and keeps the entries that it acknowledged
- * (Raft paper, figure 2). Every committed entry must be in the log of every later leader, preceded by the
- * same entries.
+ * Checks that no node contradicts its earlier messages, even after a crash (Raft paper, figure 2):
+ * - A node never returns to an older term.
+ * - A node votes at most once per term.
+ * - A node keeps the entries that it acknowledged.
+ * - Every later leader has each committed entry, with the same preceding entries.
  */
 export class PromiseChecker {
   /**
@@ -61,8 +62,8 @@ export class PromiseChecker {
   }
 
   #checkAcknowledged({ from, to, term, rejected, index, hintIndex }: AppendReply): void {
-    // This is the reply to a late message from an older term (`core/raft/election.ts`). It carries no
-    // information about the log.
+    // A rejection with index 0 is the reply to a late message from an older term (`core/raft/election.ts`).
+    // Such a reply carries no information about the log.
     if (rejected && index === 0) return;
     const key = `${from} ${to}`;
     const known = this.#acknowledged.get(key);
@@ -92,8 +93,8 @@ export class PromiseChecker {
   }
 
   /**
-   * Checks that an entry committed in a term is in the log of every leader of that term or later terms (Raft
-   * paper, 5.4.3).
+   * Checks Leader Completeness (Raft paper, 5.4.3). If an entry commits in term T, every leader of term T or
+   * later must have the entry.
    */
   #checkHistory({ hashes }: Leadership, { from, term }: Message, index: LogIndex, hash: number): void {
     const committed = this.#committed.get(index);

@@ -11,9 +11,9 @@ interface Step {
 const VISITS_MAX = 200_000;
 
 /**
- * Checks that the gets and puts of one key are linearizable: there must be an order that respects real time
- * and in which every get returns the latest put (Herlihy and Wing 1990). The search is Wing and Gong's
- * algorithm with memoization (Lowe 2017).
+ * Checks that the gets and puts of one key are linearizable (Herlihy and Wing 1990). The check searches for
+ * an order of the operations in which every get returns the latest put. The order must also respect real
+ * time. The search uses Wing and Gong's algorithm with memoization (Lowe 2017).
  * @throws Error that names the key
  */
 export function checkRegister(history: History, database: string, key: string): void {
@@ -59,8 +59,8 @@ function canOrder(steps: readonly Step[]): boolean {
     let earliestEnd = Infinity;
     for (const [i, step] of all.entries()) if (!done.has(i)) earliestEnd = Math.min(earliestEnd, step.end);
     for (const [i, step] of all.entries()) {
-      // An operation cannot come next in the order if one of the other remaining operations ended before this
-      // operation began.
+      // Respect real time: an operation cannot come next if another remaining operation ended before it
+      // began.
       if (done.has(i) || step.begin > earliestEnd) continue;
       if (!step.isWrite && step.value !== value) continue;
       if (search(new Set([...done, i]), step.isWrite ? step.value : value)) return true;

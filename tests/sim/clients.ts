@@ -35,8 +35,8 @@ export class Clients {
       request(node).then(
         (value) => settle(() => resolve(value)),
         (error) => {
-          // If the node has lost power, the client cannot receive any error that the power failure caused
-          // inside the node.
+          // A simulated power failure causes internal errors in the node. A real client would never receive
+          // them, so report a lost connection instead.
           const isGone = machine.life !== life || machine.disk.isDown;
           settle(() => reject(isGone && error.code === "internal" ? new Lost() : error));
         },

@@ -188,7 +188,7 @@ class CloneSimulation {
     for (let i = 0; i < PAST_READS; i++) await this.#readPast(this.#random.pick(this.#sides), side);
   }
 
-  /** Checks that a point-in-time read returns a state from the serving cluster's own history. */
+  /** Checks a point-in-time read. The result must come from the history of the cluster that served the read. */
   async #readPast(side: Side, kept: Side): Promise<void> {
     const { clock } = side.cluster;
     const database = this.#random.pick(DATABASES);
@@ -237,8 +237,8 @@ class CloneSimulation {
   }
 
   /**
-   * Changes one of a few pages. As a result, applying an archive file to a state from the other cluster's
-   * history produces a wrong page, which the checks detect.
+   * Returns SQL that changes one of a few pages. The two clusters thus end up with different versions of the
+   * same pages, so the checks can detect a restore that mixes their histories.
    */
   #change(name: string): string[] {
     const value = `printf('%.*c', ${this.#random.integer(1, 3_000)}, '${name[0]}')`;

@@ -140,8 +140,8 @@ export class Faults {
       case "transfer":
         return this.#onAdmin("transfer", node.transferLeadership(undefined, 2_000));
       case "wipe": {
-        // Wipe a disk only while every machine is an up-to-date voter. Otherwise some data could end up
-        // missing from a majority of the nodes, and the cluster could not recover that data.
+        // Wipe a disk only while every machine is an up-to-date voter. At any other time, a wipe could leave
+        // a majority of the nodes without some data, which would be unrecoverable.
         if (!this.#cluster.isWhole) return;
         return this.#cluster.wipe(machine);
       }
@@ -153,8 +153,8 @@ export class Faults {
           weight: this.#random.integer(0, 2),
           failureDomain: this.#random.integer(0, 1),
         };
-        // While a machine's disk is wiped, removing a voter could create a majority in which no node has the
-        // wiped entries.
+        // Do not change roles while a wiped machine has yet to rejoin. With one voter fewer, the nodes that
+        // lack the wiped entries could form a majority.
         if (this.#cluster.machines.some(({ memberId }) => memberId === 0)) return;
         return this.#onAdmin(`change_role to ${role}`, node.changeMember(member, change, 2_000));
       }
@@ -190,7 +190,7 @@ export class Faults {
     for (const other of others) this.#cluster.network.disconnect(machine.memberId, other.memberId);
   }
 
-  /** Suspends the process. A suspended leader does not notice that another one has been elected. */
+  /** Suspends the process. A suspended leader does not notice when a new leader is elected. */
   #pause(machine: Machine): void {
     machine.isPaused = true;
     const ms = this.#random.integer(500, 3_000);

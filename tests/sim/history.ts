@@ -28,7 +28,7 @@ export interface Write {
   readonly grounds?: Grounds | undefined;
 }
 
-/** A subset of the list: either its even items or its odd items. */
+/** The items that a transaction read before it appended: either all even items or all odd items in the list. */
 export interface Grounds {
   readonly remainder: 0 | 1;
   readonly items: readonly number[];
@@ -51,8 +51,8 @@ export interface Read {
   readonly items: readonly number[];
   readonly index: number;
   /**
-   * The result must include every write that was acknowledged before this time. The time is derived from the
-   * data age that the response reported.
+   * The result must include every write that was acknowledged before this time. The time is computed from the
+   * staleness that the response reported.
    */
   readonly completeUntilMs?: Milliseconds;
 }

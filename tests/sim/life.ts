@@ -2,7 +2,10 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
 import { SimCrash } from "../support/sim_disk.ts";
 
-/** One run of a process on a machine. Code that keeps running after the process has ended has no effect. */
+/**
+ * The lifetime of one process on a machine. After the process ends, its code may keep running in the
+ * simulator but has no effect.
+ */
 export interface Life {
   readonly isOver: boolean;
   /** Whether the process is suspended. It still handles requests, but its timers are delayed. */
@@ -56,8 +59,8 @@ function untilCrash(callback: () => void): void {
 }
 
 /**
- * A disk that fails every call after the process has ended. The underlying disk invalidates files that are
- * already open.
+ * A disk wrapper that rejects every call once the process has ended. Files that are already open need no
+ * wrapper, because the underlying disk invalidates them.
  */
 export class LifeDisk implements Disk {
   readonly #disk: Disk;

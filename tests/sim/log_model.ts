@@ -14,8 +14,8 @@ import type { Machine } from "./sim_cluster.ts";
 export type PageSums = readonly number[];
 
 /**
- * The database that a name refers to. The state lasts from `index` until the next state recorded for that
- * name.
+ * The state of a database name: which database has the name, and what that database contains. A state lasts
+ * from `index` until the name's next state.
  */
 export interface State {
   readonly index: LogIndex;
@@ -40,8 +40,8 @@ interface ModelDatabase {
 }
 
 /**
- * The byte ranges of page 1 that differ between the Raft log and a file: journal mode, change counters and
- * size.
+ * The byte ranges of page 1 that differ between the Raft log and a database file. They hold the journal mode,
+ * the change counters and the database size.
  */
 const PRESENTED = [[18, 20], [24, 32], [92, 96]] as const;
 
@@ -81,8 +81,8 @@ export class LogModel {
   }
 
   /**
-   * Queues a check. Queued checks run in order once the model reaches their index. If a check fails, `follow`
-   * throws its error.
+   * Queues a check to run when the model reaches `index`. Checks run in order. `follow` throws the error of
+   * any check that fails.
    */
   check(index: LogIndex, check: () => void): void {
     this.#checks.push({ index, check });
@@ -158,7 +158,8 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
     unfinished.set(pageNumber, sumOfPage(pageNumber, data.subarray(offset, offset + pageSize)));
   });
   if (!body.last) return;
-  // SQLite does not write a page that it allocates and frees in the same transaction.
+  // Treat pages that were never written as zeros. SQLite skips writing a page if one transaction both
+  // allocates and frees it.
   const zeros = crc32(new Uint8Array(pageSize));
   database.sums = Array.from(
     { length: body.pageCount },

@@ -15,9 +15,9 @@ export const CHANGING = ["p", "q", "r"] as const;
 
 const TIMEOUT_MS: Milliseconds = 3_000;
 /**
- * The maximum delays before starting the writes that run concurrently with a branch or rollback. The delays
- * vary because, without faults, a branch reaches the Raft log immediately, but a rollback reaches it only
- * after the old state has been copied.
+ * The maximum delays between the start of a branch or rollback and the writes that race with it. Different
+ * delays suit different operations. Without faults, a branch reaches the Raft log immediately, whereas a
+ * rollback must first copy the old state.
  */
 const MEANWHILE_MS_MAX: readonly Milliseconds[] = [0, 20, 150];
 const TABLE = "CREATE TABLE IF NOT EXISTS blobs (x)";
@@ -32,7 +32,7 @@ export class PastClients {
   readonly #model: LogModel;
   /** The databases used for point-in-time requests. */
   readonly #sources: readonly string[];
-  /** Whether wall clocks may jump. If they cannot, entry timestamps are in the same order as the log. */
+  /** Whether wall clocks may jump. If false, entry timestamps follow the order of the log. */
   readonly #clocksJump: boolean;
   /** The acknowledged appends to the lists in the `CHANGING` databases. */
   readonly #appended: { readonly name: string; readonly item: number; readonly index: LogIndex }[] = [];
@@ -137,7 +137,7 @@ export class PastClients {
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
-  /** Usually drops the database to free its name. The drop is sometimes skipped at random. */
+  /** Drops the database to free its name, but skips the drop at random 20% of the time. */
   async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;

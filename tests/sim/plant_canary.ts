@@ -27,9 +27,9 @@ export async function replayCanary(canary: Canary, { seed, plan }: RecordedRun):
 }
 
 /**
- * Returns a run that fails with the canary planted, or undefined if none is found. The search starts by
- * trying a recorded plan with other seeds, because that plan is more likely than a generated plan to expose
- * the bug.
+ * Searches for a run that fails with the canary (a deliberate bug) planted. Returns undefined if no run
+ * fails. The search first tries the canary's recorded plan with other seeds, because that plan is the most
+ * likely to expose the bug.
  */
 export async function searchCanary(canary: Canary, from = 1): Promise<RecordedRun | undefined> {
   const plan = canaryRuns().get(canary.name)?.plan;

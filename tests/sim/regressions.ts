@@ -1,6 +1,9 @@
 import { FAULTS, OPERATIONS, type Plan } from "./swarm.ts";
 
-/** A run that exposed a bug. The run's plan is stored, so changes to `drawPlan` do not affect the run. */
+/**
+ * A run that exposed a bug. The record includes the full plan, so that the run stays the same when `drawPlan`
+ * changes.
+ */
 export interface RecordedRun {
   readonly seed: number;
   /** A description of the bug, or the name of the canary. */

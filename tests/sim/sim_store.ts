@@ -7,10 +7,12 @@ import type { SeededRandom } from "../support/seeded_random.ts";
 import type { Life } from "./life.ts";
 
 /**
- * With `slow_store`, requests take longer than an election, so a leader can still be uploading after it is
- * deposed. With `failing_store`, some requests fail, and a few of the failed requests still take effect
- * later. `full_store` rejects uploads, `lost_answers` loses the responses to some successful changes, and
- * `store_away` fails every request.
+ * The faults of the object store:
+ * - `slow_store`: requests take longer than an election, so a deposed leader can still be uploading.
+ * - `failing_store`: some requests fail, and a few of those still take effect later.
+ * - `full_store`: uploads are rejected.
+ * - `lost_answers`: some changes succeed, but their responses are lost.
+ * - `store_away`: every request fails.
  */
 export const STORE_FAULTS = [
   "slow_store",
@@ -43,7 +45,8 @@ export class SimStore {
   }
 
   /**
-   * Returns the store as one process sees it. Requests in flight still arrive after the process has ended.
+   * Returns one process's connection to the store. Requests in flight still reach the store after the process
+   * has ended.
    * @param clock the process's clock
    */
   seenBy(cluster: string, slot: number, life: Life, clock: Clock): ObjectStore {

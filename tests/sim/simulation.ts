@@ -34,10 +34,7 @@ export interface SimReport {
 /** A healthy cluster must finish any task within this many steps, which is two simulated minutes. */
 const LIVE_STEPS_MAX = 24_000;
 
-/**
- * If the Raft log's size limit is larger than this, the check that fills the log would take too long and is
- * skipped.
- */
+/** The largest Raft log size limit for which `#fillLogs` runs. Filling a larger log would take too long. */
 const FILLED_LOG_BYTES_MAX = 2 * 1024 * 1024;
 const FILLER_BYTES = 100_000;
 
@@ -95,8 +92,8 @@ class Simulation {
   #steps = 0;
   #trace = 0;
   /**
-   * The `life` of each machine that is starting. Killing a machine changes its `life`, so the machine's entry
-   * in this map no longer matches.
+   * The machines that are starting, each with the `life` (process number) that it had at launch. A different
+   * `life` means that the machine has since been killed.
    */
   readonly #booting = new Map<Machine, number>();
   readonly #pages = new PageChecker();
@@ -282,16 +279,16 @@ class Simulation {
   }
 
   /**
-   * Checks that idle databases do not block log compaction, regardless of the faults that affected them
-   * earlier.
+   * Fills the Raft logs and checks that they are compacted. An idle database must not block compaction, even
+   * if faults affected it earlier.
    */
   async #fillLogs(): Promise<void> {
     const { machines } = this.#cluster;
     const { logBytesMax = Infinity } = this.#plan.tuning;
     if (logBytesMax > FILLED_LOG_BYTES_MAX) return;
     const fill = (table: number): Promise<unknown> => {
-      // The table may already exist, because a leader may have committed the statement and then exited after
-      // reading a corrupt entry.
+      // A retry may find that the table exists. The leader may have committed the first attempt, and then
+      // exited because it read a corrupt entry.
       const sql = `CREATE TABLE IF NOT EXISTS t${table} AS SELECT randomblob(${FILLER_BYTES}) AS filler`;
       return this.#again(
         "fill its logs",
@@ -300,8 +297,8 @@ class Simulation {
     };
     const count = Math.ceil(logBytesMax / FILLER_BYTES);
     for (let table = 0; table < count; table++) await fill(table);
-    // A lagging node may receive all entries in one batch. That node can compact its log only after a later
-    // entry reports that the batch is durable, so one more write is needed.
+    // Send one more write after all nodes have caught up. A lagging node may receive all entries in one
+    // batch. It cannot compact its log until a later entry reports that the batch is durable.
     const indexes = () => machines.map(({ node }) => node === undefined ? -1 : metric(node, "commit_index"));
     await this.#until("publish everything everywhere", () => new Set(indexes()).size === 1);
     await fill(count);
@@ -386,9 +383,9 @@ class Simulation {
   }
 
   /**
-   * Retries an action that can fail temporarily even on a healthy cluster. For example, the action may be the
-   * first to read a corrupt page, which is then repaired. The action may also be blocked by disconnected
-   * clients that hold or are waiting for the write lock, until each of those clients times out.
+   * Retries an action that can fail temporarily even on a healthy cluster. The action may hit a corrupt page
+   * that has not been repaired yet. It may also queue for the write lock behind disconnected clients, each of
+   * which must time out first.
    */
   async #again<T>(what: string, action: () => Promise<T>): Promise<T> {
     for (let attempt = 1;; attempt++) {

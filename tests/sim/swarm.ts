@@ -80,7 +80,10 @@ const NEEDS_OTHERS = [
 /** Faults that are slow or rare in practice. Their weights are capped. */
 const RARE = ["crash_all", "wipe", "add_member", "remove_member", "disk_full", ...SPOILING] as const;
 
-/** This exceeds the archive lease duration plus the longest delay of a store request. */
+/**
+ * How long the archive keeps files after merging them. The period exceeds the archive lease duration plus the
+ * longest delay of a store request.
+ */
 const MERGED_KEEP_MS = 2_500;
 
 /** Weights that are added to the random weights in every run. */

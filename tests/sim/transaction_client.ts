@@ -35,8 +35,8 @@ async function begin(
       metric(machine.node, "is_leader") === 0;
     if (isRemote) history.count("remote transaction");
   };
-  // Count the transaction before sending the request as well as afterward, because the leader may hold the
-  // transaction even if this machine crashes before responding.
+  // Count the transaction both before and after the request. If this machine crashes before it responds, the
+  // leader may still hold the transaction.
   countRemote();
   const transaction = await clients.ask(
     machine,
@@ -121,7 +121,8 @@ export async function runTransaction(
   // Abandon the transaction. The node rolls it back once another writer has waited long enough.
   while (end < 0.05 && transaction.isOpen && machine.life === life && machine.isUp) {
     const probe = clients.write(machine, database, ["DELETE FROM kv WHERE key = 'probe'"]);
-    // The leader may have rolled back a forwarded transaction, in which case the commit fails.
+    // A successful probe means that the transaction was rolled back. A forwarded transaction may still appear
+    // open on this machine, but its commit will fail.
     if (await probe.then(() => true, () => pause(500))) break;
   }
   if (!transaction.isOpen) return;
@@ -131,8 +132,8 @@ export async function runTransaction(
 
 /**
  * Begins a deferred transaction, reads part of the list, pauses, and appends an item. `check_list.ts` later
- * verifies that the data that was read had not changed before the append. Some transactions only read, and
- * these read-only transactions can run on any machine.
+ * verifies that the items were unchanged between the read and the append. Some transactions skip the append,
+ * and those can run on any machine.
  * @throws NodeError, Lost; Error if isolation was violated
  */
 export async function readThenWrite(

@@ -43,8 +43,8 @@ const CLOCK_RATIO_MAX = 1.05;
 const LEASES_END_MS = 3 * 3_600_000;
 
 /**
- * The number of extra operations allowed while two nodes claim leadership. Extra operations are needed
- * because all ordinary operations may be blocked at that time.
+ * The number of operations allowed beyond the concurrency limit while two nodes claim leadership. At such
+ * times, blocked operations may already fill the ordinary limit.
  */
 const DISPUTE_OPERATIONS_MAX = 40;
 
@@ -133,8 +133,8 @@ export class Workload {
   }
 
   /**
-   * While two nodes claim leadership, only one may serve requests. This situation is brief, so send requests
-   * to both nodes whenever it occurs.
+   * Sends requests to both nodes whenever two nodes claim leadership, to test that only one of them serves
+   * requests. The overlap is brief, so random requests would rarely hit it.
    */
   #askLeaders(): void {
     const [newest, ...others] = this.#cluster.leaders;

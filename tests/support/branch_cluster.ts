@@ -90,7 +90,10 @@ export class BranchCluster {
     await this.cluster.until(() => this.store(id).publishedIndex >= publishedIndex);
   }
 
-  /** Returns the node's checksum of each page. The database header is excluded because it contains the index. */
+  /**
+   * Returns a checksum of each page as the node stores it. The checksums exclude the database header, because
+   * the header contains the log index.
+   */
   async pages(id: NodeId, database: string): Promise<number[]> {
     const view = await this.cluster.finish(this.cluster.node(id).openPages(database, undefined, 60_000));
     try {

@@ -43,8 +43,8 @@ export class CopiedCluster extends ArchivingCluster {
   }
 
   /**
-   * Advances this cluster's wall clock to match the other cluster's clock. The clocks drift apart because a
-   * cluster's clock advances only while a test waits on that cluster.
+   * Advances this cluster's wall clock to match the clock of `other`. Each cluster's clock advances only
+   * while a test waits on that cluster, so the two clocks drift apart.
    */
   syncClock(other: ArchivingCluster): void {
     this.cluster.network.clock.stepWall(Math.max(0, other.wallMs - this.wallMs));

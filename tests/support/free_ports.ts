@@ -1,8 +1,8 @@
 import { tmpdir } from "node:os";
 
 /**
- * The port range starts above the highest port that `fetch` blocks. The range ends below the ephemeral ports,
- * because an outgoing connection could take an ephemeral port at any time.
+ * The first port of the test range, above all ports that `fetch` blocks. The range ends below the ephemeral
+ * ports, because an outgoing connection could take an ephemeral port at any time.
  */
 const FIRST = 10_081;
 const COUNT = 20_000;
@@ -28,11 +28,14 @@ export function freePorts(count: number): number {
   throw new Error(`Cannot find ${count} consecutive free ports`);
 }
 
-/** Longer than any test keeps a port. */
+/** How long a port stays reserved. No test uses a port for this long. */
 const RESERVATION_MS = 10 * 60_000;
 const RESERVATIONS = `${tmpdir()}/walraft-test-ports-${Deno.uid()}`;
 
-/** A port stays unbound until its node starts, so a file marks it as taken for the tests that run in parallel. */
+/**
+ * Reserves a port by creating a marker file. The port stays unbound until its node starts, and the file keeps
+ * parallel tests from choosing it in the meantime.
+ */
 function reserve(port: number): boolean {
   const path = `${RESERVATIONS}/${port}`;
   Deno.mkdirSync(RESERVATIONS, { recursive: true });

@@ -36,7 +36,10 @@ export class FixtureClock implements Clock {
     return () => this.#timers.delete(id);
   }
 
-  /** Advances the clock and fires the due timers in order, including timers that are set along the way. */
+  /**
+   * Advances the clock and fires the due timers in order. Timers that callbacks set during the advance also
+   * fire.
+   */
   advance(milliseconds: number): void {
     const endMs = this.#nowMs + milliseconds;
     for (;;) {

@@ -8,8 +8,8 @@ export interface Installation {
 }
 
 /**
- * Returns whether to skip the tests that need the program, and prints a notice if the program is missing. If
- * the program is missing in CI even though its installer is available, returns false so that the tests fail.
+ * Returns whether to skip the tests that need the program. Prints a notice if the program is missing. In CI,
+ * tests are not skipped if the program's installer is available, so a missing program makes them fail.
  */
 export async function isMissing(program: string, { installer, command }: Installation): Promise<boolean> {
   if (await canStart(program)) return false;

@@ -44,7 +44,10 @@ export class ManualClock implements Clock {
     return this.#first()?.dueMs;
   }
 
-  /** Advances the clock and fires each timer at its due time, including timers that are set along the way. */
+  /**
+   * Advances the clock and fires each timer at its due time. Timers that callbacks set during the advance
+   * also fire.
+   */
   advance(byMs: Milliseconds): void {
     const untilMs = this.#nowMs + byMs;
     for (let timer = this.#first(); timer !== undefined && timer.dueMs <= untilMs; timer = this.#first()) {

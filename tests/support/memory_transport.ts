@@ -147,7 +147,10 @@ export class MemoryNetwork {
     return this.link(from, to).cut ? undefined : this.#members.get(to);
   }
 
-  /** Calls `then` with the receiver after the link's delay, unless the link has been cut by then. */
+  /**
+   * Waits for the link's delay and passes the receiving transport to the `then` callback. The callback is
+   * skipped if the link is cut when the delay ends.
+   */
   carry(from: NodeId, to: NodeId, then: (receiver: MemoryTransport) => void): void {
     this.clock.after(this.link(from, to).delayMs, () => {
       const receiver = this.reach(from, to);
@@ -167,7 +170,7 @@ export class MemoryNetwork {
   }
 }
 
-/** After a peer is passed to `doubt`, the peer is considered dead if it stays unreachable for this long. */
+/** How long a suspected peer (see `doubt`) may stay unreachable before it is considered dead. */
 const DOUBT_MS: Milliseconds = 750;
 
 interface PendingCall {
@@ -345,8 +348,8 @@ export class MemoryTransport implements Transport {
 
   receive(bytes: Uint8Array): void {
     this.traffic.receivedBytes += bytes.length;
-    // Limit the maximum frame size to the number of bytes received, because the reader allocates a buffer of
-    // the maximum size.
+    // The reader allocates a buffer of the maximum frame size, so cap that size at the number of bytes
+    // received.
     for (const frame of readFrames(bytes, Math.min(bytes.length, LIMITS.peerFrameBytesMax))) {
       this.#handler?.onMessage(decodeMessage(frame));
     }

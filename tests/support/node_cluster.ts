@@ -68,7 +68,10 @@ export interface Member {
   node: Node;
   readonly writerGate: Gate;
   readonly readerGate: Gate;
-  /** A gate that pauses the copying of branches. A process keeps using the gate that it was started with. */
+  /**
+   * A gate that pauses the copying of branches. Replacing the gate affects only processes that start
+   * afterward.
+   */
   branchGate: Gate;
   readonly fatal: Error[];
   /** Disconnects the current process from the network. */
@@ -234,8 +237,8 @@ export class NodeCluster {
       checkpointBytes: 1024 * 1024 * 1024,
       checkpointAgeMs: 300_000,
       retainMs: 0,
-      // Keep this limit small, because each time a node starts, it reserves disk space by writing one
-      // sixteenth of this size.
+      // Keep this limit small. On every start, a node writes one sixteenth of this size to reserve disk
+      // space.
       logBytesMax: 32 * 1024 * 1024,
       createDatabases: true,
       ...this.#tuning,

@@ -192,7 +192,10 @@ export class RaftCluster {
     this.#maybeRun(node);
   }
 
-  /** Processes the node's output, but sometimes defers it, because real drivers batch their inputs. */
+  /**
+   * Processes the node's output 70% of the time. The other calls do nothing, to imitate a real driver that
+   * batches its inputs.
+   */
   #maybeRun(node: RaftNode): void {
     if (this.random.chance(0.7)) node.run();
   }
@@ -222,7 +225,8 @@ export class RaftCluster {
     const context = this.#nextContext++;
     this.checker.readBegins(context);
     this.#reads.set(context, node.id);
-    // For a large batch of reads, the leader contacts only as many nodes as it needs for a quorum.
+    // Sometimes submit a large batch of reads. For such a batch, the leader contacts only as many nodes as it
+    // needs for a quorum.
     const count = this.random.chance(0.3) ? 5 : 1;
     this.#input(node, (raft) => raft.readIndex(context, count));
   }
@@ -338,7 +342,8 @@ export class RaftCluster {
     for (let i = 0; i < count; i++) changes.push(this.#anyChange(node.raft.membership));
     const proposed = node.raft.proposeMembership(changes.length === 1 ? changes[0]! : changes);
     if (proposed.refused === undefined) {
-      // A node ID can be assigned again if the entry that first assigned the ID was lost before committing.
+      // The node may already exist. An ID is assigned again if the entry that first assigned it was lost
+      // before committing.
       for (const id of proposed.added) if (!this.nodes.has(id)) this.#addNode(id);
       this.counts["changed"] = (this.counts["changed"] ?? 0) + 1;
     }

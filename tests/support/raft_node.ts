@@ -63,8 +63,8 @@ export function nextEntry(log: MemoryLog, term: number, text: string): Entry {
 }
 
 /**
- * An in-memory log that starts after `base`. An append replaces all existing entries at or after the index of
- * the first appended entry.
+ * An in-memory log that starts after `base`. An append first discards any existing entries from its starting
+ * index onward.
  */
 export class MemoryLog implements LogReader {
   base: SnapshotMetadata | undefined;
@@ -154,13 +154,13 @@ export interface RaftNodeHooks {
 }
 
 /**
- * How many of the pending hard states and appends reach the disk before a crash. Hard states are written in
- * order, and so are appends.
+ * Specifies which pending writes reach the disk before a crash. The first `hardStates` hard states and the
+ * first `appends` appends survive.
  */
 export interface CrashPoint {
   readonly hardStates: number;
   readonly appends: number;
-  /** How many entries of the next append reach the disk. That append is only partly written. */
+  /** How many entries survive from the first append that does not complete. */
   readonly entries: number;
 }
 
@@ -173,7 +173,7 @@ export class RaftNode {
   /** The outputs that are not persisted yet, oldest first. */
   outstanding: Output[] = [];
   alive = true;
-  /** Increases with each restart. Outputs from before a restart must be ignored. */
+  /** A counter that increases with each restart. Outputs from before a restart must be ignored. */
   life = 1;
   /** The highest index that is both committed and durable, according to the latest output. */
   publishedIndex: LogIndex;

@@ -80,7 +80,10 @@ export class RollbackCluster {
     ok(this.cluster.node(this.leader).member.group.options.log.firstIndex() > this.past);
   }
 
-  /** Crashes the node and disables its tick, which would otherwise look for files under their old names. */
+  /**
+   * Crashes the node and disables its periodic tick. In the crashed process, the tick would keep looking for
+   * files under their old names.
+   */
   crash(id: NodeId): void {
     this.cluster.crash(id);
     this.cluster.node(id).member.group.tick = () => {};

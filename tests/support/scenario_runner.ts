@@ -271,10 +271,10 @@ export class ScenarioPlayer {
     }
   }
 
-  /** Delivers messages and persists writes until all nodes are idle. */
   /**
-   * @param tells if true, a leader sends a separate commit notice whenever no append carried the new commit
-   * index. Real drivers behave this way.
+   * Delivers messages and persists writes until all nodes are idle.
+   * @param tells whether a leader announces a new commit index in a separate message when no append carried
+   * it. Real drivers do so.
    */
   #settle(tells: boolean): void {
     for (let round = 0; round < 100; round++) {
@@ -333,8 +333,8 @@ export class ScenarioPlayer {
   }
 
   /**
-   * Corrupts the running hashes from `index` onward. Checksums are not simulated, because they are verified
-   * by the log and not by the Raft core.
+   * Corrupts the running hashes from `index` onward. Checksums are not simulated, because the Raft core
+   * leaves checksum verification to the log.
    */
   #corruption(node: RaftNode, index: number): void {
     const spoil = (entry: Entry): Entry =>

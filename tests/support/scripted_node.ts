@@ -111,8 +111,7 @@ export class ScriptedNode implements AsyncDisposable {
       headers: request.headers,
       bytes,
       json: parse(bytes),
-      // This is a getter so that the signal is read only when needed, because reading it makes Deno print a
-      // notice.
+      // Reading `request.signal` makes Deno print a notice, so this getter reads it only when needed.
       get signal() {
         return request.signal;
       },

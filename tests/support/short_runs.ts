@@ -1,6 +1,6 @@
 /**
- * Runs random inline statements against worst-case tables, which are designed to make the statements block
- * the main thread. The sessions are configured like the main thread's sessions.
+ * Runs random statements with the session settings that the main thread uses for inline statements. The
+ * tables are worst cases, designed to make a statement block the thread.
  */
 import process from "node:process";
 import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/run_guard.ts";
@@ -26,8 +26,8 @@ const SCHEMA = [
   "CREATE TABLE large (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO large SELECT i, i % 50, hex(zeroblob(8000)) || i FROM ${count(300)}`,
   "CREATE INDEX large_v ON large (v)",
-  // These values span thousands of overflow pages. Each value is stored either in an index key or in a column
-  // that precedes the requested column.
+  // These values span thousands of overflow pages. SQLite must traverse them, because each value is either
+  // part of an index key or stored before the requested column.
   "CREATE TABLE huge (id INTEGER PRIMARY KEY, v, k)",
   `INSERT INTO huge SELECT i, zeroblob(i * 400000), i FROM ${count(8)}`,
   "CREATE TABLE long_keys (k PRIMARY KEY, id, v) WITHOUT ROWID",

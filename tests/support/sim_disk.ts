@@ -33,8 +33,8 @@ export interface SimDiskOptions {
   /** With `manual`, a sync stays pending until the test calls `completeSync`. */
   readonly syncMode?: "immediate" | "manual";
   /**
-   * Called after each operation takes effect, except for a sync, where it is called first. If this callback
-   * throws, the operation throws.
+   * Called for each operation: before a sync takes effect, and after any other operation takes effect. If
+   * this callback throws, the operation throws.
    */
   readonly onOperation?: (operation: SimOperation) => void;
 }
@@ -45,8 +45,9 @@ interface DirectoryChange {
 }
 
 /**
- * Returns the offset at which a write actually lands, or undefined to drop the write. If the function returns
- * `offset` unchanged, the write is unaffected and the function is called again for the next write.
+ * A callback that misdirects a write. It returns the offset at which the write lands, or undefined to drop
+ * the write. Returning `offset` unchanged lets the write through, and the callback is then applied to the
+ * next write.
  */
 export type SpoilWrite = (path: string, offset: number, size: number) => number | undefined;
 
@@ -64,7 +65,10 @@ export class SimDisk implements Disk {
   readonly #random: SeededRandom;
   readonly #unitBytes: number;
   readonly #syncMode: "immediate" | "manual";
-  /** The directory entries that programs see. The `durable` fields hold the entries on the device. */
+  /**
+   * The directory entries that programs see. `#durableFiles` and `#durableDirectories` hold the entries that
+   * have reached the device.
+   */
   #files = new Map<string, SimFile>();
   #durableFiles = new Map<string, SimFile>();
   #directories = new Set<string>([""]);

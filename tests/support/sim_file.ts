@@ -45,16 +45,16 @@ export interface SyncCapture {
 
 /**
  * A simulated file with two copies of its content: one in the operating system's cache and one on the device.
- * A crash independently drops, keeps or garbles each unit of unsynced data. Within a unit, bytes that were
- * not written are never affected (powersafe overwrite).
+ * The file is divided into units of `unitBytes`. A crash independently drops, keeps or garbles the unsynced
+ * data in each unit. A crash never affects the other bytes in a unit (powersafe overwrite).
  */
 export class SimFile {
   readonly #unitBytes: number;
   #cached = new GrowingBytes();
   #durable = new GrowingBytes();
   /**
-   * The dirty ranges by unit. Writes made after a sync began are kept separate from the ranges that the sync
-   * captured.
+   * The unsynced byte ranges in each unit. A write that happens during a sync gets its own range, separate
+   * from the ranges that the sync covers.
    */
   readonly #dirty = new Map<number, DirtyRange[]>();
   #changes = 0;

@@ -32,7 +32,7 @@ export class WriterFixture {
   closedSessions = 0;
   readonly #waiting: ((failure?: NodeError) => void)[] = [];
   #batchNumber = 0;
-  /** How many times leadership was confirmed for a response that had no log entry. */
+  /** How many times the writer confirmed its leadership before sending a response that had no log entry. */
   confirmedCount = 0;
   readonly commits = new CommitQueue({
     clock: { nowMs: () => this.nowMs },

@@ -53,8 +53,8 @@ const anchorsOf = (markdown: string): string[] =>
   );
 
 /**
- * Checks that the files named in the first column of a table exist. Paths are relative to the page or to the
- * repository root.
+ * Checks that every file in the first column of a Markdown table exists. Paths are relative to the page or to
+ * the repository root.
  */
 export const listedFilesExist: Check = (files) => {
   const problems: string[] = [];
@@ -207,7 +207,7 @@ export const tasksExist = (tasks: readonly string[]): Check => (files) => {
   return problems;
 };
 
-/** Checks that the README includes the commands needed on a machine where only Node is installed. */
+/** Checks that the README contains each of `commands`. A user who has only Node installed needs these commands. */
 export const readmeCommands = (commands: readonly string[]): Check => (files) =>
   commands.filter((command) => !(files.get("README.md") ?? "").includes(command)).map((command) =>
     `README.md does not give the command "${command}"`

@@ -6,8 +6,9 @@ const GROUP = `${SQL} core/raft/ core/executor/ core/archive/ core/group/ type:c
 const SERVER = "core/service/ core/sql/ net/common/ net/server/service/ net/server/api/ net/server/http/";
 
 /**
- * The directories that each directory may import from, in addition to itself and `core/base/`. The longest
- * matching key applies, and `*` matches one directory. The prefix `type:` allows only `import type`.
+ * Maps each directory to the directories that it may import from. A directory may always import from itself
+ * and from `core/base/`. The longest matching key applies, and `*` matches one directory. The prefix `type:`
+ * allows only `import type`.
  */
 const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/base/": "type:core/raft/message.ts",

@@ -134,7 +134,7 @@ function isReference(node: Deno.lint.Identifier): boolean {
 const noPrivateKeyword: Deno.lint.Rule = {
   create(context) {
     const check = (node: Deno.lint.Node) => {
-      // Check the source text, because the AST omits this keyword for constructor parameters.
+      // Look for `private` in the source text, because the AST omits the keyword for constructor parameters.
       if (!/^(static\s+|override\s+)*private\b/.test(context.sourceCode.getText(node))) return;
       context.report({
         node,
@@ -182,7 +182,10 @@ const noAny: Deno.lint.Rule = {
   },
 };
 
-/** Methods that are usually called with a whole collection. */
+/**
+ * Methods that are often called with a whole collection as spread arguments, each mapped to what to use
+ * instead.
+ */
 const VARIADIC: ReadonlyMap<string, string> = new Map([
   ["push", "a loop"],
   ["unshift", "an array literal"],

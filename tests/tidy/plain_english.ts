@@ -8,7 +8,10 @@ const HITS_PER_10_000_WORDS_MAX = 8;
 /** The maximum number of locations that a failure lists. */
 const EXAMPLES_MAX = 20;
 
-/** Prefer: receives, again, fix, unencrypted, continues, automatically, in progress, strings, immediately, next to, CPU time, blocks. */
+/**
+ * Matches retired words. Their replacements are: receives, again, fix, unencrypted, continues, automatically,
+ * in progress, strings, immediately, next to, CPU time, blocks.
+ */
 const RETIRED_WORDS = new RegExp(
   String
     .raw`\b(?:hears?(?!\sfrom)|anew|mend(?:s|ed|ing)?|in\sclear(?!\s?text)|(?:goes|go|went)\son(?!\sto\b)|by\s(?:itself|themselves)|` +

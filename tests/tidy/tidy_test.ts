@@ -16,7 +16,7 @@ const NPX_DENO = "npx -y deno@2.9.6";
 interface TidyRule {
   readonly name: string;
   readonly check: checks.Check;
-  /** A sample repository that breaks the rule. The problem that the rule reports must match `complaint`. */
+  /** A sample repository that breaks the rule. The rule's error message must match `complaint`. */
   readonly broken: Readonly<Record<string, string>>;
   readonly complaint: RegExp;
 }

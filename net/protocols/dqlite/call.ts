@@ -38,8 +38,8 @@ export const CallLevel = {
 export type CallLevel = keyof typeof CallLevel;
 
 /**
- * Parameters are positional unless `names` is set, in which case `names[i]` is the name of parameter `i`. If
- * a statement has the same SQL as the previous statement, the SQL is not encoded again.
+ * One SQL statement in a call. If `names` is set, `names[i]` is the name of parameter `i`. Otherwise the
+ * parameters are positional. The encoding omits SQL that is identical to the previous statement's SQL.
  */
 export interface CallStatement {
   readonly sql: string;
@@ -99,8 +99,8 @@ export interface Outcome {
 }
 
 /**
- * The outcomes of one or more statements. Only the last outcome may have columns. If it does, `rows` messages
- * follow this message.
+ * The outcomes of one or more statements. Only the last outcome in a message may have columns. The rows for
+ * those columns follow in separate `rows` messages.
  */
 export interface OutcomeResponse {
   readonly kind: "outcome";

@@ -89,8 +89,8 @@ export function readWrite(reader: TupleReader): WriteRequest {
   const idempotencyKey = reader.text("the idempotency key");
   const statements: CallStatement[] = [];
   const count = reader.count(STATEMENT_BYTES_MIN, "the number of statements");
-  // SQL that was omitted as a duplicate still counts toward the limit, because a follower forwards the full
-  // text of every statement.
+  // The encoding omits repeated SQL, but a follower forwards the full text of every statement. Count the
+  // omitted SQL toward the size limit too.
   let bytes = reader.remaining;
   for (let index = 0; index < count; index++) {
     const previousSql = statements.at(-1)?.sql;
@@ -182,7 +182,7 @@ export function readOutcome(reader: TupleReader): OutcomeResponse {
     const count = reader.count(8, "the number of columns");
     const types = count === 0 ? [] : Array.from({ length: count }, () => reader.text("the type of a column"));
     outcomes.push({ changes, lastInsertRowid, types });
-    // An outcome with columns must be the last in its message, because its rows are sent before the next
+    // An outcome with columns must end its message, because the outcome's rows must be sent before the next
     // outcome.
     if (count > 0) requireEnd(reader);
   } while (reader.remaining > 0);
@@ -217,7 +217,7 @@ function readDetails(reader: TupleReader): ErrorDetails {
     const details: unknown = JSON.parse(text);
     if (typeof details === "object" && details !== null && !Array.isArray(details)) return details;
   } catch {
-    // The code below reports the message as malformed.
+    // Invalid JSON is reported below.
   }
   malformed(reader, "the details", "not a JSON object");
 }

@@ -23,9 +23,9 @@ import { TupleWriter } from "./tuple/tuple_writer.ts";
 const RESPONSE = { format: "dqlite_call", rowShape: "arrays" } as const;
 
 /**
- * Handles calls. Like HTTP requests, calls work on any node and leave no state on the connection. They run
- * outside any transaction that standard dqlite requests opened on the same connection, so a write call waits
- * if that transaction holds the write lock.
+ * Handles calls, walraft's extension to the dqlite protocol. Like HTTP requests, calls work on any node and
+ * leave no state on the connection. A call never joins a transaction that is open on its connection. If that
+ * transaction holds the write lock, a write call waits for the lock.
  */
 export class CallRequests {
   readonly #node: Sql;
@@ -86,7 +86,8 @@ export class CallRequests {
 
   /** Runs `call` and converts a NodeError to an error response, which carries more detail than a Failure. */
   async #respond(statements: readonly CallStatement[], call: () => Promise<Result>): Promise<Result> {
-    // A client that has not sent Hello is a stock dqlite client, so respond as dqlite would.
+    // A client that has not sent Hello does not support calls. Reject the request type as unknown, as dqlite
+    // would.
     if (!this.#isGreeted) throw new FailureError(FAILURE.requestTypeUnknown);
     try {
       return await call();

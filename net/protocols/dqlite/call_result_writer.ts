@@ -14,11 +14,14 @@ export class CallResultWriter implements ResultWriter {
   readonly #writer = new TupleWriter();
   readonly #rows = new DqliteResultWriter();
   /**
-   * Cached copies of the columns with their declared types removed, so that values are always encoded by
-   * storage class.
+   * Maps each column list to a copy without declared types. Calls use the copy, so that a value's storage
+   * class alone determines its encoding.
    */
   readonly #plainColumns = new WeakMap<readonly ResultColumn[], readonly ResultColumn[]>();
-  /** The columns of the current statement. Queries do not call `outcome()`, so `take()` writes their outcome. */
+  /**
+   * The columns of the current statement. For a query, `outcome()` is never called, so `take()` writes the
+   * outcome instead.
+   */
   #columns: readonly ResultColumn[] | undefined;
   /** Offset of the unfinished outcome message, or -1 if there is none. */
   #frame = -1;

@@ -63,16 +63,16 @@ export class ClusterRequests {
   }
 
   /**
-   * Succeeds without changes if the node is already a member, and fails otherwise. An Add request cannot add
-   * a node, because it does not carry the node's Raft address. Instead, a walraft node joins on its own, with
-   * an assigned ID and the role that it was started with.
+   * Handles an Add request, which succeeds only if the node is already a member. The request lacks the node's
+   * Raft address, so it cannot actually add a node. Instead, a walraft node joins on its own. The cluster
+   * assigns the node's ID, and the node's startup options set its role.
    */
   async add({ nodeId, address }: AddRequest): Promise<Result> {
     const { members } = await this.#requireLeader();
     const member = members.find((each) => each[ADDRESS_NAME] === address);
     if (member !== undefined && (nodeId === member.id || nodeId === 0)) return EMPTY;
-    // Reject an ID that differs from the member's actual ID. The client would use the incorrect ID in later
-    // requests, which would then refer to the wrong node or to no node.
+    // The address belongs to a member with a different ID. Reject the request, or the client would keep using
+    // an ID that refers to the wrong node or to no node.
     if (member !== undefined) {
       throw rejection(
         `server address already in use: ${address} is member ${member.id} (walraft assigns member IDs)`,

@@ -126,8 +126,8 @@ export class DqliteConnection extends ServedMessages<Frame> {
 }
 
 /**
- * Yields one message at a time and stops after an Interrupt. The client discards rows until the Interrupt is
- * acknowledged.
+ * Yields the messages in `bytes` one at a time, and stops early if the client sends Interrupt. Stopping is
+ * safe because the client discards rows until the server acknowledges the Interrupt.
  */
 function* messagesOf(bytes: Uint8Array, signal: CancelSignal): Generator<Uint8Array> {
   for (let start = 0; start < bytes.length;) {

@@ -33,18 +33,22 @@ export const FailureCode = {
   /** SQLITE_IOERR with dqlite's extension 40. go-dqlite connects to the leader and retries. */
   notLeader: 10 + (40 << 8),
   /**
-   * SQLITE_IOERR with extension 200, which neither SQLite nor dqlite uses. The write was logged and may or
-   * may not have committed. Applications see an I/O error, which no client retries automatically.
+   * Reports a write that was logged but may or may not have committed. The code is SQLITE_IOERR with
+   * extension 200, which neither SQLite nor dqlite uses. Applications see an I/O error, and no client retries
+   * I/O errors automatically.
    */
   commitUnknown: 10 + (200 << 8),
 } as const;
 
-/** The codes that make go-dqlite discard its connection, after which the statement is silently retried. */
+/**
+ * When go-dqlite receives one of these codes, it discards its connection and the statement is silently
+ * retried.
+ */
 const RETRIED_CODES: ReadonlySet<number> = new Set([
   0,
   FailureCode.notFound,
-  // The current and pre-2020 codes for "not leader" and "leadership lost". SQLite now uses 8202 and 8458 for
-  // other errors.
+  // dqlite's codes for "not leader" and "leadership lost": first the current pair, then the pair used before
+  // 2020. SQLite now uses the older values (8202 and 8458) for other errors.
   FailureCode.notLeader,
   10 + (41 << 8),
   10 + (32 << 8),
@@ -64,7 +68,10 @@ export const FAILURE = {
   roleUnknown: { code: FailureCode.malformed, message: "unrecognized role" },
   parametersTooMany: { code: FailureCode.range, message: "column index out of range" },
   parametersRejected: { code: FailureCode.error, message: "bind parameters" },
-  /** dqlite returns code 0 here, which makes go-dqlite retry twice and then report "bad connection". */
+  /**
+   * Unlike dqlite, walraft does not return code 0 for an empty statement. Code 0 makes go-dqlite retry twice
+   * and then report "bad connection".
+   */
   statementEmpty: { code: FailureCode.error, message: "empty statement" },
   statementTail: { code: FailureCode.error, message: "nonempty statement tail" },
   rowsFromExec: {
@@ -72,8 +79,8 @@ export const FAILURE = {
     message: "rows yielded when none expected for EXEC request",
   },
   /**
-   * Also returned after a leader change. Nothing was written, so the client can reconnect and reopen the
-   * database.
+   * This failure is also returned after a leader change. Nothing was written, so the client can safely
+   * reconnect and reopen the database.
    */
   databaseNotOpen: { code: FailureCode.notFound, message: "no database opened" },
   statementNotFound: { code: FailureCode.notFound, message: "no statement with the given id" },
@@ -122,8 +129,8 @@ const CODES: Record<ErrorCode, number> = {
   wrong_cluster: FailureCode.error,
   not_leader: FailureCode.notLeader,
   no_leader: FailureCode.notLeader,
-  // Use `busy` rather than `notLeader`. This node still reports itself as leader, so the client would
-  // immediately retry on the same node.
+  // Do not use `notLeader` here. A leader without a quorum still reports itself as leader, so the client
+  // would immediately retry on the same node.
   no_quorum: FailureCode.busy,
   commit_unknown: FailureCode.commitUnknown,
   timeout: FailureCode.busy,
@@ -157,8 +164,8 @@ export function failureOf(error: unknown): Failure {
 
 /** Like `failureOf`, for an error received from another thread or node. */
 export function failureOfRecord({ code, message, details }: ErrorRecord): Failure {
-  // Check the flag rather than the code name, so that any future error with an unknown outcome is also
-  // handled safely.
+  // Test `mayHaveCommitted` instead of listing error codes, so that future errors with an unknown outcome are
+  // covered too.
   if (ERROR_CODES[code].mayHaveCommitted) return { code: FailureCode.commitUnknown, message };
   if (CODES[code] === FailureCode.notLeader) return FAILURE.notLeader;
   if (details.sqlite_code === undefined) return { code: CODES[code], message };
@@ -169,8 +176,8 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
 }
 
 /**
- * Returns SQLite's code, unless it would make go-dqlite retry. In that case, returns the primary result code,
- * or `fallback` if the primary code would also cause a retry.
+ * Returns the first of these codes that does not make go-dqlite retry: `sqliteCode`, its primary result code,
+ * or `fallback`.
  */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;

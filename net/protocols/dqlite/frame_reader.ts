@@ -19,9 +19,10 @@ interface Head {
 
 /**
  * Splits a byte stream into frames. After each `push()`, the caller must call `takeWord()` or `next()` until
- * the result is undefined, and must not modify the chunk before then. The reader uses at most 64 KiB of
- * memory or twice the bytes received for the current frame, whichever is larger. It cannot be used after a
- * FrameError, because the next frame boundary is unknown.
+ * the result is undefined. The pushed chunk must stay unchanged until then.
+ *
+ * Memory use is limited to 64 KiB or twice the bytes received for the current frame, whichever is larger. The
+ * reader is unusable after a FrameError, because the next frame boundary is unknown.
  */
 export class FrameReader implements MessageReader<Frame> {
   readonly #bodyBytesMax: number;

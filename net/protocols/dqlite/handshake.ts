@@ -4,8 +4,8 @@
  */
 
 /**
- * Current clients use `one`. `legacy` predates dqlite 1.0 and differs only in that the Leader response has no
- * node ID.
+ * The protocol version. Current clients use `one`, and clients older than dqlite 1.0 use `legacy`. The only
+ * difference is that the `legacy` Leader response has no node ID.
  */
 export type ProtocolVersion = "one" | "legacy";
 

@@ -42,8 +42,9 @@ export const Role = { voter: 0, stand_by: 1, spare: 2 } as const;
 export type Role = (typeof Role)[keyof typeof Role];
 
 /**
- * A prepared statement and its parameters, encoded in the form given by `schema`. The server assigns database
- * IDs in response to `open` and statement IDs in response to `prepare`.
+ * Identifies a prepared statement and holds its parameters. `schema` selects the encoding of the parameters.
+ * The database ID comes from the response to `open`, and the statement ID comes from the response to
+ * `prepare`.
  */
 export interface PreparedStatementFields {
   readonly schema: ParameterForm;
@@ -81,8 +82,8 @@ export interface OpenRequest {
   readonly vfs: string;
 }
 /**
- * In schema 1, more SQL may follow the first statement, and the response gives the offset of that remaining
- * SQL.
+ * Prepares a statement. In schema 1, `sql` may contain further statements, and the response gives the offset
+ * at which they start.
  */
 export interface PrepareRequest {
   readonly kind: "prepare";

@@ -77,9 +77,9 @@ const KINDS: ReadonlyMap<number, RequestKind> = new Map(
 );
 
 /**
- * Decodes a request. Blob parameters are views into the frame. As in dqlite, trailing bytes are ignored.
- * Bytes that follow parameters are an error, however, because they mean that the client used the wrong
- * parameter form.
+ * Decodes a request. Blob parameters are views into the frame. As in dqlite, trailing bytes are ignored,
+ * except after a parameter tuple. Extra bytes in that position mean that the client used the wrong tuple
+ * encoding.
  * @throws FailureError for an unknown type, schema or format
  * @throws TupleError if the body does not match the layout for its type
  * @throws NodeError `body_too_large` for an oversized call

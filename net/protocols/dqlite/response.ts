@@ -97,8 +97,8 @@ export interface EmptyResponse {
   readonly kind: "empty";
 }
 /**
- * The response to `dump`. File sizes must be multiples of 8. Use `files_head.ts` to stream the contents
- * instead.
+ * The response to `dump`. File sizes must be multiples of 8. To stream the files instead of holding them in
+ * memory, use `files_head.ts`.
  */
 export interface FilesResponse {
   readonly kind: "files";

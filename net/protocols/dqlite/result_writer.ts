@@ -16,17 +16,14 @@ import {
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
 /**
- * The target size of one part of a result. Clients accept parts of any size, so it is larger than dqlite's 4
- * KiB to reduce the number of messages.
+ * The target size of each Rows message in a result. dqlite uses 4 KiB, but clients accept any size, and a
+ * larger size needs fewer messages.
  */
 export const ROWS_PART_BYTES = 64 * 1024;
 
 const UTF8 = new TextDecoder();
 
-/**
- * A placeholder column for results that have no columns, because go-dqlite would loop forever on such a
- * result.
- */
+/** A placeholder column that is sent when a result has no columns. Without it, go-dqlite would loop forever. */
 export const UNNAMED_COLUMN: readonly ResultColumn[] = [{ name: "", declaredType: undefined }];
 
 /** The data that is the same in every part of a statement's result. It is cached for the statement's lifetime. */
@@ -37,9 +34,9 @@ interface Opening {
 }
 
 /**
- * Encodes a result as a sequence of Rows messages. A part ends once it reaches `partBytes`, so it exceeds
- * that size by at most one row. Change counts are not included; the protocol sends them in a separate
- * response type.
+ * Encodes a result as a sequence of Rows messages, called parts. A part ends with the first row that brings
+ * its size to `partBytes`. The result does not include change counts, because the protocol sends those in a
+ * separate response type.
  */
 export class DqliteResultWriter implements ResultWriter {
   readonly #partBytes: number;
@@ -113,7 +110,7 @@ export class DqliteResultWriter implements ResultWriter {
     this.#addType(ValueType.float);
   }
 
-  /** Text that contains a NUL is sent as a blob, because it would otherwise be truncated. */
+  /** Writes a text value. A NUL would terminate the text early, so text that contains a NUL is sent as a blob. */
   text(utf8: Uint8Array): void {
     const text = wellFormed(utf8);
     if (!this.#writer.textBytes(text)) return this.blob(text);

@@ -52,8 +52,8 @@ export class SqlRequests {
   async open({ name }: OpenRequest): Promise<Result> {
     this.#requireLeader();
     if (this.#session !== undefined) throw new FailureError(FAILURE.databaseAlreadyOpen);
-    // Create the database only if it is missing, so that a client without permission to create databases can
-    // still open an existing one.
+    // Check for the database before trying to create it. A client may be allowed to open databases but not to
+    // create them.
     const isMissing = this.#createDatabases && await this.#node.changeIndex(name) === 0;
     if (isMissing) await this.#node.createDatabase(name, false, LIMITS.requestMsDefault);
     else await this.#node.describeDatabase(name);
@@ -192,8 +192,8 @@ function rowsOf(fields: EncodedFields | undefined): Result {
 }
 
 /**
- * Replaces a retryable error code with a non-retryable code. A client would retry the whole SQL text, which
- * would rerun statements that already committed.
+ * Changes the error's code so that clients do not retry the request. A retry would run the whole SQL text
+ * again, including the statements that already committed.
  */
 function notRetryable(error: unknown): unknown {
   const { code, message } = failureOf(error);

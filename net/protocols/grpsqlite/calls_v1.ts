@@ -13,8 +13,8 @@ import { checkRange, HEADER_BYTES } from "./open_views.ts";
 import type { Calls } from "./service.ts";
 
 /**
- * The page size of new databases. Clients receive this value before they specify a database, and assume that
- * it is the size of page 1.
+ * The page size of new databases. The server reports this size before the client selects a database. The
+ * client assumes that page 1 has this size.
  */
 const SECTOR_BYTES = 4_096;
 const DATABASES_MAX = 8;
@@ -32,18 +32,21 @@ interface PointInTime {
  */
 class Process extends Client {
   /**
-   * The log index of the last read from each database. File size requests use this index because they do not
-   * specify their own. After a database is opened, it has no entry until its first read.
+   * The log index of the last read from each database. A request for the file size carries no index, so it
+   * uses this one. A newly opened database has no entry until its first read.
    */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
   /**
-   * Set when the client requests the file size before any read, as it does in the first transaction after
-   * opening a database. The next read then uses the same log index.
+   * The database and log index of a file size request that arrived before any read. The next read uses the
+   * same index. Clients send requests in this order in the first transaction after opening a database.
    */
   sized: PointInTime | undefined;
   /** The version of page 1 that the process has cached. The process keeps this page even after its lease ends. */
   firstPage: PointInTime | undefined;
-  /** The client does not give names to temporary files, so they are all stored in this single file. */
+  /**
+   * The storage for all of the process's temporary files. The client does not name these files, so the server
+   * cannot tell them apart.
+   */
   temporary: TemporaryFile | undefined;
 
   closeTemporary(): void {
@@ -76,8 +79,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   /**
-   * An error here would terminate the client process, so the token is not checked until the client opens a
-   * database.
+   * Starts a session. The token is not checked until the client opens a database, because an error from this
+   * call would terminate the client process.
    */
   GetCapabilities({ clientToken }: RequestV1<"GetCapabilities">): Promise<ResponseV1<"GetCapabilities">> {
     return Promise.resolve({
@@ -124,8 +127,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     const begun = sized?.database === database ? sized.index : undefined;
     const view = await process.view(database, leaseId, timeMillis || begun);
     const data = await view.read(offset, length);
-    // SQLite reads the header when it opens a file. Do not pin later reads to the log index of this read,
-    // because the first transaction starts later and must see current data.
+    // This is the header read that SQLite makes when it opens a file. Do not remember its log index, because
+    // the first transaction starts later and must see current data.
     if (offset === 0 && length === HEADER_BYTES) {
       process.lastRead.delete(database);
       return { data };
@@ -161,8 +164,9 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   /**
-   * Accepts writes only to temporary files. After a failed batch, SQLite writes the database pages one by
-   * one, and if those writes succeeded it would consider the transaction committed.
+   * Writes to a temporary file. Writes to other files are rejected. After a failed batch, SQLite falls back
+   * to writing the database pages one by one. If the server accepted those writes, SQLite would consider the
+   * transaction committed.
    */
   async Write({ offset, data, ...file }: RequestV1<"Write">, caller: Caller) {
     if (kindOf(file) !== "temporary") throw notInBatch();
@@ -177,8 +181,8 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   /**
-   * Page 1 determines a database's size, so a request to truncate a database is accepted only if it leaves
-   * the size unchanged.
+   * Truncates a file. For a database, the request is accepted only if the size stays the same, because page 1
+   * determines a database's size.
    */
   async Truncate({ size, ...file }: RequestV1<"Truncate">, caller: Caller) {
     const kind = kindOf(file);
@@ -198,7 +202,10 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
     return NOTHING;
   }
 
-  /** NOT_FOUND makes SQLite run the PRAGMA itself. It would treat any other response as the PRAGMA's result. */
+  /**
+   * Always fails with NOT_FOUND, which makes SQLite run the PRAGMA itself. SQLite would treat any other
+   * response as the PRAGMA's result.
+   */
   Pragma({ pragmaName }: RequestV1<"Pragma">): Promise<never> {
     return Promise.reject(
       new GrpcError(GrpcStatus.notFound, `The server does not handle PRAGMA ${pragmaName}`),

@@ -41,7 +41,7 @@ Deno.test("CallsV1 handles missing files, reads past the end and PRAGMAs as the 
   await calls.Delete(fileOf("folder/main-journal"));
   await calls.Delete(fileOf("folder/main-journal"));
   await rejects(calls.Delete(fileOf("folder/main")), { status: GrpcStatus.invalidArgument });
-  // After VACUUM, the client truncates to the size that the last batch already set.
+  // After VACUUM, the client sends Truncate with the size that the database already has.
   await cluster.finish(calls.Truncate({ ...fileOf("folder/main"), size }, CALLER));
   await rejects(cluster.finish(calls.Truncate({ ...fileOf("folder/main"), size: 4_096 }, CALLER)));
   // SQLite skips a PRAGMA if the server returns any result, even an empty one.

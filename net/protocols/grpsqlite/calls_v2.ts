@@ -18,9 +18,9 @@ const NOTHING = {};
 const READ_AHEAD_BYTES_MAX = 1024 * 1024;
 
 /**
- * Implements version 2 of the protocol, which has one session per open database. Each transaction is one
- * Commit, and journals and temporary files stay on the client. FAILED_PRECONDITION is reserved for a lost
- * lease.
+ * Implements version 2 of the protocol, which has one session per open database. The client sends each
+ * transaction as one Commit call. Journals and temporary files stay on the client. The status
+ * FAILED_PRECONDITION always means that the lease was lost.
  */
 export class CallsV2 implements Calls<typeof CALLS_V2> {
   readonly clients: ClientTable<Client>;
@@ -46,8 +46,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
         leaseTtlMillis: LIMITS.pagesHoldMs,
       };
     } catch (error) {
-      // After a failure, the client never receives the session ID and cannot close the session, so discard it
-      // here.
+      // Discard the session. The client never receives its ID and therefore cannot close it.
       this.clients.forget(session);
       throw error;
     }
@@ -68,8 +67,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     checkRange(offset, length, READ_AHEAD_BYTES_MAX);
     const client = await this.clients.find(file.session, caller);
     const { data, index } = await this.#read(client, file, indexOf(version), offset, length);
-    // SQLite reads the header when it opens a file. Do not pin later reads to the log index of this read,
-    // because the first transaction starts later and must see current data.
+    // SQLite reads the header when it opens a file. Do not return the log index of that read, because the
+    // first transaction starts later and must see current data.
     const isOpening = offset === 0 && length === HEADER_BYTES;
     const response = { version: isOpening ? version : versionOf(index) };
     return await isChecksumOf(checksum, data)
@@ -94,9 +93,9 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   /**
-   * Checks that the writes leave the data unchanged, as they do when SQLite restores pages during a rollback.
-   * Any other writes are rejected because they are based on stale data. This happens when the client timed
-   * out on an earlier commit that later succeeded.
+   * Rejects the writes unless they match the existing data. Matching writes occur when SQLite restores pages
+   * during a rollback. Writes that differ are based on stale data. A client's data becomes stale when its
+   * commit times out but later succeeds.
    */
   async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
@@ -120,8 +119,8 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     length: number,
   ): Promise<{ readonly data: Uint8Array; readonly index: LogIndex }> {
     const view = await client.view(databaseOf(database), lease, at);
-    // Signal the end of the file with a short read instead of zero padding, which the client would cache as
-    // real pages.
+    // Return fewer bytes at the end of the file. If the read were padded with zeros, the client would cache
+    // the zeros as real pages.
     const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
     const { index } = view;
     if (lease !== "") showCounter(client.requireMount(lease).counterAt(index), data, offset);

@@ -1,6 +1,6 @@
 /**
  * Offset of the change counter on page 1 (https://sqlite.org/fileformat2.html#file_change_counter). Every
- * write transaction reads the counter and increments it, so the value that it writes shows whether it started
+ * write transaction increments the counter. The new value therefore shows whether the transaction started
  * from the latest state.
  */
 const COUNTER_OFFSET = 24;

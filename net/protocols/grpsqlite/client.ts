@@ -62,7 +62,7 @@ export class Client {
     return await this.#views.open(database, index);
   }
 
-  /** @throws GrpcError if the lease was lost, since the client's cached pages may then be stale */
+  /** @throws GrpcError if the lease was lost, because the client's cached pages may be stale */
   requireMount(lease: string): Mount {
     const mount = this.#mounts.get(lease);
     if (mount === undefined) throw leaseLost();

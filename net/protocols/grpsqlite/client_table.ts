@@ -16,8 +16,8 @@ type ClientConstructor<C> = new (
 ) => C;
 
 /**
- * Tracks clients by session ID, which each client receives on connecting and sends with every call. The ID
- * embeds the client's token, so a restarted or different node can still authenticate the client.
+ * Tracks clients by session ID. A client receives its ID when it connects, and sends the ID with every call.
+ * The ID embeds the client's token, so any node can authenticate the client, even after a restart.
  */
 export class ClientTable<C extends Client> {
   readonly #Client: ClientConstructor<C>;
@@ -52,8 +52,8 @@ export class ClientTable<C extends Client> {
   }
 
   /**
-   * If the table is full and `token` owns at least half of the sessions, evicts that token's least recently
-   * used session, so that other clients keep their sessions.
+   * Keeps one token from crowding out the sessions of other tokens. If the table is full and `token` owns at
+   * least half of it, that token's least recently used session is evicted.
    */
   #limitShare(token: string): void {
     const all = this.#clients.values();

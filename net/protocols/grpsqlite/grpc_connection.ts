@@ -35,7 +35,7 @@ export type CallHandler = (path: string, message: Uint8Array, caller: Caller) =>
 
 /** A response that is being sent, subject to HTTP/2 flow control. */
 interface Response {
-  /** The frames to send before the data. This is empty once they have been sent. */
+  /** The frames that precede the data. The field is emptied once the frames have been sent. */
   head: Uint8Array;
   readonly data: Uint8Array;
   sent: number;
@@ -49,8 +49,8 @@ interface Response {
 /** Maximum concurrent calls per connection. Clients normally send one call at a time, plus heartbeats. */
 const CALLS_MAX = 32;
 /**
- * Error messages may quote the request. They are truncated so that they still fit in one frame after
- * percent-encoding.
+ * The length at which error messages are truncated. A message may quote the request, but must fit in one
+ * frame after percent-encoding.
  */
 const ERROR_LENGTH_MAX = 1_000;
 const ENHANCE_YOUR_CALM = 11;
@@ -62,7 +62,7 @@ const END = encodeHeaderBlock([["grpc-status", String(GrpcStatus.ok)]]);
 
 /**
  * The initial SETTINGS and WINDOW_UPDATE frames. The flow-control windows are large enough for a whole
- * message. The server's memory budget limits the total for all clients.
+ * message. Total memory use across clients is limited separately, by the server's memory budget.
  */
 const OPENING = Buffer.concat([
   encodeSettings([[Setting.streamsMax, CALLS_MAX], [Setting.windowBytes, LIMITS.requestBodyBytesMax * 2]]),
@@ -87,8 +87,8 @@ export class GrpcConnection implements ServedConnection {
   #servedBytes = 0;
   readonly #responses = new Map<number, Response>();
   /**
-   * Flow-control state in bytes: the connection window, the initial stream window, and the increments for
-   * each open stream.
+   * The flow-control state, in bytes. These three fields hold the connection's window, the initial window of
+   * a stream, and the window increments of each open stream.
    */
   #window = WINDOW_BYTES_DEFAULT;
   #streamWindow = WINDOW_BYTES_DEFAULT;
@@ -160,8 +160,8 @@ export class GrpcConnection implements ServedConnection {
       case "call": {
         if (event.streamId > this.#lastStreamId) return;
         const served = this.#serve(event);
-        // Calls that exceed the concurrency limit are rejected. Wait until each rejection is sent, so that
-        // rejections cannot accumulate if the client is not reading.
+        // A call over the concurrency limit is rejected. Wait until the rejection is sent, or rejections
+        // would pile up for a client that has stopped reading.
         return this.#servedCount > CALLS_MAX ? await served : undefined;
       }
       case "ping":

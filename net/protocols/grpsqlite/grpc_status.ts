@@ -17,7 +17,10 @@ export const GrpcStatus = {
   unauthenticated: 16,
 } as const;
 
-/** The error status of a failed call. The VFS logs every message but passes few of them to the application. */
+/**
+ * The error status of a failed call. The client's VFS logs every error message, but the application sees only
+ * a few of the messages.
+ */
 export class GrpcError extends Error {
   override name = "GrpcError";
 
@@ -35,8 +38,8 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 };
 
 /**
- * Converts any error to a gRPC status. Clients interpret `failedPrecondition` as meaning that another client
- * has mounted the database.
+ * Converts any error to a gRPC status. To a client, `failedPrecondition` means that another client has
+ * mounted the database.
  */
 export function toGrpcError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error;

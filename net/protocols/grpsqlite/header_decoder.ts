@@ -19,9 +19,9 @@ const STATIC: readonly Header[] = (
 });
 
 /**
- * The Huffman code length of each symbol (RFC 7541, appendix B). Each length is stored as one character,
- * whose distance from "0" is the length. The codes are canonical: they are assigned consecutively, ordered by
- * length and then by symbol.
+ * The Huffman code length of each symbol (RFC 7541, appendix B). Each character in the string encodes one
+ * length, as an offset from the character "0". The lengths fully determine the codes, because codes are
+ * assigned consecutively in order of length and then symbol.
  */
 const CODE_LENGTHS = Array.from(
   "=GLLLLLLLHNLLNLLLLLLLLNLLLLLLLLL6::<=68;::8;8666555666666678?6<:=6777777777777777777777787" +

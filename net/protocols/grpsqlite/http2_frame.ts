@@ -58,8 +58,8 @@ function encodeUint32s(...values: number[]): Uint8Array {
 }
 
 /**
- * An HPACK instruction that sets the dynamic table size to 0. A client that has reduced the table size
- * requires such an update (RFC 7541, 4.2).
+ * An HPACK instruction that sets the dynamic table size to 0. If a client lowers the maximum table size, the
+ * server must respond with a size update like this one (RFC 7541, 4.2).
  */
 const EMPTY_TABLE = 0x20;
 

@@ -32,8 +32,8 @@ interface Frame {
 interface OpenCall {
   readonly path: string;
   /**
-   * A growable buffer. Frames are copied into it as they arrive, because storing them separately would cost
-   * about 100 bytes per frame, even for tiny frames.
+   * A growable buffer that receives a copy of each frame's data. Storing the frames separately would add
+   * about 100 bytes of overhead to each frame, however small.
    */
   body: Uint8Array;
   length: number;
@@ -191,8 +191,8 @@ export class Http2Reader implements MessageReader<Http2Event> {
     if (streamId > this.lastStreamId) {
       if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many concurrent calls");
       this.lastStreamId = streamId;
-      // Require the gRPC content type, because browsers let web pages send cross-origin requests with some
-      // other content types.
+      // Require the gRPC content type to block cross-origin requests. Browsers let any web page send such
+      // requests with certain other content types.
       const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
       const path = isGrpc ? headers.get(":path") ?? "" : "without content-type: application/grpc";
       this.#calls.set(streamId, { path, body: NOTHING, length: 0 });

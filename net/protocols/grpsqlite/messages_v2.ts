@@ -5,7 +5,7 @@ export const SERVICE_V2 = "/grpsqlite.v2.Grpsqlite/";
 
 const NOTHING = {} as const;
 const LEASE = { session: [1, "string"], lease: [2, "string"], database: [3, "string"] } as const;
-/** The database is the only file in this version. */
+/** Identifies a file. In version 2, the only file on the server is the database. */
 const FILE = { file: [1, LEASE] } as const;
 
 export const CALLS_V2 = {

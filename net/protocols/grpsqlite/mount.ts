@@ -6,15 +6,15 @@ import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse } from "./page_writers.ts";
 
 /**
- * Maximum attempts to commit one batch. A commit is retried only after a leader change, so needing more
- * attempts would indicate an unstable cluster.
+ * Maximum number of attempts to commit one batch. Each retry follows a leader change, so only an unstable
+ * cluster reaches this limit.
  */
 const COMMITS_MAX = 3;
 
 /**
- * A database that one client has mounted for writing. A leader change closes the page writer, so the mount
- * opens a new writer on the new leader. If another client wrote in the meantime, the mount is lost, because
- * the mounting client's cached pages are stale.
+ * A database that one client has mounted for writing. The mount commits through a page writer on the leader.
+ * A leader change closes that writer, and the mount opens another on the new leader. If a different client
+ * wrote in between, the mount is lost, because its client's cached pages are stale.
  */
 export class Mount {
   readonly lease: string;
@@ -64,8 +64,8 @@ export class Mount {
   }
 
   /**
-   * Waits for any pending commit and then returns the log index. A client that timed out on that commit must
-   * still see its outcome.
+   * Waits for any pending commit and then returns the log index. The client must see the outcome of its
+   * commit even if the commit call timed out.
    */
   async settledIndex(): Promise<LogIndex> {
     await this.#committing;
@@ -74,8 +74,8 @@ export class Mount {
   }
 
   /**
-   * Returns the change counter to report on page 1. Returns 0 for an outdated index, so that a commit based
-   * on that index is rejected.
+   * Returns the change counter to report on page 1. For an outdated index the counter is 0, which causes any
+   * commit based on that index to be rejected.
    */
   counterAt(index: LogIndex): number {
     return index === this.#index ? this.#counter : 0;
@@ -169,8 +169,8 @@ export class Mount {
   }
 
   /**
-   * Sends a request to the writer. The mount is permanently lost if an operator canceled it or dropped the
-   * database.
+   * Sends a request to the writer. If an operator has canceled the mount or dropped the database, the mount
+   * is lost permanently.
    */
   async #ask(
     to: NodeId | "leader",

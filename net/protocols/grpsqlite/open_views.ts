@@ -69,19 +69,16 @@ export class FileAtPointInTime {
     this.#closeView();
   }
 
-  /**
-   * Closes the view only if no read is in progress, because such a read could return newer pages once the
-   * view is closed.
-   */
+  /** Closes the view unless a read is in progress. A read on a closed view could return newer pages. */
   #closeView(): void {
     if (this.#readingCount === 0) this.#view.close();
   }
 }
 
 /**
- * The read views of one client. The protocol does not signal the end of a read transaction, so a view stays
- * open until it has been idle for a while. It can be reopened later if its index is still within the retained
- * history.
+ * The read views of one client. The protocol does not signal the end of a read transaction, so views are
+ * closed after an idle period. A closed view can be reopened as long as the node retains the history for its
+ * index.
  */
 export class OpenViews {
   readonly #node: Pages;

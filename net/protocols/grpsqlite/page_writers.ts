@@ -43,12 +43,15 @@ export type WriterCall = "open" | "commit" | "settle" | "renew" | "close";
 export type WriterRequest = MessageOf<typeof REQUEST>;
 /** One or more whole pages to write to the database file. */
 export type FileWrite = WriterRequest["writes"][number];
-/** Identifies the node that holds the writer, and the log entry of the requested or latest commit. */
+/**
+ * The response to a writer call. It identifies the node that holds the writer. It also gives the log entry of
+ * the requested commit or of the latest commit.
+ */
 export type WriterResponse = MessageOf<typeof RESPONSE>;
 
 /**
- * Manages the writers of mounted databases. A writer lives on the leader but its client can connect to any
- * node, so requests are forwarded when necessary.
+ * Manages the page writers of mounted databases. Writers run on the leader, but clients can connect to any
+ * node. Other nodes forward writer requests to the leader.
  */
 export class PageWriters {
   readonly #node: Cluster;

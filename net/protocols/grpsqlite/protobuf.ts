@@ -12,8 +12,8 @@ interface Scalars {
 }
 
 /**
- * Maps each field name to its number and type. If the type is another table, the field is a nested message.
- * If it is an array that contains a table, the field is a repeated message.
+ * Describes a message by mapping each field name to its number and type. A type of `Fields` denotes a nested
+ * message, and `[Fields]` denotes a repeated message.
  */
 export interface Fields {
   readonly [name: string]: readonly [number, keyof Scalars | Fields | readonly [Fields]];
@@ -37,8 +37,8 @@ export class ProtobufError extends Error {
 }
 
 /**
- * The maximum number of fields to decode, which stops unauthenticated clients from blocking the event loop. A
- * valid request holds at most 32,768 pages of the minimum size, with four fields each.
+ * The maximum number of fields to decode. The limit stops unauthenticated clients from blocking the event
+ * loop. The largest valid request has 32,768 minimum-size pages, and each page takes four fields.
  */
 const FIELDS_MAX = 150_000;
 

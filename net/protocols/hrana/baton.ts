@@ -14,8 +14,8 @@ export interface Baton {
 const MAC_CHARACTERS = 22;
 
 /**
- * Signs batons with a per-process key and binds them to an owner. A client cannot forge a baton for another
- * client's stream, or use another client's baton that it found in a log file.
+ * Signs batons with a per-process key and binds each baton to its owner. A client cannot forge a baton for
+ * another client's stream. A leaked baton, for example from a log file, works only for its owner.
  */
 export class BatonSigner {
   readonly #key: Uint8Array;

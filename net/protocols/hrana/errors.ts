@@ -2,8 +2,8 @@ import { type ErrorRecord, fromErrorRecord, toErrorRecord } from "../../../core/
 import { type ErrorBody, toErrorBody } from "../../common/error_body.ts";
 
 /**
- * An error in libSQL's format. Applications identify the error by its `code`. The extra `error` field holds
- * the HTTP API error for walraft's client.
+ * An error in libSQL's format. Applications identify the error by its `code`. walraft's own client reads the
+ * additional `error` field, which holds the same error in the HTTP API's format.
  */
 export interface HranaError extends ErrorBody {
   readonly message: string;
@@ -41,8 +41,8 @@ const SQLITE_NAMES: Readonly<Record<number, string>> = {
 };
 
 /**
- * The prefix that walraft adds to SQLite's messages. It is replaced with libSQL's prefix, which applications
- * may match on.
+ * The prefix that walraft adds to SQLite's messages. It is replaced with libSQL's prefix, because
+ * applications may depend on libSQL's wording.
  */
 const SQL_MESSAGE_PREFIX = /^Cannot run the statement: /;
 

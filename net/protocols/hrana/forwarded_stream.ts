@@ -9,8 +9,8 @@ import { joinJson, type Json, type Stream } from "./stream.ts";
 const LINE_END = 10;
 
 /**
- * A WebSocket stream that runs on the leader instead of this node. Its requests are forwarded with a baton,
- * as for an HTTP client.
+ * A WebSocket client's stream that runs on the leader instead of this node. This node forwards each request
+ * and identifies the stream with a baton, as an HTTP client would.
  */
 export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "close"> {
   readonly #service: Pick<HranaService, "answer">;

@@ -30,8 +30,8 @@ import { ReceivedMessages } from "./received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";
 
 /**
- * Clients append these endpoints to their base URL, which is either a database URL or the root URL. The root
- * URL refers to the `main` database.
+ * Matches the paths of the Hrana endpoints. A client appends an endpoint to its base URL, which is either a
+ * database URL or the root URL. The root URL refers to the `main` database.
  */
 const PATH =
   /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
@@ -140,8 +140,8 @@ const PROTOBUF_REQUESTS: Readonly<Record<string, (bytes: Uint8Array) => unknown>
 const PROTOBUF = "application/x-protobuf";
 
 /**
- * Requires the protobuf content type. Like the JSON content type, it forces a CORS preflight for requests
- * from web pages.
+ * Reads a request body, which must have the protobuf content type. Like the JSON content type, this type
+ * forces a CORS preflight for requests from web pages.
  */
 function readProtobuf(
   request: HttpRequest,
@@ -182,8 +182,8 @@ function toMessage(endpoint: string, body: unknown): Request {
 }
 
 /**
- * Builds an error response. Clients expect `message` and `code` at the top level. After such a response, they
- * treat the stream as lost.
+ * Builds an error response. Clients expect `message` and `code` at the top level. A client that receives an
+ * error response treats its stream as lost.
  */
 function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
   const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;

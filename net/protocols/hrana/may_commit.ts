@@ -12,9 +12,9 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
     for (const { sql, sql_id: id } of textsOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
-      // If the text is unknown, it was stored earlier on the node that holds the stream, so assume that it is
-      // a write. Such a write can commit only outside a transaction, because `isInTransaction` guarantees
-      // that no stored SQL ends the transaction.
+      // Unknown text is SQL that the client stored earlier, on the node that holds the stream. Assume that it
+      // is a write, which commits unless a transaction is open. Stored SQL cannot end an open transaction, as
+      // `isInTransaction` guarantees.
       if (text === undefined && !isInside) return true;
       for (const { kind, keyword } of statementsOf(text ?? "")) {
         if (kind === "commit") return true;
@@ -28,8 +28,9 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
 }
 
 /**
- * Whether any node can serve the requests. This is true if they begin a read-only transaction, or contain
- * only queries and procedure calls (which are forwarded to the leader when necessary).
+ * Whether a follower can serve the requests. The requests must either begin a read-only transaction or
+ * contain only queries and procedure calls. The follower forwards a procedure call to the leader when
+ * necessary.
  */
 export function onlyReads(requests: readonly StreamRequest[]): boolean {
   const texts = requests.flatMap(textsOf);

@@ -13,8 +13,8 @@ const optional = <T extends z.ZodType>(schema: T) =>
   schema.nullish().transform((value) => value ?? undefined);
 
 /**
- * Converts a parsed float to a plain number. The body parser returns `3.0` as a RealLiteral and large
- * integers as bigints. A float can arrive as a large integer, because JavaScript serializes 1e20 without an
+ * Converts the value of a Hrana float to a plain number. The body parser returns `3.0` as a RealLiteral. It
+ * returns a float such as 1e20 as a bigint, because JavaScript clients serialize that value without an
  * exponent.
  */
 const toNumber = (value: unknown): unknown => {

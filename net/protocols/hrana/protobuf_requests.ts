@@ -7,7 +7,7 @@ import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { NodeError } from "../../../core/base/errors.ts";
 import { checkDepth, ValueBudget } from "../../server/api/json_body.ts";
 
-/** The input being decoded, the number of values that it may still contain, and the current nesting depth. */
+/** The state of the decoder: the input, the remaining budget of values, and the current nesting depth. */
 interface Source {
   readonly bytes: BinaryReader;
   readonly budget: ValueBudget;
@@ -25,8 +25,9 @@ const int: Read = ({ bytes }) => bytes.int32();
 const bool: Read = ({ bytes }) => bytes.bool();
 
 /**
- * @param defaults values for fields that the encoding omits when they are 0 or empty; other absent fields
- * stay undefined
+ * Returns a reader for a nested message.
+ * @param defaults the values to use for absent fields, because the encoding omits zero and empty values. An
+ * absent field that has no default stays undefined.
  */
 function message(fields: Fields, defaults: Json = {}): Read {
   return (source) => {
@@ -54,7 +55,7 @@ function readFields({ bytes, budget, depth }: Source, end: number, fields: Field
   return found;
 }
 
-/** Reads a `oneof`, which has one field per variant, as `{ type, … }`. */
+/** Returns a reader for a protobuf `oneof`. The reader returns the variant that is present as `{ type, … }`. */
 function choice(types: Readonly<Record<number, readonly [type: string, read: Read]>>): Read {
   const fields = Object.fromEntries(
     Object.entries(types).map(([number, [type, read]]) => [number, ["chosen", typed(type, read)] as const]),

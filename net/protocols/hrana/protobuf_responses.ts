@@ -1,6 +1,6 @@
 /**
- * Transcodes JSON responses to Protocol Buffers. This keeps the formats consistent and works for responses
- * from nodes that support only JSON.
+ * Transcodes JSON responses to Protocol Buffers. Starting from JSON keeps the two formats consistent. It also
+ * handles responses from nodes that support only JSON.
  */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { HranaError } from "./errors.ts";
@@ -94,7 +94,10 @@ const SOCKET_RESPONSES: Readonly<Record<string, number>> = {
   get_autocommit: 13,
 };
 
-/** A JSON response whose rows were transcoded separately, because there may be too many to parse in one step. */
+/**
+ * A JSON response and its rows, which are already transcoded. The rows are handled separately because parsing
+ * them all in one step could take too long.
+ */
 interface WrittenRows {
   /** The response with each row list replaced by its index in `lists`. */
   readonly json: string;
@@ -257,7 +260,8 @@ class ResultWriter {
  * milliseconds, so it does not delay Raft heartbeats on this thread.
  */
 const TURN_LENGTH = 64 * 1024;
-// These markers cannot occur inside a value, because quotes in JSON strings are escaped.
+// These strings mark the boundaries of rows in the JSON text. They cannot occur inside a value, because
+// quotes in JSON strings are escaped.
 const ROWS_BEGIN = '"rows":[[{"type":"';
 const ROW_END = '}],[{"type":"';
 const ROWS_END = '}]],"affected_row_count":';

@@ -41,10 +41,12 @@ const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, remove
 const UTF8 = new TextEncoder();
 
 /**
- * Serves libSQL clients. As long as a stream only reads, it stays on the node where it started. Any other
- * request is forwarded to the leader as a whole, which avoids a round trip per statement, and the stream then
- * stays on the leader. A client can send its next request to any node, which forwards it to the node that
- * holds the stream.
+ * Serves libSQL clients. A stream stays on the node where it started for as long as it only reads. A request
+ * that does more than read is forwarded whole to the leader, which avoids a round trip per statement. From
+ * then on, the stream stays on the leader.
+ *
+ * A client can send each request to any node. The receiving node forwards the request to the node that holds
+ * the stream.
  */
 export class HranaService {
   readonly #node: Cluster & Sql;
@@ -89,15 +91,17 @@ export class HranaService {
     try {
       return await this.#forward(held.member, message, signal);
     } catch (error) {
-      // A `bad_request` means that the node was reachable and rejected the baton, so return it unchanged.
+      // `bad_request` means that the other node was reachable and rejected the baton. Pass that error on
+      // unchanged.
       if (!(error instanceof NodeError) || error.code === "bad_request") throw error;
       throw streamLost(held.member, mayCommit(requestsOf(message), held.isInTransaction), error);
     }
   }
 
   /**
-   * Returns the stream for a WebSocket's next request. The caller uses it without a baton and must close it.
-   * @param stream the stream used for the previous request
+   * Returns the stream for a WebSocket's next request. The stream needs no baton, and the caller must close
+   * it.
+   * @param stream the stream that served the previous request
    * @throws NodeError if too many streams are open
    */
   async streamFor(
@@ -120,8 +124,8 @@ export class HranaService {
   }
 
   /**
-   * Whether to run the message in a new stream on the leader. If the client already has a stream on this
-   * node, returns true only if that stream has no state, and closes it.
+   * Whether to run the message in a new stream on the leader. An existing stream on this node can be replaced
+   * only if it has no state. In that case, this method closes the existing stream.
    */
   #isForLeader(message: HranaMessage, baton: string | undefined): boolean {
     return this.#needsLeader(requestsOf(message)) &&
@@ -146,8 +150,8 @@ export class HranaService {
   }
 
   /**
-   * Closes a forwarded stream after its client disconnects, because the node that holds the stream cannot
-   * detect the disconnect.
+   * Closes a stream on another node after the client disconnects from this node. The other node cannot detect
+   * the disconnect.
    */
   async #closeForwarded(message: HranaMessage, response: Uint8Array): Promise<void> {
     const baton = batonOf(response);
@@ -219,7 +223,7 @@ export class HranaService {
         if (signal.aborted) await stream.close();
         const next = stream.isClosed ? null : this.#streams.keep(stream, sequence, owner);
         const { committedIndex } = stream;
-        // walraft's client uses the index to read its own writes on any node.
+        // walraft's client uses this log index to get read-your-writes consistency on any node.
         const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
         return [`"baton":${JSON.stringify(next)},"base_url":null${index}`];
       });
@@ -238,8 +242,8 @@ export class HranaService {
 }
 
 /**
- * Returns the key that identifies a stream's owner. The key includes the grants, because signed tokens have
- * no ID to distinguish them.
+ * Returns the key that identifies a stream's owner. Signed tokens have no ID, so the key also includes the
+ * token's grants.
  */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);

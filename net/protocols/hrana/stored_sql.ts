@@ -43,7 +43,7 @@ export class StoredSql {
     this.#texts.delete(id);
   }
 
-  /** Releases all stored SQL. Later calls to `add` are rejected, because their SQL would never be released. */
+  /** Releases all stored SQL. After this, `add` fails, because newly added SQL would never be released. */
   close(): void {
     this.#isClosed = true;
     this.#kept.clear();

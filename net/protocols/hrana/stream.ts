@@ -44,7 +44,7 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  /** Whether a transaction is open and none of the stored SQL strings could end it. */
+  /** Whether a transaction is open. Returns false if any stored SQL string could end the transaction. */
   get isInTransaction(): boolean {
     return !this.#session.isAutocommit && this.#endings.size === 0;
   }
@@ -197,7 +197,8 @@ export class Stream {
   }
 
   /**
-   * Checks the result size limit before a statement runs, because its effects cannot be undone afterward.
+   * Throws if the request's earlier results exceed the size limit. The check runs before each statement,
+   * because a statement's effects cannot be undone afterward.
    * @throws NodeError
    */
   #requireFreeSpace(): void {

@@ -37,8 +37,9 @@ export class StreamTable {
   }
 
   /**
-   * Must be called before a new stream runs anything. A client must leave at least as many slots free as it
-   * occupies. It can therefore occupy at most half of the slots and cannot lock out other clients.
+   * Checks that `owner` may open another stream. Call this before the new stream runs any statement. A client
+   * may open a stream only while the free slots outnumber the client's own streams. One client can therefore
+   * occupy at most half of the slots.
    * @throws NodeError if too many streams are open
    */
   requireFreeSpace(owner: string): void {

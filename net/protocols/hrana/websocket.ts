@@ -37,7 +37,10 @@ class SocketStream extends Duplex {
     }, (error) => this.destroy(error));
   }
 
-  /** Rejects a message and stops reading, because the rest of that message would be parsed as a new message. */
+  /**
+   * Rejects the incoming message and stops reading. If reading continued, the rest of the message would be
+   * parsed as a new message.
+   */
   #reject(reason: CloseReason): void {
     this.#isRejected = true;
     this.onRejected(reason);
@@ -76,8 +79,8 @@ const server = new WebSocketServer({
 });
 
 /**
- * Completes the handshake and passes the socket to `serve`, which calls `onKnown` once the client has
- * authenticated. Resolves when the socket closes.
+ * Completes the WebSocket handshake and passes the socket to `serve`. Resolves when the socket closes.
+ * `serve` must call `onKnown` once the client has authenticated.
  */
 export function acceptWebSocket(
   request: HttpRequest,

@@ -47,8 +47,8 @@ type Message = z.output<typeof Message>;
 
 const POLICY_VIOLATION = 1008;
 /**
- * Maximum entries per fetch, which bounds the time spent transcoding them to Protocol Buffers. The client
- * fetches the rest later.
+ * Maximum number of cursor entries per fetch. The limit bounds the time needed to transcode a response to
+ * Protocol Buffers. The client fetches the remaining entries later.
  */
 const ENTRIES_FETCHED_MAX = 10_000;
 
@@ -163,8 +163,8 @@ export class HranaConnection {
 
   async #respond(request: Request): Promise<Json> {
     await this.#client;
-    // If the client has disconnected, cleanup has already run. Reject the request, because anything that it
-    // opened would never be closed.
+    // Reject requests after the client has disconnected. Cleanup has already run, so a stream or cursor
+    // opened now would never be closed.
     if (this.#gone.signal.aborted) {
       throw new NodeError("cancelled", "Cannot run the request: the client disconnected");
     }

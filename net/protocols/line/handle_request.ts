@@ -90,8 +90,8 @@ const FORMATS: Readonly<Record<LineRequest["format"], string>> = {
 };
 
 /**
- * Whether to retry a failed query as a write. This is needed for a PRAGMA that writes, or when the default
- * database must be created first.
+ * Whether to retry a failed query as a write. A retry is needed if the query is a PRAGMA that writes, or if
+ * the default database does not exist yet.
  */
 function isForWriter(error: unknown, database: string): boolean {
   if (!(error instanceof NodeError)) return false;

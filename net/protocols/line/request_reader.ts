@@ -186,8 +186,8 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
 }
 
 /**
- * Returns the error for a client that uses another protocol. The connection must be closed, because a web
- * page can send HTTP to any port, and the HTTP body would otherwise run as a request.
+ * Returns the error for a client that uses another protocol. This error must close the connection. A web page
+ * can send HTTP to any port, and on an open connection the HTTP body would run as a request.
  */
 function wrongProtocol(): RequestRejected {
   return new RequestRejected(

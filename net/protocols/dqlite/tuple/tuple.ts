@@ -34,9 +34,11 @@ export const ValueType = {
 export type ValueType = (typeof ValueType)[keyof typeof ValueType];
 
 /**
- * A decoded value. `integer` and `unixTime` decode to a number, or to a bigint outside the safe integer
- * range. `float` decodes to a number, `text` and `iso8601` to a string, and `blob` to a view of the input.
- * Only the type code distinguishes a whole-number float from an integer.
+ * A decoded value. The type code determines the representation:
+ * - `integer` and `unixTime`: a number, or a bigint outside the safe integer range.
+ * - `float`: a number. Only the type code distinguishes a whole-number float from an integer.
+ * - `text` and `iso8601`: a string.
+ * - `blob`: a view of the input.
  */
 export type WireValue = null | number | bigint | string | boolean | Uint8Array;
 
@@ -52,7 +54,10 @@ const PARAMETERS_MAX: Record<ParameterForm, number> = { 0: 0xff, 1: 0xffff_ffff 
 
 export const NO_PARAMETERS: Tuple = { types: new Uint8Array(0), values: [] };
 
-/** An end marker takes the place of the next row header and consists of 8 copies of one of these bytes. */
+/**
+ * The bytes that mark the end of the rows in a message. A marker repeats its byte 8 times and appears where
+ * the next row header would be.
+ */
 export const EndMarker = {
   /** The result is complete. */
   done: 0xff,

@@ -24,9 +24,8 @@ export function declaredTypeOf(text: string | null | undefined): DeclaredType {
 }
 
 /**
- * Returns the wire type for a value. If the value does not match its declared type, its storage class
- * determines the wire type (dqlite crashes in this case). NULL is always sent as NULL (dqlite sends "" or
- * false).
+ * Returns the wire type for a value. A value that does not match its declared type is sent with its own
+ * storage class, whereas dqlite crashes. NULL is always sent as NULL, whereas dqlite sends "" or false.
  */
 export function wireTypeOf(storageClass: StorageClass, declaredType: DeclaredType): ValueType {
   if (declaredType === "plain") return storageClass;
@@ -40,8 +39,8 @@ export function wireTypeOf(storageClass: StorageClass, declaredType: DeclaredTyp
 const TIME = /^\d{4}-(\d\d)-(\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?(?:[+-](\d\d):(\d\d))?)?)?Z?$/;
 
 /**
- * Whether go-dqlite can parse `text` as a time. Values that it cannot parse are sent as plain text, because
- * it would otherwise fail to read the whole row.
+ * Whether go-dqlite can parse `text` as a time. An invalid time would make go-dqlite fail on the whole row,
+ * so such values are sent as plain text.
  */
 export function isIso8601(text: string): boolean {
   const match = TIME.exec(text);

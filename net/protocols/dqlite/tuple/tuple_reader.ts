@@ -4,11 +4,14 @@ import { paddingOf } from "./tuple_writer.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
- * Up to this length, ASCII is fastest to decode from an array of character codes. Longer ASCII strings use
- * `Buffer`.
+ * ASCII strings up to this length are decoded fastest from an array of character codes. Longer ASCII strings
+ * are decoded with `Buffer`.
  */
 const SHORT_TEXT_BYTES_MAX = 16;
-/** One scratch array per length. Sharing them is safe because strings are decoded one at a time. */
+/**
+ * Scratch arrays for character codes, one for each string length. All readers can share the arrays, because
+ * strings are decoded one at a time.
+ */
 const CODES = Array.from(
   { length: SHORT_TEXT_BYTES_MAX + 1 },
   (_, length) => new Array<number>(length).fill(0),

@@ -5,7 +5,10 @@ const UTF8 = new TextEncoder();
 const CAPACITY_BYTES_MIN = 256;
 /** Up to this length, a character loop is faster than calling TextEncoder. */
 const SHORT_TEXT_LENGTH_MAX = 48;
-/** Up to this length, it is cheaper to reserve space for the worst case than to risk calling the encoder twice. */
+/**
+ * Strings up to this length get the worst-case space of three bytes per code unit. Reserving extra space is
+ * cheaper than calling the encoder a second time.
+ */
 const MEDIUM_TEXT_LENGTH_MAX = 1_024;
 const NOTHING = new Uint8Array(0);
 const NOTHING_VIEW = new DataView(NOTHING.buffer);
@@ -15,8 +18,8 @@ const TWO_POW_32 = 0x1_0000_0000;
 export const paddingOf = (bytes: number): number => -bytes & 7;
 
 /**
- * Writes the primitives of the tuple format sequentially to a buffer that grows by doubling. All fields
- * except `u8` and `u32` are word-aligned, so callers write u32 values in pairs. Padding is always zero.
+ * Appends the primitives of the tuple format to a buffer that grows by doubling. Every field except `u8` and
+ * `u32` must start on an 8-byte boundary, so callers write u32 values in pairs. Padding is always zero.
  */
 export class TupleWriter {
   #bytes = NOTHING;
@@ -73,8 +76,8 @@ export class TupleWriter {
       return;
     }
     if (!Number.isSafeInteger(value)) this.#reject(`${value} as a 64-bit integer`, offset);
-    // Both calls truncate their argument modulo 2^32, which produces the two's complement of a negative
-    // number.
+    // `setUint32` and `setInt32` reduce their argument modulo 2^32, so a negative number is written in two's
+    // complement.
     this.#view.setUint32(offset, value, true);
     this.#view.setInt32(offset + 4, Math.floor(value / TWO_POW_32), true);
   }

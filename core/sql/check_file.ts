@@ -13,8 +13,8 @@ import type { SqlParameters } from "./values.ts";
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
 
 /**
- * Validates an uploaded file. Checks its header, page size, length and `integrity_check` result. Also checks
- * that it does not misuse reserved names and that this engine supports its virtual tables.
+ * Validates an uploaded file. Checks the header, page size and length, and runs `integrity_check`. The file
+ * must not misuse reserved names, and this engine must support the file's virtual tables.
  * @throws NodeError database_file_invalid, with the reason
  */
 export async function checkDatabaseFile(

@@ -6,8 +6,8 @@ import type { StatementFacts } from "./policy/statement_policy.ts";
 const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vacuum\b/i;
 
 /**
- * Matches the comment in which a protocol declares the types of a query's expressions: `SELECT
- * /*datetime||date*\/ …`.
+ * Matches a leading SQL comment such as `SELECT /*datetime||date*\/ …`. A protocol uses this comment to
+ * declare the types of the query's expressions.
  */
 const EXPRESSION_TYPES = /^SELECT \/\*([\w(),|]*)\*\//;
 
@@ -23,9 +23,12 @@ export class CompiledStatement {
   readonly returnsRows: boolean;
   /** Whether the statement runs or parses triggers and views that may contain double-quoted string literals. */
   readonly needsQuotedTexts: boolean;
-  /** The number of successful runs. Only calls to `SqlSession.isUsedAgain` increment it. */
+  /** Counts successful runs. `SqlSession.isUsedAgain` increments this counter, so other runs are not counted. */
   runs = 0;
-  /** Whether the statement is in use, in which case the cache must not finalize it or hand it out. */
+  /**
+   * Whether the statement is in use. The cache must not finalize such a statement or give it to another
+   * caller.
+   */
   isTaken = true;
   #columns: readonly ResultColumn[] | undefined;
   #recompilations = 0;
@@ -42,7 +45,7 @@ export class CompiledStatement {
     this.facts = facts;
     // SQLite compiles the whole schema when it renames a table or column.
     this.needsQuotedTexts = needsQuotedTexts || facts.altersTable;
-    // The output of a compiled EXPLAIN does not reflect later schema changes.
+    // Never cache an EXPLAIN. Once it is compiled, its output does not reflect schema changes.
     this.isKept = isKept && !facts.isPragma && facts.savepoint === undefined && !engine.isExplain;
     this.mayFailHalfway = facts.hasInner || /fail/i.test(sql);
     this.returnsRows = engine.columnCount() > 0;
@@ -58,16 +61,16 @@ export class CompiledStatement {
   }
 
   /**
-   * Whether the statement is VACUUM, which is recognizable because it never calls the authorizer. The SQL is
-   * checked too, because `DROP TABLE IF EXISTS` on a missing table does not call the authorizer either.
+   * Whether the statement is VACUUM. SQLite never calls the authorizer for VACUUM. The same is true of `DROP
+   * TABLE IF EXISTS` on a missing table, so the SQL text is checked as well.
    */
   get isVacuum(): boolean {
     return !this.isReadOnly && !this.facts.hasAccess && BEGINS_WITH_VACUUM.test(this.#sql);
   }
 
   /**
-   * Must be called after the first step, which may recompile the statement. Returns the same array until the
-   * next recompilation.
+   * Returns the result columns. Call this after the first step, because that step may recompile the
+   * statement. The same array is returned until the next recompilation.
    */
   columns(): readonly ResultColumn[] {
     const recompilations = this.engine.recompilations();

@@ -110,7 +110,8 @@ Deno.test("a checkpoint that reads a corrupt Raft log page does not advance, and
   const index = bench.store.publishedIndex;
   deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 80, index]);
   deepStrictEqual(readCheckpointMeta(bench.disk, "main"), { ...before, copiedThrough: index });
-  // The copy stopped halfway, so the pages that it overwrote are read from the Raft log.
+  // The checkpoint stopped halfway through the `.db` file. Queries read the overwritten pages from the Raft
+  // log.
   deepStrictEqual((await bench.read(bench.openView(), "SELECT count(*) FROM t WHERE id <= 50")).rows, [[50]]);
   bench.disk.flipBit(...place, 7);
   await bench.checkpoint();

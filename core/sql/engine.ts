@@ -66,7 +66,10 @@ export const EngineOption = {
   defensive: 1010,
   /** Allows writing to sqlite_schema and using reserved names. Has no effect while `defensive` is on. */
   writableSchema: 1011,
-  /** Treats a double-quoted name that matches no column as a string literal, in queries, triggers and views. */
+  /**
+   * In queries, triggers and views, treats a double-quoted name as a string literal if no column has that
+   * name.
+   */
   quotedTexts: 1013,
   /** Like `quotedTexts`, but for CREATE TABLE and CREATE INDEX. */
   quotedTextsInSchema: 1014,
@@ -93,8 +96,8 @@ export class SqliteError extends Error {
 export type EngineFileKind = "database" | "wal" | "journal" | "temporary";
 
 /**
- * A file's `read` method returns this instead of a byte count to reject the read. SQLite gets an I/O error,
- * but the connection remains usable.
+ * A file's `read` method can reject a read by returning this value instead of a byte count. SQLite gets an
+ * I/O error, but the connection remains usable.
  */
 export const READ_REJECTED = -1;
 
@@ -161,8 +164,9 @@ export interface SqlEngine {
 export type AuthorizerVerdict = "allow" | "deny" | "ignore";
 
 /**
- * Called for every access while a statement is compiled, including statements that SQLite compiles internally
- * at run time. Missing arguments are "". `inner` is the innermost trigger or view responsible for the access.
+ * SQLite calls the authorizer for every access while it compiles a statement. This includes statements that
+ * SQLite compiles internally at run time. Missing arguments are "". `inner` is the innermost trigger or view
+ * that caused the access.
  */
 export type Authorizer = (
   action: number,
@@ -184,8 +188,9 @@ export interface AddedFunction {
   /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
   /**
-   * If true, the function receives an extra first argument: the number of earlier calls from the same
-   * statement, which is one per row. The count is maintained only if the first SQL argument is a constant.
+   * If true, the function receives a row counter as an extra first argument. The counter is the number of
+   * times that the statement has already called the function. It works only if the first SQL argument is a
+   * constant.
    */
   readonly countsRows?: boolean;
   /**
@@ -233,10 +238,9 @@ export interface EngineConnection {
   setLimit(category: number, value: number): number;
   setOption(option: number, on: boolean): void;
   /**
-   * Reports every subsequent row change, including changes made by triggers and foreign keys. Pass undefined
-   * to stop. SQLite's internal tables and virtual tables are excluded. A statement compiled before this call
-   * may empty a table without reporting any rows.
-   *
+   * Reports every subsequent row change to `watcher`, including changes made by triggers and foreign keys.
+   * Pass undefined to stop. Virtual tables and SQLite's internal tables are not watched. If a statement was
+   * compiled before this call, it may empty a table without reporting any rows.
    * @returns false if this SQLite build cannot report row changes
    */
   watchRows(watcher: RowWatcher | undefined): boolean;
@@ -248,8 +252,8 @@ export interface EngineConnection {
   /** Equivalent to `sqlite3_wal_checkpoint_v2` in TRUNCATE mode. */
   checkpointTruncate(): void;
   /**
-   * The first exception thrown by a file or the authorizer. Once it is set, the session must not be used
-   * again.
+   * The first exception that a file or the authorizer threw. After such an exception, the session must not be
+   * used again.
    */
   readonly failure: unknown;
   close(): void;
@@ -276,10 +280,7 @@ export interface ColumnOrigin {
 export interface EngineStatement {
   /** The result of `sqlite3_stmt_readonly`. */
   readonly isReadOnly: boolean;
-  /**
-   * Whether this is EXPLAIN or EXPLAIN QUERY PLAN, which never write, regardless of the statement they
-   * explain.
-   */
+  /** Whether this is EXPLAIN or EXPLAIN QUERY PLAN. These statements never write, even if they explain a write. */
   readonly isExplain: boolean;
   readonly parameterCount: number;
   /** Returns the name including its prefix: "" for `?`, and "?7" for a numbered parameter. */

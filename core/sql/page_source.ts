@@ -12,8 +12,8 @@ export interface PageSource {
   /** Returns 0 for a database that has never been written. */
   pageCount(): number;
   /**
-   * Fills `into`, which is one page long. Returns false if the page does not exist, in which case it counts
-   * as all zeros.
+   * Reads one page into `into`. Returns false if the page does not exist. A missing page is treated as all
+   * zeros.
    */
   readPage(pageNumber: PageNumber, into: Uint8Array): boolean;
 }
@@ -35,7 +35,7 @@ export function sqliteVersionIn(source: PageSource): number | undefined {
 
 /** A page source that can be moved to a different Raft log index. */
 export interface ViewSource extends PageSource {
-  /** The Raft log index whose state `pageCount` and `readPage` return. */
+  /** The Raft log index at which `pageCount` and `readPage` read the database. */
   at: LogIndex;
 }
 

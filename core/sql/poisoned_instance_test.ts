@@ -2,14 +2,13 @@ import assert from "node:assert/strict";
 import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
 
 /**
- * On a fresh instance, an expression of about 4,000 terms overflows the stack in SQLite's compiler. This
- * expression is long enough to overflow it in any JIT state. The tests disable the depth check to provoke the
- * overflow.
+ * An expression that overflows the stack in SQLite's compiler. About 4,000 terms suffice on a fresh instance;
+ * 20,000 suffice even after JIT optimization. The tests disable the depth check so that the overflow occurs.
  */
 const POISON = `SELECT 1${"+1".repeat(20_000)}`;
 /**
- * Disables the limit in `expression_depth.ts`. Without that limit, wa-sqlite crashes. sqlite-wasm does not,
- * because it has its own limit.
+ * Disables the depth check in `expression_depth.ts`, so that a deep expression crashes wa-sqlite. The
+ * sqlite-wasm build has its own limit and does not crash.
  */
 const UNCHECKED = { expressionDepthMax: Infinity };
 

@@ -43,7 +43,7 @@ export interface QueryJob {
   readonly schemaCookie?: number | undefined;
   /** If true, the statement is described rather than run, so it may be a write. */
   readonly isDescribed?: boolean | undefined;
-  /** Overrides the current time that SQL sees. Defaults to the wall clock. */
+  /** If true, the statement is only described, not run. Write statements are allowed in that case. */
   readonly wallMs?: Milliseconds | undefined;
 }
 
@@ -134,8 +134,9 @@ export class ReaderSession {
   };
 
   /**
-   * Call this after each successful run. If the statement can run inline, returns the schema cookie for which
-   * that result is valid. Each statement is reported only once.
+   * Checks whether the statement can run inline (on the main thread). If so, returns the current schema
+   * cookie; the decision holds only for that schema. Call this after each successful run. The cookie is
+   * returned only once per statement.
    * @throws NodeError as `query` does
    */
   findInline(sql: string): number | undefined {
@@ -146,9 +147,9 @@ export class ReaderSession {
   }
 
   /**
-   * The first query on a view runs outside a transaction. From the second query on, a transaction stays open
-   * so that SQLite can skip its check for changes. Views are immutable, so the open transaction blocks
-   * nothing.
+   * Moves the connection to the view at `index`. The first query on a view runs outside a transaction. Later
+   * queries share an open transaction, so that SQLite can skip its check for changes. The transaction blocks
+   * nothing, because views are immutable.
    */
   #moveTo(index: LogIndex): void {
     const session = this.#session;
@@ -164,9 +165,9 @@ export class ReaderSession {
   }
 
   /**
-   * Forces a schema reload by running a no-op query. This is needed because SQLite compiles against the
-   * schema that it has loaded, and detects a change only when a statement runs. Cached statements are
-   * discarded because some cannot be recompiled automatically; see `SqlSession.use`.
+   * Reloads the schema if it has changed. SQLite detects a schema change only when it runs a statement, not
+   * when it compiles a statement, so this method runs a no-op query. It also discards cached statements,
+   * because SQLite cannot recompile all of them automatically; see `SqlSession.use`.
    */
   #loadSchema(schemaCookie: number): void {
     if (schemaCookie === this.#schemaCookie) return;

@@ -73,7 +73,7 @@ for (const engine of ENGINE_NAMES) {
       ["EXPLAIN SELECT * FROM t ORDER BY 2 LIMIT 0", "sql_error", "rows"],
     ];
     for (const [sql, atFirst, later] of responses) {
-      // From the second query on a view, a transaction stays open.
+      // Repeat some indexes, because a second query on the same view leaves a transaction open.
       for (const index of [1, 1, 2, 2, 1, 2]) {
         const response = ask(sql, index);
         const expected = index === 1 ? atFirst : later;

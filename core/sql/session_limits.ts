@@ -19,14 +19,17 @@ export interface SessionLimits {
    */
   readonly expressionDepthMax: number;
   readonly cachedStatementCountMax: number;
-  /** The maximum database size for which computed indexes are rebuilt up front. See `outdated_indexes.ts`. */
+  /**
+   * In a database up to this size, outdated indexes are rebuilt before the first write. See
+   * `outdated_indexes.ts`.
+   */
   readonly reindexedAtOnceBytesMax: number;
   /** The size of SQLite's page cache, in KiB. */
   readonly cacheKib: number;
   /**
-   * The number of virtual machine operations between checks of the cancel flag and the clock. One operation,
-   * such as `json_extract` on a large value, can take milliseconds, so an interval of 4,000 would overrun
-   * deadlines by seconds. A check costs 0.1 µs.
+   * The number of virtual machine operations between checks for cancellation and timeout. A check costs only
+   * 0.1 µs. A single operation can take milliseconds (`json_extract` on a large value), so an interval of
+   * 4,000 could overrun a deadline by seconds.
    */
   readonly progressOperations: number;
 }

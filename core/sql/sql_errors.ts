@@ -55,9 +55,10 @@ function patternTooLong(details: ErrorDetails): NodeError {
 }
 
 /**
- * Whether SQLite failed because it treated a double-quoted string in a trigger or view as a column name. Such
- * errors have no SQL offset. Errors in the statement itself do have an offset, except in a RETURNING clause,
- * which SQLite implements as a trigger.
+ * Whether SQLite failed because it mistook a double-quoted string in a trigger or view for a column name.
+ * Such errors have no SQL offset, unlike most errors in the statement itself. Errors in a RETURNING clause
+ * also lack an offset, because SQLite implements that clause as a trigger. The name therefore must not occur
+ * in `sql`.
  */
 export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
   if (!(error instanceof SqliteError) || error.sqlOffset !== undefined) return false;

@@ -30,7 +30,8 @@ import type { SqlParameters } from "./values.ts";
 export interface CancelFlag {
   /**
    * Called every few microseconds while a statement runs, but only between virtual machine operations.
-   * @param nowMs the current time, passed in because each clock read here slows a table scan by about 4%
+   * @param nowMs the current time. It is passed in because reading the clock again would slow a table scan by
+   * about 4%.
    */
   isCancelled(nowMs: Milliseconds): boolean;
 }
@@ -97,16 +98,16 @@ export class SqlSession {
   }
 
   /**
-   * Applies settings that read the database. Call it after the writer has set its modes or the reader has
-   * moved to its first view.
+   * Applies the settings that need to read the database. A writer calls this after setting its modes. A
+   * reader calls it after moving to its first view.
    */
   configure(): void {
     this.internal(`PRAGMA cache_size = -${this.#options.limits.cacheKib}`);
   }
 
   /**
-   * Whether the session is closed, or an unexpected exception may have corrupted the instance's memory
-   * (promise 7).
+   * Whether the session is closed or has had an unexpected exception. Such an exception may have corrupted
+   * the instance's memory (promise 7).
    */
   get isDead(): boolean {
     return this.#isDead;
@@ -187,9 +188,9 @@ export class SqlSession {
   }
 
   /**
-   * SQLite accepts double-quoted string literals by default, so imported schemas may contain them. In a
-   * query, however, a misspelled name would silently become a string. Such literals are therefore allowed in
-   * triggers and views, but not in the client's own SQL.
+   * Compiles `sql`. Double-quoted string literals are allowed in triggers and views, because SQLite accepts
+   * them by default and imported schemas may contain them. They are rejected in the client's own SQL, where a
+   * misspelled name would silently become a string.
    */
   #prepare(sql: string, isShort: boolean): PreparedText {
     this.#acceptQuotedTexts(false);
@@ -211,8 +212,8 @@ export class SqlSession {
       } catch (error) {
         const name = functions === undefined ? undefined : missingFunction(error);
         const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
-        // This loop terminates: an added function accepts any number of arguments, so SQLite never reports it
-        // as missing again.
+        // The loop adds each function at most once, so it terminates. An added function accepts any number of
+        // arguments, so SQLite never reports it as missing again.
         if (added === undefined) throw error;
         this.connection.addFunction(name!, added, () => this.shouldStop());
       }
@@ -251,8 +252,8 @@ export class SqlSession {
   }
 
   /**
-   * Call this after each successful run. Returns true only on a statement's second run, so at most once per
-   * statement and schema version.
+   * Counts a successful run of the statement, and returns true if this was its second run. The result is
+   * therefore true at most once per statement and schema version.
    */
   isUsedAgain(sql: string): boolean {
     const compiled = this.#cache.find(sql);
@@ -275,8 +276,8 @@ export class SqlSession {
   }
 
   /**
-   * Clears the deadline on commit. SQLite polls the progress handler once more after committing, so an
-   * expired deadline could otherwise fail a statement that has already committed.
+   * Clears the deadline when a transaction commits. SQLite polls the progress handler once more after the
+   * commit. If the deadline expired at that point, a committed statement would be reported as failed.
    */
   clearDeadline(): void {
     this.#deadlineMs = Infinity;
@@ -360,7 +361,10 @@ export class SqlSession {
     return statement;
   }
 
-  /** A dead instance is simply abandoned, because calling into it could throw again. */
+  /**
+   * Closes the connection. If the session is dead, the instance is abandoned instead, because any call into
+   * it could throw again.
+   */
   close(): void {
     if (this.#isDead) return;
     this.#isDead = true;
@@ -382,8 +386,8 @@ function readAll<T>(
 }
 
 /**
- * Runs `work` and then `tidy`. After an unexpected exception `tidy` is skipped, because the instance must not
- * be called again.
+ * Runs `work` and then `tidy`. If `work` throws an unexpected exception, `tidy` is skipped, because the
+ * SQLite instance must not be called again.
  */
 export function finishing<T>(work: () => T, tidy: () => void): T {
   let result: T;

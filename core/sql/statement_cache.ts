@@ -27,7 +27,7 @@ export class StatementCache {
     statement.isTaken = false;
     if (this.#statements.get(sql) === statement) return;
     const gone = this.#statements.set(sql, statement);
-    // An evicted statement that is still in use is not finalized; `put` will add it again.
+    // Finalize the evicted statement unless it is in use. A statement in use is added back by a later `put`.
     if (gone?.isTaken === false) gone.engine.finalize();
   }
 

@@ -23,8 +23,8 @@ const UTF8 = new TextEncoder();
  */
 export function describeStatement(session: SqlSession, sql: string, target: ResponseTarget): EncodedFields {
   if (!isCall(sql)) return session.use(sql, (compiled) => describe(compiled, compiled.isReadOnly, target));
-  // The parameters of a CALL are the parameters in its argument. A CALL is reported as a write, because only
-  // the module knows whether the procedure is read-only.
+  // Describe a CALL by compiling its argument, which contains all of its parameters. Report the CALL as a
+  // write, because only the module knows whether the procedure is read-only.
   const argument = parseCall(sql)?.argument ?? "()";
   const row = `SELECT ${/^\(\s*\)$/.test(argument) ? "NULL" : argument} AS result, NULL AS printed`;
   return session.use(row, (compiled) => describe(compiled, false, target));

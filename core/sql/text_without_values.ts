@@ -7,8 +7,8 @@ const SHOWN_LENGTH_MAX = 200;
 const READ_LENGTH_MAX = 4_000;
 
 /**
- * Matches comments and literals. Also matches parameters, quoted names and words, which may contain digits or
- * quotes but must not be mistaken for literals.
+ * Matches comments and literals. Parameters, quoted names and words are matched too, so that their digits and
+ * quotes are not mistaken for literals.
  */
 const PARTS = new RegExp(
   [

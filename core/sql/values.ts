@@ -18,12 +18,12 @@ export interface Statement {
 }
 
 /**
- * A client's connection state. Many clients share each SQLite connection, so a request carries this state
- * whenever it differs from the defaults.
+ * The connection state of one client. Many clients share each SQLite connection, so each request carries its
+ * client's state. The state is omitted if it equals the defaults.
  */
 export interface ClientState {
   readonly foreignKeys: boolean;
-  /** Whether to reject a batch that runs with foreign keys off and leaves dangling references. */
+  /** If true, a batch that runs with foreign keys off is rejected when it leaves dangling references. */
   readonly checksForeignKeys?: boolean;
   /**
    * The values of `last_insert_rowid()` and `changes()`. They default to 0, because older nodes omit them
@@ -47,9 +47,9 @@ export type ResultFormat = string;
 export type RowShape = "arrays" | "objects";
 
 /**
- * A response that was encoded on the thread that ran its SQL, so that the main thread only has to copy it. In
- * the API formats, the bytes are keys and values without the enclosing map, so that more fields can be
- * appended.
+ * An encoded response. The thread that ran the SQL does the encoding, so the main thread only has to copy the
+ * bytes. In the API formats, the bytes hold keys and values without the enclosing map, so that more fields
+ * can be appended.
  */
 export interface EncodedFields {
   readonly format: ResultFormat;

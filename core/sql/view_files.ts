@@ -45,8 +45,9 @@ export class ViewFiles implements EngineFileSystem {
   }
 
   /**
-   * Sets a callback that is polled before each page read, because one operation may read millions of pages.
-   * If the callback returns true, SQLite gets an I/O error.
+   * Sets a callback that is polled before each page read. If the callback returns true, SQLite gets an I/O
+   * error. The progress handler is not enough, because one virtual machine operation may read millions of
+   * pages.
    */
   set shouldStop(shouldStop: () => boolean) {
     this.#database.shouldStop = shouldStop;
@@ -117,8 +118,8 @@ class ViewDatabaseFile implements EngineFile {
   }
 
   /**
-   * Serves partial page reads. SQLite makes these when it bypasses its cache to read the end of an overflow
-   * chain.
+   * Reads a page into a scratch buffer, to serve a partial read. SQLite reads partial pages when it bypasses
+   * its cache at the end of an overflow chain.
    */
   #readScratch(pageNumber: number): Uint8Array {
     if (!this.#source.readPage(pageNumber, this.#scratch)) this.#scratch.fill(0);

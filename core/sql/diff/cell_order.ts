@@ -67,8 +67,8 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
 }
 
 /**
- * Implements NOCASE. If both strings have a NUL at the same position, SQLite stops there and compares only
- * their lengths.
+ * Implements the NOCASE collation. As in SQLite, a NUL at the same position in both strings ends the
+ * comparison. The string lengths then decide the order.
  */
 function compareWithoutCase(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);

@@ -1,6 +1,6 @@
 /**
- * Compares a table by reading both sides in the same order and merging them. Only the listed rows are held in
- * memory.
+ * Compares one table in two databases. Both copies are read in the same order and merged. Only the rows that
+ * the diff lists are held in memory.
  */
 import { type EngineStatement, type RowChange, StorageClass } from "../engine.ts";
 import { compareCells, isSameCell } from "./cell_order.ts";

@@ -28,7 +28,7 @@ export interface Definition {
   /** Whether the object was created by SQLite, a virtual table or walraft rather than by a user. */
   readonly isInternal: boolean;
   /**
-   * Whether this is a table that stores its own rows, rather than computing them or reading them from another
+   * Whether this is a table that stores its own rows. False if the rows are computed or come from another
    * table.
    */
   readonly storesRows: boolean;
@@ -47,7 +47,7 @@ export interface TableShape {
   readonly columns: readonly string[];
   /** Empty if the table declares no primary key. */
   readonly key: readonly KeyColumn[];
-  /** Whether the key may contain NULL. SQLite allows any number of rows with such a key. */
+  /** Whether the key may contain NULL. SQLite does not enforce uniqueness for keys that contain NULL. */
   readonly keyMayBeNull: boolean;
 }
 
@@ -62,7 +62,10 @@ const integer = (row: EngineStatement, column: number): number => Number(row.col
 const HIDDEN_IN_VIRTUAL_TABLE = 1;
 /** Matches a full-text index whose content is stored in another table. */
 const EXTERNAL_CONTENT = /^CREATE VIRTUAL[^]*[(,]\s*content\s*=\s*(?!''|"")[^\s,)]/i;
-/** These values are stored in the file header, and applications use them to version their schema. */
+/**
+ * PRAGMAs whose values are compared. The values are stored in the file header, and applications use them to
+ * version their schema.
+ */
 const PRAGMAS = ["user_version", "application_id"];
 
 /** Normalizes a name as SQLite does, ignoring the case of ASCII letters only. */
@@ -108,8 +111,8 @@ export class ComparedDatabase {
     );
     const kinds = new Map(this.#all("PRAGMA main.table_list", (row) => [text(row, 1), text(row, 2)]));
     const external = new Set(entries.filter(({ sql }) => EXTERNAL_CONTENT.test(sql)).map(({ name }) => name));
-    // SQLite detects shadow tables by name, so it mistakes an external content table called `INDEX_content`
-    // for a shadow table.
+    // SQLite detects shadow tables by name. If a full-text index `x` has an external content table named
+    // `x_content`, SQLite wrongly reports that table as a shadow table.
     const isShadow = (name: string): boolean =>
       kinds.get(name) === "shadow" && !external.has(name.replace(/_content$/, ""));
     const owners = new Set(kinds.keys().filter(isShadow).map((name) => name.replace(/_[^_]*$/, "")));
@@ -170,7 +173,8 @@ export class ComparedDatabase {
     const session = this.#session;
     const run = (row: EngineStatement): T => {
       const step = (): boolean => row.step();
-      // Reads from the two sides are interleaved, and each session must translate its own errors.
+      // Guard each step separately. Reads from the two databases are interleaved, so an error could otherwise
+      // be handled by the other database's session.
       return use(row, () => session.guard(step));
     };
     return session.guard(() =>

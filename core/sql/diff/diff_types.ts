@@ -3,8 +3,8 @@ import type { RowChange } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 
 /**
- * `{ real }` is a REAL that would look like an INTEGER as a plain number. `{ begins, bytes }` is a truncated
- * string or blob.
+ * A value in a diff. A REAL is wrapped as `{ real }` if it could be mistaken for an INTEGER. `{ begins, bytes
+ * }` is a truncated string or blob.
  */
 export type DiffValue = SqlValue | { readonly real: number } | {
   readonly begins: string | Uint8Array;
@@ -42,7 +42,7 @@ export interface SchemaDiff {
   readonly after: string | null;
 }
 
-/** A position in a table comparison, given as the number of preceding rows on each side. */
+/** A position in a table comparison. For each database, it gives the number of rows before the position. */
 export interface DiffPlace {
   readonly table: string;
   readonly from: number;
@@ -62,6 +62,6 @@ export interface DiffResult {
   readonly answer:
     | { readonly schema: readonly SchemaDiff[]; readonly tables: readonly TableDiff[] }
     | Pick<TableDiff, "table" | "rows">;
-  /** For each table with unlisted rows, the position of the first such row. */
+  /** For each table whose differences are not all listed, the position of the first omitted row. */
   readonly unlisted: readonly DiffPlace[];
 }

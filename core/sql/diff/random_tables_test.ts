@@ -181,7 +181,7 @@ function expectedLines(
     select([table], join === undefined ? "" : `WHERE NOT EXISTS (SELECT 1 FROM ${other} WHERE ${join})`)
       .flat();
   const added = alone("y", "x");
-  // Without a key, each removed row cancels out one added row with the same values.
+  // If the tables have no common key, a removed row and an added row with equal values cancel each other out.
   const removed = alone("x", "y").filter((row) => {
     const at = join === undefined ? added.indexOf(row) : -1;
     if (at >= 0) added.splice(at, 1);

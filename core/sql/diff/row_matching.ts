@@ -1,6 +1,6 @@
 /**
- * Plans how to match a table's rows across the two sides, by choosing one order in which to read both.
- * Performs no I/O.
+ * Plans how to match the rows of a table in two databases. The plan is a sort order in which both copies are
+ * read. This module performs no I/O.
  */
 import { quoted } from "../writer/stored_table.ts";
 import { folded, type KeyColumn, type TableShape } from "./compared_database.ts";
@@ -20,7 +20,10 @@ export interface RowMatching {
   /** See `TableDiff.key`. */
   readonly key: readonly number[];
   readonly order: readonly OrderTerm[];
-  /** The index of the rowid column, if it is needed to distinguish rows that have NULL in their key. */
+  /**
+   * The index of the rowid column. Set only if the rowid is needed to distinguish rows whose key contains
+   * NULL.
+   */
   readonly rowid: number | undefined;
   /** Builds one side's query, without LIMIT. `shape` is undefined if that side lacks the table. */
   select(shape: TableShape | undefined): string;
@@ -31,8 +34,9 @@ const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
 const ascending = (column: number): OrderTerm => ({ column, collation: "BINARY", isDescending: false });
 
 /**
- * @param shapes the table's shape on each side that has it; the last one determines column names and order
- * @param hasUtf16 whether either side stores text as UTF-16
+ * @param shapes the table's shape in each database that has the table. The last shape determines the names
+ * and order of the columns.
+ * @param hasUtf16 whether either database stores text as UTF-16
  */
 export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): RowMatching {
   const declared = columnsOf(shapes);
@@ -72,8 +76,8 @@ function columnsOf(shapes: readonly TableShape[]): string[] {
 }
 
 /**
- * Returns undefined if the sides have no common key. Also returns undefined if the key needs the rowid but
- * the rowid is inaccessible, because all of its aliases are used as column names.
+ * Returns the key on which rows are matched, or undefined if the two tables have no common key. A key that
+ * needs the rowid is unusable if ordinary columns have taken all of the rowid's aliases.
  */
 function commonKey(
   shapes: readonly TableShape[],
@@ -87,14 +91,15 @@ function commonKey(
   if (needsRowid && rowidName === undefined) return undefined;
   if (key.length === 0) return [{ name: rowidName!, collation: "BINARY", isDescending: false }];
   if (agreeIn(({ name, collation }) => `${collation} ${folded(name)}`)) return key;
-  // A key that is unique under any collation is also unique under BINARY.
+  // The collations differ, so use BINARY. A key that is unique under any collation is also unique under
+  // BINARY.
   return key.map((column) => ({ ...column, collation: "BINARY" }));
 }
 
 /**
- * BINARY compares stored bytes, which sort differently in UTF-16 and UTF-8. RTRIM always compares UTF-8, so
- * sort by RTRIM first. Strings that are equal under RTRIM differ only in length, so BINARY can safely break
- * the tie.
+ * Returns ORDER BY terms that sort the same way in UTF-16 and UTF-8 databases. BINARY alone does not, because
+ * it compares the stored bytes. RTRIM always compares UTF-8, so it comes first. BINARY then breaks ties,
+ * which is safe because the tied strings differ only in length.
  */
 function inUtf8Order(term: OrderTerm): OrderTerm[] {
   return term.collation === "BINARY" ? [{ ...term, collation: "RTRIM" }, term] : [term];

@@ -1,15 +1,16 @@
 /**
- * Computes an upper bound on a statement's expression depth without compiling it.
+ * Computes an upper bound on a statement's expression depth without compiling the statement.
  *
- * The pinned wa-sqlite build does not check expression depth, so a chain of about 3,500 operators such as
- * `1+1+1…` overflows the stack in the compiler and kills the instance (promise 7). The parser already limits
- * nesting, so this check targets operator chains within one nesting level. In the parse tree, a run of
- * operators with equal precedence is as deep as it is long, and runs with different precedence stack on top
- * of each other. The bound is exact for a chain of one operator. For mixed operators it may be too high, but
- * never too low.
+ * The pinned wa-sqlite build does not check expression depth. A chain of about 3,500 operators, such as
+ * `1+1+1…`, overflows its compiler's stack and kills the instance (promise 7). SQLite's parser already limits
+ * nesting, so this check targets operator chains within one nesting level.
  *
- * The check cannot detect depth that accumulates across statements, such as views built on views. Such an
- * expression still kills the instance, but nothing else.
+ * A run of N operators with equal precedence adds N levels to the parse tree. The depths of runs with
+ * different precedence add up. The bound is exact for a chain of one operator. For mixed operators it may be
+ * too high, but never too low.
+ *
+ * The check cannot detect depth that accumulates across statements, as when views are built on views. Such an
+ * expression still kills the instance, but affects nothing else.
  */
 
 /** The precedence of keyword operators. Higher values bind more tightly (https://sqlite.org/lang_expr.html). */
@@ -47,7 +48,7 @@ const SYMBOL_STRENGTH: ReadonlyMap<string, number> = new Map([
   ["~", 9],
 ]);
 const STRENGTHS = 10;
-/** Two-character operators, whose second character must not count as another operator. */
+/** Two-character operators. Each counts as one operator, not two. */
 const SYMBOL_PAIRS: ReadonlySet<string> = new Set(["||", "->", "<<", ">>", "<=", ">=", "<>", "==", "!="]);
 /** The length of the longest relevant keyword. */
 const WORD_LENGTH_MAX = 8;
@@ -80,8 +81,8 @@ const SEPARATORS: ReadonlySet<string> = new Set([
 class Level {
   isCase = false;
   /**
-   * For each precedence, the length of the longest operator run in the expression so far, and the length of
-   * the current run.
+   * Lengths of consecutive operator runs, indexed by precedence. `#longest` holds the longest run in the
+   * expression so far, and `#running` holds the current run.
    */
   readonly #longest = new Uint32Array(STRENGTHS);
   readonly #running = new Uint32Array(STRENGTHS);
@@ -159,10 +160,9 @@ class Levels {
 }
 
 /**
- * Returns the upper bound described at the top of this file, in time linear in the length of the SQL.
- *
- * @param depthMax scanning stops beyond this nesting depth, because each level uses memory; the result then
- * exceeds `depthMax` but is not the true depth
+ * Returns an upper bound on the expression depth, in linear time. See the top of this file.
+ * @param depthMax the nesting depth at which to stop scanning, because each level uses memory. If the scan
+ * stops early, the result exceeds `depthMax` but is not the true depth.
  */
 export function expressionDepth(sql: string, depthMax: number): number {
   const levels = new Levels();
@@ -245,8 +245,8 @@ function isDigit(code: number): boolean {
 }
 
 /**
- * The dot counts as part of a word, so that a decimal number scans as one token, like a hexadecimal number or
- * a number with an exponent.
+ * Whether the character can be part of a word. Dots are included, so that a decimal number scans as one
+ * token, just as hexadecimal numbers and exponents do.
  */
 function isWordPart(code: number): boolean {
   return isLetter(code) || isDigit(code) || code === 0x24 || code === 0x2e;

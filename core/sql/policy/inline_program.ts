@@ -1,22 +1,25 @@
 import type { SqlSession } from "../sql_session.ts";
 
 /**
- * Statements whose SQL or compiled program exceeds these lengths never run inline, because they take
- * milliseconds to compile and every session must compile them.
+ * The maximum SQL length and compiled program length of a statement that runs inline (on the main thread).
+ * Longer statements take milliseconds to compile, and every session would have to compile them.
  */
 const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
 /**
- * The maximum number of schema objects in a database whose statements may run inline. A session loads the
- * schema when it opens and after each schema change, at about 100 objects per millisecond.
+ * Statements may run inline only if their database has at most this many schema objects. A session loads
+ * about 100 objects per millisecond, and does so when it opens and after each schema change.
  */
 const SCHEMA_SIZE_MAX = 500;
 
 /**
- * Virtual machine operations (https://sqlite.org/opcode.html) that take only a few microseconds each, such as
- * stepping through an index, comparing, copying or changing a row. The list excludes functions, most of which
- * can run arbitrarily long; `Count` and `Clear`, which scan a whole table in one step; `RowData`, which
- * drives recursive queries; triggers, which are separate programs; and virtual tables.
+ * The virtual machine operations (https://sqlite.org/opcode.html) that may run inline. Each takes only a few
+ * microseconds, such as an index step, a comparison or a row change. The list excludes:
+ * - function calls, because most functions can run arbitrarily long
+ * - `Count` and `Clear`, which scan a whole table in one step
+ * - `RowData`, which drives recursive queries
+ * - triggers, which are separate programs
+ * - virtual tables
  */
 const INLINE_OPERATIONS = words(`
   Init Goto Halt Transaction Noop Explain Trace Once Close Gosub Return BeginSubrtn InitCoroutine
@@ -70,7 +73,7 @@ export function isShortText(session: SqlSession, sql: string): boolean {
   });
 }
 
-/** @param operand the P4 operand as EXPLAIN prints it, which for a function is its name and argument count */
+/** @param operand the P4 operand as EXPLAIN prints it. For a function, this is the name and argument count. */
 function isShort(opcode: string, operand: string): boolean {
   if (INLINE_OPERATIONS.has(opcode)) return true;
   const functionName = operand.replace(/\(.*$/, "");

@@ -1,6 +1,6 @@
 /**
- * Defines which PRAGMAs are allowed. An allowlist is used because any SQLite release may add a PRAGMA that
- * modifies files, or that changes the state of a connection shared by many clients.
+ * The allowlist of PRAGMAs. A denylist would be unsafe, because any SQLite release may add a dangerous
+ * PRAGMA. Such a PRAGMA could modify files or change the state of a connection that many clients share.
  */
 
 /** PRAGMAs that are read-only with or without an argument. */
@@ -87,8 +87,8 @@ const REASONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Matches `PRAGMA name` with an optional value. No two parts may match the same whitespace, or backtracking
- * over a million spaces would take days.
+ * Matches `PRAGMA name` with an optional value. Each space in the input must be matchable by only one part of
+ * the pattern. Otherwise, backtracking over a million spaces would take days.
  */
 const SETTING =
   /^\s*PRAGMA\s+(?:main\s*\.\s*)?(\w+)(?:\s*[=(]\s*['"]?([\w-]+)['"]?(?:\s*\))?)?(?:\s*;)?\s*$/i;
@@ -98,15 +98,15 @@ const SWITCH = /^(?:\d+|on|off|yes|no|true|false)$/i;
 const OFF = /^(?:0|off|no|false)$/i;
 
 /**
- * Settings that applications commonly request on connect, and that are either already in effect or have no
- * visible effect here. Each entry gives the accepted values ("" means no value) and a query that returns what
- * SQLite would return.
+ * PRAGMAs that are accepted as no-ops. Applications commonly send them on connect. Each setting is either
+ * already in effect or has no visible effect here. An entry lists the accepted values ("" means no value) and
+ * a query that imitates SQLite's result.
  */
 const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: string]>> = {
   journal_mode: [/^(wal)?$/i, "SELECT 'wal' AS journal_mode"],
   foreign_keys: [/^([1-9]\d*|on|yes|true)$/i, "SELECT 1 AS foreign_keys WHERE 0"],
-  // sqlite-wasm lacks this PRAGMA. The query infers the encoding from the bytes of a string, which works once
-  // the schema is loaded.
+  // sqlite-wasm lacks this PRAGMA, so the query infers the encoding from the bytes of a string. This works
+  // only after the schema is loaded.
   encoding: [
     /^(utf-?8)?$/i,
     "SELECT CASE hex(CAST('a' AS BLOB)) WHEN '61' THEN 'UTF-8' WHEN '6100' THEN 'UTF-16le' ELSE 'UTF-16be' END " +
@@ -138,7 +138,7 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   cell_size_check: [SWITCH, "SELECT 0 AS cell_size_check WHERE 0"],
   checkpoint_fullfsync: [SWITCH, "SELECT 0 AS checkpoint_fullfsync WHERE 0"],
   fullfsync: [SWITCH, "SELECT 0 AS fullfsync WHERE 0"],
-  // This setting is irrelevant, because a schema cannot call any function that could be misused.
+  // This setting is irrelevant, because every function that a schema can call is harmless.
   trusted_schema: [SWITCH, "SELECT 0 AS trusted_schema WHERE 0"],
   ignore_check_constraints: [OFF, "SELECT 0 AS ignore_check_constraints WHERE 0"],
   legacy_alter_table: [OFF, "SELECT 0 AS legacy_alter_table WHERE 0"],

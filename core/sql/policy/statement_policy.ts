@@ -96,17 +96,17 @@ export interface StatementFacts {
   /** The tables whose rows or columns the statement changes. May contain duplicates. */
   readonly changedTables: readonly string[];
   /**
-   * Whether this is ALTER TABLE, which needs an extra check because the authorizer does not receive the new
-   * name.
+   * Whether this is ALTER TABLE. A rename needs an extra check, because the authorizer does not receive the
+   * new table name.
    */
   readonly altersTable: boolean;
-  /** Whether the statement runs a trigger or view, which makes RAISE(FAIL) possible. */
+  /** Whether the statement runs a trigger or view, and so could execute RAISE(FAIL). */
   readonly hasInner: boolean;
   /** Whether this is a PRAGMA. PRAGMAs must not be cached, because some take effect during compilation. */
   readonly isPragma: boolean;
   /**
-   * The savepoint operation, if any. Such statements are allowed only inside a transaction, so they must not
-   * be cached.
+   * The savepoint operation, if any. Savepoint statements must not be cached, because they are allowed only
+   * inside a transaction and a cache hit skips that check.
    */
   readonly savepoint: "BEGIN" | "RELEASE" | "ROLLBACK" | undefined;
 }
@@ -115,8 +115,8 @@ type Mode = "user" | "transaction" | "internal" | "vacuum";
 
 /**
  * Decides what a statement may do. The policy runs as SQLite's authorizer, so comments, quoting and unusual
- * names cannot evade it. It also covers SQL that SQLite compiles at run time on a statement's behalf, such as
- * a virtual table's accesses to other tables.
+ * names cannot evade it. It also covers SQL that SQLite compiles at run time, such as the queries that a
+ * virtual table runs on other tables.
  */
 export class StatementPolicy {
   #mode: Mode = "user";
@@ -217,10 +217,9 @@ export class StatementPolicy {
 }
 
 /**
- * Whether a user's trigger is accessing a system table. A foreign key action can fire such a trigger during
- * an internal statement, and the trigger must still obey the policy.
- * @param inner the trigger's name. It is a reserved name if the access comes from the internal statement
- * itself.
+ * Whether a user's trigger is accessing a system table. An internal statement can fire such a trigger through
+ * a foreign key action. The trigger must still obey the policy.
+ * @param inner the trigger's name, or a reserved name if the internal statement itself made the access
  */
 function isUserTriggerAccess(action: number, table: string, inner: string): boolean {
   if (inner === "" || !NAMES_FIRST.has(action) || !isReservedName(table) || isReservedName(inner)) {

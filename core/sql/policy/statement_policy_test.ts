@@ -162,7 +162,8 @@ Deno.test("harmless PRAGMAs and EXPLAIN are allowed everywhere", async () => {
 
 Deno.test("the policy also applies to SQL that SQLite compiles at run time", async () => {
   const database = await openPrepared();
-  // An FTS5 table can use any table as its content, and reads it with internal statements.
+  // An FTS5 table can use any other table as its content table. FTS5 reads that table with internal
+  // statements.
   database.execute(
     "CREATE VIRTUAL TABLE spy USING fts5(key, answer, content='walraft_idempotency', content_rowid='created_at_ms')",
   );

@@ -2,8 +2,8 @@ import type { QuickJSContext, QuickJSHandle } from "quickjs-emscripten-core";
 import type { QuickJsInstance } from "./quickjs_instance.ts";
 
 /**
- * `await` and `then` both read a promise's `constructor`, so a getter on that property can observe every
- * promise that the script awaits.
+ * Installs a getter for the `constructor` property of promises. Both `await` and `then` read that property,
+ * so the getter sees every promise that the script awaits.
  */
 const WATCH_AWAITS = `(onAwait) => {
   const original = Promise;
@@ -28,13 +28,13 @@ export class AsyncWork {
 
   /**
    * @param context the only context of a new runtime
-   * @param onRejection called from inside QuickJS when a promise without a handler is rejected
+   * @param onRejection called from inside QuickJS when a promise is rejected and has no handler
    */
   constructor(context: QuickJSContext, instance: QuickJsInstance, onRejection: () => void) {
     this.#context = context;
     const { runtime } = context;
-    // If memory grows during a promise job, the QuickJS bindings lose track of the job's context. Without
-    // this override, they would create a new context and leak it.
+    // If memory grows during a promise job, the QuickJS bindings lose track of the job's context and call
+    // `newContext`. Return the existing context, because a new context would leak.
     runtime.newContext = () => context;
     this.#slot = context.newNumber(0);
     const address = (runtime as unknown as { rt: { value: number } }).rt.value;

@@ -3,7 +3,10 @@ import { moduleText } from "../../../tests/support/module_text.ts";
 import { callModule, deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-/** The module omits the bundled library, so the results apply to modules deployed by any version. */
+/**
+ * Deploys a module without the bundled library. The tests therefore apply to any module, whichever walraft
+ * version deployed it.
+ */
 async function withModule(procedures: string, topLevel = ""): Promise<SqlDatabase> {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a UNIQUE)");

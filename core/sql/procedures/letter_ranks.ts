@@ -1,14 +1,21 @@
-/** The alphabetical position of common letters in English collation, so that most comparisons need no call to the host. */
+/**
+ * Precomputes the sort position of common letters in English collation. Scripts can then compare most strings
+ * without calling the host.
+ */
 
 /** Printable ASCII without capitals, in collation order. A character's rank is its index. */
 export const ASCII_ORDER = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
 /**
- * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, a
- * letter's sort position does not depend on the preceding character, as it does in Thai.
+ * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, each
+ * letter has a fixed sort position. In a script such as Thai, the position depends on the preceding
+ * character.
  */
 const BLOCKS = [[0xc0, 0x24f], [0x370, 0x6ff], [0x1e00, 0x1eff], [0x3041, 0x30ff], [0x4e00, 0x9fff]] as const;
-/** The rank increment, which is small enough that all letters fit between two consecutive ASCII ranks. */
+/**
+ * The rank increment between non-ASCII letters. It is small enough for all of them to fit between two
+ * consecutive ASCII ranks.
+ */
 const STEP = 2 ** -16;
 
 let ranks: ReadonlyMap<string, number> | undefined;
@@ -32,8 +39,8 @@ function rankLetters(): Map<string, number> {
   let [previous, rank] = [" ", 0];
   for (const letter of [...ASCII_ORDER, ...letters].sort(compare)) {
     if (compare(previous, letter) !== 0) {
-      // Skip any letter that sorts like `previous` followed by a second letter. The test works because U+FFFF
-      // sorts after every other character.
+      // Skip letters that sort as two letters, as ß sorts as "ss". Such a letter sorts before `previous`
+      // followed by U+FFFF, the last character in the collation.
       if (compare(`${previous}\uffff`, letter) > 0) continue;
       previous = letter;
       rank = ASCII_ORDER.includes(letter) ? ASCII_ORDER.indexOf(letter) : rank + STEP;

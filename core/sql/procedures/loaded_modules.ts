@@ -47,7 +47,7 @@ export class LoadedModules {
     this.#tables = new SessionTables(deps.session, deps.clock, () => {});
   }
 
-  /** Whether scripts can run without a call to `prepare`. */
+  /** Whether scripts can run now. If false, call `prepare` first. */
   get isReady(): boolean {
     return this.#engine === undefined || this.#memory?.isSpent === false;
   }

@@ -5,8 +5,8 @@ import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 /** Defaults that do not depend on the node's environment. */
 const [DEFAULT_LOCALE, DEFAULT_TIME_ZONE] = ["en-US", "UTC"];
 /**
- * The maximum length of the locales and options, as JSON. The limit is needed because ICU cannot be
- * interrupted while it parses them. Realistic values are far shorter.
+ * The maximum JSON length of the locales and options. ICU cannot be interrupted while it parses these values,
+ * so their size must be limited. Realistic values are far shorter.
  */
 const SETTINGS_LENGTH_MAX = 2_048;
 /**
@@ -16,10 +16,12 @@ const SETTINGS_LENGTH_MAX = 2_048;
 const FORMATTERS_MAX = 64;
 
 /**
- * Runs in QuickJS before the module. Its `host` argument is a function that calls `runLocaleMethod`. When the
- * formatting methods are called without arguments, they keep QuickJS's output, which the standard leaves to
- * the implementation. If the first difference between two strings is an ASCII character or a common letter,
- * they are compared inside QuickJS, because calling the host makes sorting several times slower.
+ * Installs the locale methods in QuickJS before the module loads. The `host` argument is a function that
+ * calls `runLocaleMethod`.
+ *
+ * A formatting method that is called without arguments still returns QuickJS's own output. The standard
+ * allows any format in that case. String comparisons stay inside QuickJS if the first differing character is
+ * ASCII or a common letter. Calling the host would make sorting several times slower.
  */
 export const INSTALL_LOCALE_METHODS = `(host) => {
   const { parse, stringify } = JSON;

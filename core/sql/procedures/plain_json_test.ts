@@ -30,7 +30,10 @@ const { json } = fc.letrec<{ json: string }>((tie) => {
   };
 });
 
-/** @param code a build of `everything.ts`, whose `remember` passes a value through the cache and returns it */
+/**
+ * @param code a build of `everything.ts`. Its `remember` procedure stores a value in the cache and reads it
+ * back.
+ */
 async function openWith(code: string): Promise<(name: string, input: string, mode?: string) => string> {
   const database = await SqlDatabase.open();
   await database.writer.prepareCalls();

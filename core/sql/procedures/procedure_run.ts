@@ -47,7 +47,7 @@ interface ThrownError {
   readonly message: string;
   readonly code?: string | number;
   readonly stack?: string;
-  /** If the error came from a SQL statement, its sequence number among this call's statement errors. */
+  /** Set if a SQL statement caused the error. Statement errors are numbered sequentially within each call. */
   readonly statement?: number;
 }
 
@@ -57,7 +57,7 @@ export const RESPONSE_LIMITS = {
   bytesName: "procedure_answer_bytes",
 };
 const UTF8 = new TextDecoder();
-/** The number of recent statement errors kept so that a procedure can rethrow them unchanged. */
+/** How many recent statement errors are kept. A procedure can rethrow any of these errors unchanged. */
 const ERRORS_KEPT = 64;
 /**
  * Matches errors about undefined globals such as `fetch`. These globals are deliberately missing, because
@@ -165,7 +165,7 @@ export class ProcedureRun implements ScriptHost {
   }
 
   ask(sql: string, values: string): string {
-    // After a failure, the script runs for a few more steps before it is interrupted.
+    // A script runs for a few more steps after a fatal error, until it is interrupted. Ignore its statements.
     if (this.#failure !== undefined) return "{}";
     const { session, clock, writers } = this.#deps;
     const { connection } = session;
@@ -202,14 +202,14 @@ export class ProcedureRun implements ScriptHost {
 /** The statement that implements the `crypto` global for stored modules. */
 const RANDOM_BYTES = "SELECT hex(randomblob(?)) AS hex";
 /**
- * The Web Crypto size limit for `getRandomValues`. The limit is enforced because, while a module loads, the
- * `RANDOM_BYTES` statement runs without a deadline.
+ * The Web Crypto size limit for `getRandomValues`. It is enforced here because `RANDOM_BYTES` runs without a
+ * deadline while a module is loading.
  */
 const RANDOM_BYTES_MAX = 65_536;
 
 /**
- * A module has no database while it is loading. It may still request random bytes, because ID generators seed
- * themselves on import.
+ * Returns the statement runner for a module that is still loading. Such a module has no database and may only
+ * request random bytes. ID generators need those bytes to seed themselves on import.
  */
 export function whileLoading(session: SqlSession): RunStatement {
   return ({ sql, parameters }) => {
@@ -225,7 +225,7 @@ export function whileLoading(session: SqlSession): RunStatement {
   };
 }
 
-/** @throws NodeError if the values are malformed, which never happens with the bundled library */
+/** @throws NodeError if the values are malformed. The bundled library always sends well-formed values. */
 function parseValues(values: string): SqlParameters {
   try {
     return toParameters(JSON.parse(values));

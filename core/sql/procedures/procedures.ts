@@ -169,8 +169,8 @@ export class Procedures {
   }
 
   /**
-   * Returns the shared code that was deployed since this method was last called. The cluster must store this
-   * code before the writes that reference it.
+   * Returns the shared code that was deployed since the previous call. The cluster must store the code before
+   * it stores any write that references the code.
    */
   takeDeployed(): readonly SharedModule[] {
     const deployed = this.#deployed;
@@ -179,9 +179,8 @@ export class Procedures {
   }
 
   /**
-   * Replaces references to shared code in the modules table with the code itself.
-   *
-   * @param missing the hashes of code that the cluster does not have, which are skipped
+   * Copies shared code into the modules table, replacing the hashes that referenced the code.
+   * @param missing the hashes to skip because the cluster does not have their code
    * @throws NodeError as `SharedCode.find` does
    */
   embedCode(missing: readonly string[]): void {
@@ -255,13 +254,17 @@ export class Procedures {
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
     const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
-    // Escape malformed tags in cached values, because modules deployed by older versions would throw on them.
+    // Escape malformed JSON tags in cached values. A module that an older version deployed would throw on
+    // such tags.
     const escapes = this.#modules.isRunning && call.module === "cache";
     return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
   }
 }
 
-/** Uses a separate result writer, because a CALL inside one batch may run another batch. */
+/**
+ * Runs a batch and returns its rows. The batch gets its own result writer, because it may be nested in
+ * another batch that is still writing results.
+ */
 function rowsOfBatch(
   statements: readonly UserStatement[],
   runBatch: ProcedureContext["runBatch"],

@@ -44,9 +44,9 @@ interface Heap {
 }
 
 /**
- * Loads the build and replaces its string and allocation helpers. The new string helpers use the host's
- * encoder, which is faster than the build's own loops. The new allocator throws on failure, because the build
- * would otherwise write to address 0.
+ * Loads the QuickJS build and replaces its string and allocation helpers. The new string helpers use the
+ * host's encoder, which is faster than the original loops. The new allocator throws on failure. The original
+ * returns 0, and the build would then write to that address.
  */
 async function loadHeap(options: object): Promise<Heap> {
   const quiet = { print: () => {}, printErr: () => {} };
@@ -60,8 +60,7 @@ async function loadHeap(options: object): Promise<Heap> {
     if (address === 0) throw new ScriptError("InternalError: out of memory");
     return address;
   };
-  // The library asks for a string's length and then writes it, so the encoded bytes are kept between the two
-  // calls.
+  // The library always calls `lengthBytesUTF8` just before `stringToUTF8`, so encode the string only once.
   let encoded = NO_BYTES;
   heap.lengthBytesUTF8 = (text) => (encoded = UTF8.encode(text)).length;
   heap.stringToUTF8 = (_, address) => {
@@ -204,8 +203,8 @@ class QuickJsScript implements Script {
   #installLocaleMethods(context: QuickJSContext): void {
     using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
     using run = context.newFunction("intl", (settings, values) => {
-      // Check the time limit here, because QuickJS checks it only once every few thousand calls. A few
-      // thousand calls to locale methods can take seconds.
+      // Check the time limit on every call to a locale method. QuickJS checks it only once per few thousand
+      // calls, and that many locale calls can take seconds.
       if (this.#shouldStop()) throw new Error("interrupted");
       return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
     });
@@ -229,13 +228,14 @@ class QuickJsScript implements Script {
     return this.#memory.use(() => {
       try {
         const text = this.#call(name, input);
-        // A locale method stops the script by throwing an error, which the module may have caught.
+        // On timeout, a locale method throws an error to stop the script. The module may have caught that
+        // error, so check the flag too.
         if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
         const failure = text.startsWith("=") ? this.#finishAsyncWork() : undefined;
         this.#endCall();
         return failure === undefined ? text : `!${JSON.stringify(failure)}`;
       } catch (error) {
-        // After any other error, the instance must not be used again.
+        // Clean up only after script errors. Any other error leaves the instance unusable.
         if (error instanceof ScriptError || error instanceof ScriptStopped) this.#endCall();
         throw error;
       }
@@ -272,9 +272,9 @@ class QuickJsScript implements Script {
   }
 
   /**
-   * Aborts the script if it should stop. A normal interrupt is not enough, because an async function turns it
-   * into a rejected promise and the function's caller keeps running. Throwing through WebAssembly does stop
-   * the script, but leaves the instance unusable.
+   * Aborts the script if a stop was requested. A normal interrupt is not enough: an async function turns the
+   * interrupt into a rejected promise, and its caller keeps running. This method throws through WebAssembly
+   * instead. That always stops the script, but leaves the instance unusable.
    */
   #abortIfStopped(): void {
     if (!this.#wasStopped) return;
@@ -283,8 +283,8 @@ class QuickJsScript implements Script {
   }
 
   /**
-   * Unfinished asynchronous work must not resume during a later call. The only way to discard it is to close
-   * the runtime.
+   * Cleans up after a call. Unfinished asynchronous work must not resume during a later call, and closing the
+   * runtime is the only way to discard that work.
    */
   #endCall(): void {
     if (this.#asyncWork?.isPending) this.close();
@@ -317,7 +317,8 @@ class QuickJsScript implements Script {
       context?.dispose();
       context?.runtime.dispose();
     } catch {
-      // Disposal fails if a script leaked objects when it ran out of memory or time.
+      // A script can leak objects when it runs out of memory or time, and the leak makes disposal fail.
+      // Discard the whole memory instead.
       this.#memory.close();
     }
     this.forget();

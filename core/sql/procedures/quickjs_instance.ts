@@ -18,7 +18,10 @@ const [TRACKER_OFFSET, OPAQUE_OFFSET, JOB_LIST_OFFSET] = [160, 164, 168];
 const LOCAL_TIME_IMPORT = "m";
 const TM_GMTOFF_OFFSET = 36;
 
-/** Compiles `emscripten-module.wasm` with its function table exported and growable, so that a host function can be added. */
+/**
+ * Compiles `emscripten-module.wasm`. The module is first patched to export its function table and let the
+ * table grow, so that a host function can be added.
+ */
 export function compileQuickJs(wasm: Uint8Array): WebAssembly.Module {
   const parts = [wasm.subarray(0, HEADER.length)];
   for (let at = HEADER.length; at < wasm.length;) {

@@ -31,14 +31,13 @@ export interface ScriptMemory {
 
 export interface Script {
   /**
-   * Whether the script has closed itself, which it does when a failed call leaves asynchronous work behind.
-   * If so, load the script again for the next call.
+   * Whether the script has closed itself. This happens when a failed call leaves unfinished asynchronous
+   * work. A closed script must be loaded again before the next call.
    */
   readonly isClosed: boolean;
   /**
-   * Calls `walraft(name, input)`, runs the promise jobs that the call queued, and returns the call's output.
-   * If a promise rejection is unhandled or asynchronous work cannot finish, returns `!` followed by the error
-   * instead.
+   * Calls `walraft(name, input)`, runs the queued promise jobs, and returns the call's output. The output is
+   * `!` followed by an error if a promise rejection is unhandled or asynchronous work cannot finish.
    * @throws ScriptError, ScriptStopped
    */
   run(name: string, input: string): string;

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-// This import is unused, but `import.meta.resolve` can resolve only packages that some module imports.
+// Keep this unused import. `import.meta.resolve` can resolve a package only if the package is imported
+// somewhere.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { compileQuickJs } from "./quickjs_instance.ts";
 import type { ScriptEngine, ScriptMemory } from "./script_engine.ts";
@@ -9,8 +10,8 @@ import type { ScriptEngine, ScriptMemory } from "./script_engine.ts";
 const ASSET_NAME = "quickjs.wasm";
 
 /**
- * Returns the path of the QuickJS WebAssembly file: next to the program in a bundled build, otherwise in the
- * npm package.
+ * Returns the path of the QuickJS WebAssembly file. A bundled build keeps the file next to the program. Other
+ * builds use the file in the npm package.
  */
 export function scriptFile(): string {
   const beside = new URL(`./${ASSET_NAME}`, import.meta.url);

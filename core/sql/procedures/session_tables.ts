@@ -11,8 +11,8 @@ const RENAME =
   WHERE tbl_name = ?1`;
 
 /**
- * Called before a system table is written. For `rows_for_leader`, it is called after the write instead. It
- * may throw to reject the write.
+ * Called before each write to a system table, and may throw to reject the write. The exception is
+ * `rows_for_leader`, which is reported after the write.
  */
 export type OnSystemTableWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 
@@ -66,8 +66,8 @@ export class SessionTables implements SystemTables {
   open({ name, definition }: SystemTable): void {
     if (this.#has(name)) return;
     this.#onWrite("new_table");
-    // SQLite does not allow creating a table with the `sqlite_` prefix, but accepts one that already exists.
-    // Create the table under another name and then rename it.
+    // SQLite cannot create a table with the `sqlite_` prefix, but it can use such a table. Create the table
+    // under another name and then rename it.
     const plain = plainName(name);
     this.#session.examine(`CREATE TABLE ${plain}${definition}`, [], () => undefined);
     changeSchemaText(this.#session, RENAME, [plain, name]);

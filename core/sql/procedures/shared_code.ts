@@ -12,7 +12,10 @@ export interface SharedModule {
   readonly packed: Uint8Array;
 }
 
-/** The marker byte that shows that a hash follows instead of code. Compressed code never starts with this byte. */
+/**
+ * The first byte of a stored value that holds a hash instead of code. Compressed code never starts with this
+ * byte.
+ */
 const MARK = 0xff;
 const HASH_BYTES = 32;
 /** Selects the modules that reference shared code. The modules table must exist. */
@@ -39,8 +42,8 @@ export class SharedCode {
   readonly #facts = new RecentMap<string, string>(TRIED_MAX);
 
   /**
-   * @returns `stored`, the value for the modules table, and `shared`, the code that the cluster must store,
-   * if any
+   * @returns `stored`, which goes into the modules table, and `shared`, which is set if the cluster must
+   * store the code
    */
   pack(code: string, mayShare: boolean): { readonly stored: Uint8Array; readonly shared?: SharedModule } {
     const hash = hashOf(code);
@@ -104,8 +107,8 @@ function hashOf(code: string): string {
 }
 
 /**
- * Builds the error for code that this executor lacks. If the cluster has the code, the node supplies it and
- * retries the statement. Otherwise the error reaches the user.
+ * Builds the error for code that this executor lacks. If the cluster has the code, the node sends it to the
+ * executor and retries the statement. If the cluster lacks it too, the user receives this error.
  */
 function lacking(hash: string, module: string): NodeError {
   const message = `Cannot run the module ${module}: this cluster does not have its code; deploy it again`;

@@ -4,11 +4,9 @@ import { originalPositionFor, type SourceMapInput, TraceMap } from "@jridgewell/
 const FRAME = /^(\s*at )(?:(\S+) \()?module\.js:(\d+):(\d+)\)?$/;
 
 /**
- * Creates a function that maps a stack trace to the author's source files.
- *
+ * Creates a function that maps a stack trace to the author's source files. The function drops any frames that
+ * it cannot map. If no frame can be mapped, it returns the stack trace unchanged.
  * @param map the module's version 3 source map, as JSON
- * @returns a function that keeps only the frames it can map, or returns the stack unchanged if it can map
- * none
  */
 export function sourceLines(map: string): (stack: string) => string {
   let trace: TraceMap;

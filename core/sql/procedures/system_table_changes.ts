@@ -6,8 +6,8 @@ import { SELECT_SHARED, type SharedModule } from "./shared_code.ts";
 
 const PREFIX = "sqlite_walraft_";
 /**
- * Selects all system tables except the idempotency table. That table is excluded because older versions also
- * support it.
+ * Selects the system tables that older versions do not support. That means every system table except the
+ * idempotency table.
  */
 export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
   PREFIX.length + 1
@@ -15,9 +15,10 @@ export const SELECT_SYSTEM_TABLES = `SELECT json_group_array(substr(name, ${
   WHERE type = 'table' AND substr(name, 1, ${PREFIX.length}) = '${PREFIX}' AND name <> '${PREFIX}idempotency'`;
 
 /**
- * Finds objects that have a system table's name, or are attached to a system table, but differ from walraft's
- * definition. An uploaded file could contain such an object, for example a trigger that alters the data that
- * a procedure stores. System tables from newer versions are accepted and ignored.
+ * Finds schema objects that tamper with a system table. Such an object has a system table's name or is
+ * attached to a system table, but does not match walraft's definition. For example, an uploaded file could
+ * contain a trigger that alters the data that a procedure stores. System tables from newer versions are
+ * accepted and ignored.
  */
 export const INVALID_SYSTEM_TABLES = {
   sql: `SELECT name FROM sqlite_schema
@@ -25,7 +26,8 @@ export const INVALID_SYSTEM_TABLES = {
       AND coalesce(sql, '') NOT IN (SELECT value FROM json_each(?2))`,
   parameters: [
     JSON.stringify(SYSTEM_TABLES.map(({ name }) => name)),
-    // Indexes created for constraints have no SQL.
+    // The empty string matches the indexes that SQLite creates for constraints, because those indexes have no
+    // SQL.
     JSON.stringify(["", ...SYSTEM_TABLES.map(({ name, definition }) => `CREATE TABLE ${name}${definition}`)]),
   ],
 };
@@ -35,8 +37,8 @@ const UTF8 = new TextDecoder();
 export const CODE_PREFIX = "code:";
 
 /**
- * A database's system tables, named without their prefix, and the hashes of the shared code that it
- * references.
+ * Lists a database's system tables (without their name prefix) and the hashes of the shared code that the
+ * database references.
  */
 export interface SystemTableUpdate {
   readonly names: readonly string[];
@@ -50,7 +52,10 @@ export interface SystemTableUpdate {
  */
 export class SystemTableChanges {
   readonly #session: SqlSession;
-  /** Each session reports the tables at least once, in case they were changed outside any session. */
+  /**
+   * False until this session has reported the system tables. Every session reports them at least once,
+   * because they may have been changed outside any session.
+   */
   #isKnown = false;
   hasChanged = false;
   /** If set, the reason why system tables cannot currently be created. */

@@ -3,8 +3,8 @@ import type { ValueEncoder } from "./value_encoder.ts";
 import type { EncodedFields, RowShape } from "../values.ts";
 
 /**
- * The number of keys in each part of a response. Rows use `columns`, `types` and `rows`. A write's outcome
- * uses `changes` and `last_insert_rowid`.
+ * The number of keys in each part of a response. The rows part has `columns`, `types` and `rows`. The outcome
+ * of a write has `changes` and `last_insert_rowid`.
  */
 const KEYS_OF_ROWS = 3;
 const KEYS_OF_OUTCOME = 2;
@@ -32,7 +32,7 @@ export class ApiResultWriter implements ResultWriter {
   #isBatch = false;
   #statementCount = 0;
   #hasRows = false;
-  /** The offsets at which the current statement's fields and its array of rows start. */
+  /** The offsets in the output of the current statement's first field and of its row array. */
   #start = 0;
   #rowsMark = 0;
   #keyCount = 0;
@@ -169,7 +169,10 @@ export class ApiResultWriter implements ResultWriter {
     return encoded;
   }
 
-  /** Encodes the column metadata with the main encoder, whose contents are saved first and restored afterward. */
+  /**
+   * Encodes the column metadata. This borrows the main encoder, so the encoder's contents are saved and then
+   * restored.
+   */
   #encodeColumns(columns: readonly ResultColumn[]): EncodedColumns {
     const encoder = this.#encoder;
     const given = columns.map(({ name }) => name);
@@ -199,8 +202,8 @@ export class ApiResultWriter implements ResultWriter {
 }
 
 /**
- * Makes column names unique so that object rows do not silently lose values: a second `id` becomes `id_2`,
- * and a third `id_3`. The `columns` field lists the renamed keys.
+ * Makes column names unique, so that no value is lost when rows are returned as objects. A second `id`
+ * becomes `id_2`, and a third becomes `id_3`. The `columns` field lists the new names.
  */
 export function distinctNames(names: readonly string[]): string[] {
   const taken = new Set(names);

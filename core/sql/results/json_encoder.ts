@@ -16,9 +16,9 @@ const TEXT = new TextEncoder();
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
- * Encodes the API's JSON format. An integer beyond ±(2^53 − 1) becomes `{"int64":"…"}`, a blob
- * `{"base64":"…"}`, and infinity `{"real":"Infinity"}`. A REAL always has a decimal point or an exponent, so
- * that `3.0` is not mistaken for an INTEGER.
+ * Encodes the API's JSON format. Values that JSON cannot represent are tagged: `{"int64":"…"}` for integers
+ * beyond ±(2^53 − 1), `{"base64":"…"}` for blobs, and `{"real":"Infinity"}` for infinity. A REAL always has a
+ * decimal point or an exponent, so that `3.0` is not mistaken for an INTEGER.
  */
 export class JsonEncoder implements ValueEncoder {
   readonly #out = new OutputBuffer();

@@ -125,8 +125,8 @@ export class MsgpackEncoder implements ValueEncoder {
   }
 
   /**
-   * Writes a tag and a length. The length is stored either in the tag itself or in the next one, two or four
-   * bytes. The one-byte form is used only if `tag8` is not 0.
+   * Writes a tag and a length. A small length fits in the tag itself, and a larger length follows in one, two
+   * or four bytes. Pass 0 as `tag8` if the type has no one-byte form.
    */
   #head(count: number, fixTag: number, fixMax: number, tag8: number, tag16: number): void {
     if (count <= fixMax) this.#out.byte(fixTag | count);

@@ -52,7 +52,10 @@ export class OutputBuffer {
     return true;
   }
 
-  /** Moves the bytes after `middle` to `position`, shifting the bytes in between to follow them. */
+  /**
+   * Moves the tail of the buffer, which starts at `middle`, to `position`. The bytes from `position` to
+   * `middle` end up after the tail.
+   */
   moveTailTo(position: number, middle: number): void {
     const tailLength = this.length - middle;
     this.reserve(tailLength);

@@ -20,8 +20,8 @@ export interface ResponseTarget {
 
 /**
  * Runs the statement to completion and writes its rows.
- *
- * @param firstRow the result of the first `step`, which the caller must run because it can change the columns
+ * @param firstRow the result of the first `step`. The caller runs that step, because it can change the
+ * columns.
  * @returns the number of rows
  * @throws NodeError result_too_large
  */

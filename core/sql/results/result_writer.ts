@@ -29,9 +29,9 @@ export interface ValueSink {
 }
 
 /**
- * Encodes responses in a protocol's wire format. Encoding happens where the SQL runs, so that no row is
- * encoded twice. A statement that has columns writes its rows first. A statement that may have changed data
- * then writes its outcome. The writer must be cleared after an error.
+ * Encodes responses in a protocol's wire format. The writer runs on the same thread as the SQL, so each row
+ * is encoded only once. For each statement, the rows come first, if the statement has columns. The outcome
+ * follows, if the statement may have changed data. The writer must be cleared after an error.
  */
 export interface ResultWriter extends ValueSink {
   /** The number of bytes written so far. */
@@ -39,7 +39,10 @@ export interface ResultWriter extends ValueSink {
   /** Starts a batch with the given number of statements. */
   beginBatch(statements: number): void;
   endBatch(): void;
-  /** A compiled statement passes the same `columns` array each time, so data derived from it can be cached. */
+  /**
+   * Starts a statement's rows. A compiled statement passes the same `columns` array on every run, so a writer
+   * can use the array as a cache key.
+   */
   beginRows(columns: readonly ResultColumn[]): void;
   /** Starts a row, which is followed by one value per column. */
   startRow(): void;

@@ -11,7 +11,7 @@ export function writeStoredResult(stored: Uint8Array, writer: ResultWriter): Sta
   const keys = reader.mapLength();
   if (keys > 1) return writeStatement(reader, keys, writer);
   let outcome: StatementOutcome = { rowCount: 0, changes: 0, lastInsertRowid: 0 };
-  reader.skip(); // The key is "results".
+  reader.skip(); // This is a batch response, whose only key is "results".
   const statements = reader.arrayLength();
   writer.beginBatch(statements);
   for (let left = statements; left > 0; left -= 1) {

@@ -11,7 +11,7 @@ export interface ValueEncoder extends ValueSink {
   beginMap(count: number): void;
   endMap(): void;
   key(name: string): void;
-  /** Encodes a key for use with `raw`, so that a key repeated in every row is encoded only once. */
+  /** Encodes a key in advance, for use with `raw`. This avoids encoding the same key again for every row. */
   encodeKey(name: string): Uint8Array;
   raw(bytes: Uint8Array): void;
   beginArray(count: number): void;
@@ -20,7 +20,7 @@ export interface ValueEncoder extends ValueSink {
   beginOpenArray(): number;
   endOpenArray(mark: number, count: number): void;
   string(value: string): void;
-  /** Moves the bytes after `middle` to `position`, ahead of the bytes in between. */
+  /** See `OutputBuffer.moveTailTo`. */
   moveTailTo(position: number, middle: number): void;
   /** Returns a copy of the output and empties the encoder. */
   take(): Uint8Array;

@@ -8,7 +8,7 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const WORD_BYTES = 4;
 
 /**
- * Wraps a function that takes and returns JavaScript values in SQLite's pointer-based interface. An exception
+ * Adapts a JavaScript function to SQLite's pointer-based interface. If the function throws, the exception
  * becomes the statement's error.
  */
 export function addedFunction(
@@ -38,8 +38,8 @@ export function addedFunction(
 }
 
 /**
- * While a statement runs, SQLite keeps one auxiliary pointer per call site. This function uses that pointer
- * as a row counter.
+ * Returns the number of earlier calls from this call site in the running statement. The count is stored in
+ * the auxiliary data pointer that SQLite keeps for each call site.
  */
 function rowsBefore(module: SqliteModule, context: number): number {
   const count = module._sqlite3_get_auxdata(context, 0);

@@ -7,8 +7,8 @@ import type { SqliteModule } from "./sqlite_module.ts";
 const ARENA_BYTES = 64 * 1024;
 
 /**
- * Holds the strings and blobs bound to running statements, so that binding needs no allocation or second
- * copy. The memory is reused as soon as no statement has bindings in it.
+ * Memory for the strings and blobs that are bound to running statements. It lets a value be bound without an
+ * allocation or a second copy. The memory is reused once all bindings in it have been cleared.
  */
 export class BindingArena {
   readonly #module: SqliteModule;

@@ -9,11 +9,14 @@ const RELAY_NAME = /^_[iv]p[pij]+$/;
 type Callback = (...values: number[]) => number;
 
 /**
- * Replaces wa-sqlite's relays with faster ones. On every VFS call, the originals decode the method name from
- * C memory and spread their arguments twice. An autocommit insert makes about eight such calls, and the
- * original relays would account for half of its run time. The method names are constants, so the replacements
- * cache them by address. The relays are identified by their Emscripten function names. If a build strips
- * those names, nothing is replaced and the engine still works, but more slowly.
+ * Replaces the relay functions through which wa-sqlite calls JavaScript with faster versions.
+ *
+ * On every VFS call, the original relays decode the method name from C memory and spread their arguments
+ * twice. An autocommit insert makes about eight VFS calls, and would spend half of its time in those relays.
+ * The replacements cache the method names, which are constants, by address.
+ *
+ * The relays are found by their Emscripten function names. If a build strips those names, the engine keeps
+ * the slower original relays.
  */
 export function replaceCallbackRelays(imports: WebAssembly.Imports): {
   attach(module: WaSqliteModule): void;

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-// These imports are unused, but `import.meta.resolve` can resolve only packages that some module imports.
+// Keep these unused imports. `import.meta.resolve` can resolve a package only if the package is imported
+// somewhere.
 import "@sqlite.org/sqlite-wasm/package.json" with { type: "json" };
 import "wa-sqlite/package.json" with { type: "json" };
 import { DEFAULT_ENGINE, type EngineName } from "../engine.ts";
@@ -12,16 +13,16 @@ const FILES: Readonly<Record<EngineName, { readonly assetName: string; readonly 
 };
 
 /**
- * Returns the paths of all engines, because it is not known which engine a database needs until the database
- * is opened.
+ * Returns the paths of all engines. All are needed, because a database's engine is chosen only when the
+ * database is opened.
  */
 export function engineFiles(): Readonly<Record<EngineName, string>> {
   return { "wa-sqlite": engineFile("wa-sqlite"), "sqlite-wasm": engineFile("sqlite-wasm") };
 }
 
 /**
- * Returns the path of an engine's WebAssembly file: next to the program in a bundled build, otherwise in the
- * npm package.
+ * Returns the path of an engine's WebAssembly file. A bundled build keeps the file next to the program. Other
+ * builds use the file in the npm package.
  */
 export function engineFile(name: EngineName = DEFAULT_ENGINE): string {
   const { assetName, specifier } = FILES[name];

@@ -2,9 +2,8 @@
  * Returns the first position of `pattern`, or -1 if it is not found. Runs in linear time and constant space.
  *
  * This is the Two-Way algorithm of Crochemore and Perrin (see Charras and Lecroq, "Handbook of Exact String
- * Matching Algorithms"). It splits the pattern in two so that a mismatch in the right part determines how far
- * to shift.
- *
+ * Matching Algorithms"). The pattern is split into a left and a right part. The position of a mismatch in the
+ * right part determines how far the search advances.
  * @param pattern must not be empty
  */
 export function findBytes(text: Uint8Array, pattern: Uint8Array): number {

@@ -1,8 +1,10 @@
 /**
  * Assembles a small WebAssembly adapter between JavaScript and a SQLite instance that uses native 64-bit
- * integers. JavaScript would receive those as BigInts, which would cost an allocation per page read, so the
- * adapter splits them into two 32-bit halves, low half first. It also gives JavaScript functions a
- * WebAssembly type, which they need in order to be stored in C's function pointer table.
+ * integers.
+ *
+ * JavaScript would receive these integers as BigInts, at the cost of one allocation per page read. The
+ * adapter instead splits each integer into two 32-bit halves, low half first. It also gives JavaScript
+ * functions a WebAssembly type, so that they can be stored in C's table of function pointers.
  *
  * Binary format: https://webassembly.github.io/spec/core/binary/.
  */
@@ -53,8 +55,9 @@ const Op = {
 const HALF_BITS = 32;
 
 /**
- * Compiles the adapter. Instantiate it with `{ calls, callbacks }`. It exports each function under the same
- * name with the calling side's types, plus `high`, which returns the high half of the last 64-bit result.
+ * Compiles the adapter, which must be instantiated with `{ calls, callbacks }`. The adapter exports a wrapper
+ * for each function, under the same name and with the types that the caller uses. An extra export, `high`,
+ * returns the high half of the last 64-bit result.
  */
 export function compileInt64Adapter(functions: AdaptedFunctions): WebAssembly.Module {
   return new WebAssembly.Module(Uint8Array.from(assemble([

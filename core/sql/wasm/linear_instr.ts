@@ -9,10 +9,9 @@ import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
 const COMPARISONS_MAX = 65_536;
 
 /**
- * A linear-time replacement for the built-in `instr`, which compares the whole pattern at each position. With
- * the built-in version, a search for 15 MB of zeros in a 30 MB value could take a day, in one operation that
- * cannot be interrupted. The two versions must return identical results, because indexes may store those
- * results.
+ * A linear-time replacement for SQLite's `instr`. The built-in function compares the whole pattern at each
+ * position and cannot be interrupted. It could take a day to search a 30 MB value for 15 MB of zeros. Both
+ * versions must return identical results, because indexes may store those results.
  */
 export function linearInstr(module: SqliteModule): SqlFunction {
   const run = (context: number, _count: number, values: number): void => {
@@ -22,8 +21,8 @@ export function linearInstr(module: SqliteModule): SqlFunction {
     if (types.includes(StorageClass.null)) return;
     const blobs = types.filter((type) => type === StorageClass.blob).length;
     if (blobs !== 1) return module._sqlite3_result_int(context, position(module, text, pattern, blobs === 0));
-    // When one argument is a blob and the other is text, both are read as text. The conversion modifies the
-    // value, so use copies.
+    // If one argument is a blob and the other is text, both are read as text. Copy the arguments first,
+    // because SQLite converts a value in place.
     const copies = [module._sqlite3_value_dup(text), module._sqlite3_value_dup(pattern)] as const;
     if (copies.includes(0)) module._sqlite3_result_error_nomem(context);
     else module._sqlite3_result_int(context, position(module, ...copies, true));
@@ -32,7 +31,10 @@ export function linearInstr(module: SqliteModule): SqlFunction {
   return { name: "instr", argumentCount: 2, isDeterministic: true, run };
 }
 
-/** Returns the 1-based position in characters for text or in bytes for a blob, or 0 if there is no match. */
+/**
+ * Returns the 1-based position of the match, or 0 if there is none. Positions count characters in text and
+ * bytes in a blob.
+ */
 function position(module: SqliteModule, text: number, pattern: number, isText: boolean): number {
   const read = isText ? module._sqlite3_value_text : module._sqlite3_value_blob;
   const [textAt, patternAt] = [read(text), read(pattern)];

@@ -1,16 +1,18 @@
 /**
- * Gives an instance a stack that cannot overflow into its data.
+ * Gives a SQLite instance a C stack that cannot overflow into the instance's data.
  *
- * In both builds, the 512 KiB C stack sits directly above SQLite's static data and has no overflow check, so
- * a chain of 600 triggers can overwrite that data. V8 does check its own stack, and every C call uses part of
- * that as well. The C stack is therefore made large enough that V8's stack always overflows first. The
- * resulting RangeError kills the instance (promise 7).
+ * In both builds, the default 512 KiB C stack sits directly above SQLite's static data and has no overflow
+ * check. A chain of 600 triggers can overwrite that data.
+ *
+ * Every C call also uses V8's native stack, which does have an overflow check. The new C stack is so large
+ * that V8's stack always overflows first. V8 then throws a RangeError, which kills the instance (promise 7).
  */
 import { assert } from "../../base/assert.ts";
 
 /**
- * In measurements, the C stack had never grown beyond 1 MiB by the time V8's stack overflowed. Allocating
- * eight times as much leaves a margin for code with smaller V8 frames. Untouched pages use no memory.
+ * The size of the C stack. In measurements, V8's stack always overflowed before the C stack exceeded 1 MiB.
+ * Eight times that size leaves a margin for code that uses less of V8's stack per call. Untouched pages use
+ * no memory.
  */
 export const STACK_BYTES = 8 * 1024 * 1024;
 const STACK_ALIGNMENT = 16;
@@ -24,9 +26,8 @@ const I32 = 0x7f;
 const MUTABLE = 1;
 
 /**
- * Returns a copy of the module that also exports its first global, which LLVM always uses as the stack
- * pointer.
- *
+ * Returns a copy of the module that also exports the stack pointer. LLVM always stores the stack pointer in
+ * the first global.
  * @throws Error if the module has a different layout
  */
 export function exposeStackPointer(wasm: Uint8Array): Uint8Array<ArrayBuffer> {

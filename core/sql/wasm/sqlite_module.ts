@@ -14,7 +14,10 @@ export interface SqliteModule {
   UTF8ToString(pointer: number): string;
   /** Returns the high half of the previous call's 64-bit result. */
   getTempRet0(): number;
-  /** Returns the C function pointer for `sqlite3_free`, used to pass ownership of a bound value to SQLite. */
+  /**
+   * Returns the C function pointer for `sqlite3_free`. Passing this pointer when binding a value makes SQLite
+   * the value's owner.
+   */
   _getSqliteFree(): number;
 
   _sqlite3_malloc(bytes: number): number;
@@ -159,7 +162,7 @@ export interface SqlFunction {
   readonly name: string;
   /** -1 means any number of arguments. */
   readonly argumentCount: number;
-  /** Whether the same arguments always produce the same result, which allows use in an index. */
+  /** Whether the same arguments always produce the same result. Only such functions can be used in an index. */
   readonly isDeterministic: boolean;
   /**
    * Bars the function from views, triggers, indexes and CHECK constraints, so that database files never

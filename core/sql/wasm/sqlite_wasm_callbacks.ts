@@ -67,7 +67,7 @@ export class SqliteWasmCallbacks {
   authorize: AuthorizerCallback = () => 0;
   progress: () => number = () => 0;
   rowHook: RowHook = () => {};
-  /** The SQL functions. Each function's index is the user data value that it was registered with. */
+  /** The SQL functions. Each function is registered with its array index as its SQLite user data. */
   readonly sqlFunctions: SqlFunction[] = [];
   /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;
@@ -117,8 +117,8 @@ export class SqliteWasmCallbacks {
   }
 
   /**
-   * On failure the methods pointer must be null, or SQLite would call `xClose` on a file that was never
-   * opened.
+   * Implements `xOpen`. On failure, the file's methods pointer must be null, or SQLite would call `xClose` on
+   * a file that was never opened.
    */
   #open(vfs: number, name: number, file: number, flags: number, flagsOut: number): number {
     const code = this.#vfs.xOpen(vfs, name, file, flags, flagsOut);

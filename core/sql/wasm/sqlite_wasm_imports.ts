@@ -15,11 +15,10 @@ const TM_WORDS = 10;
 type SystemCall = (...values: number[]) => number | void;
 
 /**
- * Provides the imports of the sqlite.org module, replacing the package's 500 KB of JavaScript. Our VFS
- * handles all files, so of about 35 imports, only the memory and time functions are ever called. The rest
- * serve SQLite's Unix VFS and return "not implemented".
- *
- * Local time is UTC, so that all nodes return the same results.
+ * Provides the imports of the sqlite.org module, in place of the package's 500 KB of JavaScript. Of about 35
+ * imports, only the memory and time functions are ever called. The other imports belong to SQLite's Unix VFS,
+ * which our VFS replaces, so they return "not implemented". Local time is UTC, so that all nodes return the
+ * same results.
  */
 export function sqliteWasmImports(
   wasm: WebAssembly.Module,

@@ -24,21 +24,21 @@ import { WasmEngine } from "./wasm_engine.ts";
 
 const CONFIG_MEMORY_STATUS = 9;
 /**
- * By default this build keeps temporary files in its heap. Routing them to the VFS limits their size and lets
- * their memory be released.
+ * Sends temporary files to our VFS, which limits their size and can release their memory. By default, this
+ * build keeps them in its heap.
  */
 const TEMPORARY_FILES = "PRAGMA temp_store = FILE";
 /**
- * Virtual tables that expose internals: raw pages, other clients' statements and bytecode. wa-sqlite does not
- * have them.
+ * Virtual tables that are disabled because they expose raw pages, bytecode or the statements of other
+ * clients. wa-sqlite does not have these tables.
  */
 const FORBIDDEN_MODULES = ["sqlite_dbpage", "sqlite_stmt", "bytecode", "tables_used"];
 const CHECKPOINT = "PRAGMA wal_checkpoint(TRUNCATE)";
 const TEXT = new TextEncoder();
 
 /**
- * The official SQLite build, from the npm package @sqlite.org/sqlite-wasm. Only its WebAssembly file is used,
- * because its JavaScript sets up a complete browser API on every start.
+ * The official SQLite build, from the npm package @sqlite.org/sqlite-wasm. Only the package's WebAssembly
+ * file is used. Its JavaScript would set up a complete browser API on every start.
  */
 export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
   const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
@@ -89,8 +89,8 @@ class SqliteWasmInstance implements SqliteInstance {
   initialize(): void {
     this.#c.__wasm_call_ctors();
     moveStack(this.#exports, this.#c.malloc);
-    // The maximum size of the WebAssembly memory enforces the heap limit, so SQLite's own memory accounting
-    // is unnecessary.
+    // Disable SQLite's memory accounting. The WebAssembly memory has a maximum size, which already enforces
+    // the heap limit.
     let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
     assert(code === ResultCode.ok, () => `Cannot disable memory accounting: SQLite returned ${code}`);
     code = this.#c.sqlite3_initialize();

@@ -5,8 +5,8 @@ const PAGE_BYTES = 65_536;
  */
 const INITIAL_PAGES = 128;
 /**
- * Growing the memory replaces every typed array view. To make that rare, the memory grows by more than was
- * requested.
+ * The memory grows by more than the requested amount, so that it grows less often. Each growth replaces every
+ * typed array view.
  */
 const GROWTH_FACTOR = 1.2;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });

@@ -17,8 +17,8 @@ const IO_ERROR_TRUNCATE = 10 | (6 << 8);
 const IO_ERROR_SIZE = 10 | (7 << 8);
 const FILE_CONTROL_COMMIT_PHASE_TWO = 22;
 /**
- * SAFE_APPEND, SEQUENTIAL and POWERSAFE_OVERWRITE. No real disk is involved, so SQLite can skip padding
- * frames and header syncs.
+ * SAFE_APPEND, SEQUENTIAL and POWERSAFE_OVERWRITE. These flags tell SQLite that it does not need to pad the
+ * WAL or sync headers. They are safe because no real disk is involved.
  */
 const DEVICE_CHARACTERISTICS = 0x200 | 0x400 | 0x1000;
 const SECTOR_BYTES = 4096;
@@ -231,7 +231,10 @@ function fileKind(flags: number): EngineFileKind {
   return "temporary";
 }
 
-/** Classifies a file by its suffix. SQLite checks only for the database, `…-wal` and `…-journal`. */
+/**
+ * Classifies a file by its suffix. SQLite only ever asks whether the database, `…-wal` or `…-journal` file
+ * exists.
+ */
 function kindOfName(module: SqliteModule, name: number): EngineFileKind {
   const heap = module.HEAPU8;
   const end = heap.indexOf(0, name);

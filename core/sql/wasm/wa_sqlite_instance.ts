@@ -59,8 +59,8 @@ interface FactoryOptions {
 const createModule = factory as unknown as (options: FactoryOptions) => Promise<WaSqliteModule>;
 
 /**
- * The package's factory is `async` but never waits. With `instantiateWasm`, the instance is created
- * synchronously, and the promise resolves in the same turn of the event loop.
+ * Returns the wa-sqlite engine. The package's factory is `async`, but `instantiateWasm` makes it create the
+ * instance synchronously. Its promise therefore resolves in the same turn of the event loop.
  */
 export function waSqliteEngine(wasm: WebAssembly.Module): EngineModule {
   return {

@@ -35,8 +35,8 @@ export class WasmConnection implements EngineConnection {
   readonly #scratch: number;
   #authorizerFailure: unknown = undefined;
   /**
-   * An override for `changes()`. It applies as long as the connection's total change count still equals
-   * `total`.
+   * The `value` that `changes()` returns after `setChanges`. The override ends when SQLite's total change
+   * count moves past `total`.
    */
   #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
 
@@ -132,8 +132,8 @@ export class WasmConnection implements EngineConnection {
   }
 
   /**
-   * Replaces the built-in `changes()`, because SQLite has a setter for the last rowid but none for the change
-   * count.
+   * Returns a replacement for the built-in `changes()` that honors `setChanges`. SQLite itself provides no
+   * way to set the change count.
    */
   changesFunction(): SqlFunction {
     const run = (context: number): void => {
@@ -230,7 +230,7 @@ class KnownTexts {
 
   at(pointer: number): string {
     const known = this.#known.get(pointer);
-    // After a schema change, the address may hold a different string.
+    // Verify the cached bytes, because a schema change may put a different string at the same address.
     if (known !== undefined && this.#isThere(pointer, known.bytes)) return known.text;
     const text = this.#module.UTF8ToString(pointer);
     this.#known.set(pointer, { text, bytes: TEXT.encode(`${text}\0`) });

@@ -66,7 +66,8 @@ export class WasmStatement implements EngineStatement {
   bindBlob(index: number, value: Uint8Array): void {
     const module = this.#module;
     if (value.length === 0) {
-      // Use `zeroblob`, because SQLite would bind NULL if it were given an empty blob with a null address.
+      // Bind an empty blob with `zeroblob`. The ordinary call would bind NULL if the blob's address were
+      // null.
       this.#check(module._sqlite3_bind_zeroblob(this.#pointer, index + 1, 0));
       return;
     }
@@ -149,8 +150,8 @@ export class WasmStatement implements EngineStatement {
   }
 
   columnInteger(column: number): number | bigint {
-    // Try reading the value as a double first, which takes one call instead of two. This is safe because an
-    // integer beyond 2^53 never rounds into the safe range.
+    // Read the value as a double first, which takes one call instead of two. If the double is a safe integer,
+    // it is exact, because larger integers never round into the safe range.
     const approximate = this.#module._sqlite3_column_double(this.#pointer, column);
     if (Number.isSafeInteger(approximate)) return approximate;
     const low = this.#module._sqlite3_column_int64(this.#pointer, column);

@@ -10,8 +10,8 @@ const UTF8 = new TextDecoder();
 const SCHEMA = "SELECT type || ' ' || name, name, coalesce(sql, '') FROM sqlite_schema";
 const SCHEMA_TABLE = "sqlite_schema";
 /**
- * Tables whose reported changes are ignored. SQLite reports schema changes as changes to sqlite_master, but
- * misses some of them, so the schema is compared separately.
+ * Row changes in these tables are ignored. SQLite reports only some schema changes as row changes in
+ * sqlite_master, so the dry run compares the schema separately.
  */
 const IGNORED_TABLES: ReadonlySet<string> = new Set([
   "sqlite_master",
@@ -50,8 +50,8 @@ export class DryRun {
   }
 
   /**
-   * The counts, in the order in which tables were first changed, with the schema last. Undefined if SQLite
-   * cannot report changes.
+   * The counts for each table, ordered by the table's first change. Schema changes come last. Undefined if
+   * SQLite cannot report changes.
    */
   get changes(): readonly TableChanges[] | undefined {
     if (!this.#isWatching) return undefined;
@@ -79,9 +79,9 @@ export class DryRun {
   /** Like `SqlSession.use`, but counts the changes. */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const counted = (compiled: CompiledStatement) => this.#counted(compiled, () => work(compiled));
-    // Compile without the row hook so that a full-table DELETE stays as fast as in a real run. Statements
-    // with triggers are recompiled with the hook, because a trigger could otherwise empty a table without
-    // reporting any rows.
+    // Compile without the row hook, so that a full-table DELETE is as fast as in a real run. If the statement
+    // has triggers, recompile it with the hook. A trigger compiled without the hook could empty a table and
+    // report no rows.
     this.#watch(false);
     const run = () =>
       this.#session.use(sql, (compiled) => {
@@ -108,8 +108,8 @@ export class DryRun {
   }
 
   /**
-   * When SQLite empties a table in one step, it updates the change count but does not report the individual
-   * rows.
+   * Counts the rows of a table that SQLite empties in one step. SQLite does not report those rows
+   * individually, but does add them to its change count.
    */
   #countEmptied<T>([table, ...others]: readonly string[], work: () => T): T {
     const { connection } = this.#session;
@@ -136,8 +136,8 @@ export class DryRun {
     const result = work();
     const after = counted.length === 0 ? schema : this.#readSchema();
     for (const { name, rows, removedBefore } of counted) {
-      // If foreign keys reference the table, SQLite deleted its rows individually and has already reported
-      // them.
+      // Subtract the rows that were already reported. SQLite deletes and reports each row before it drops a
+      // table that foreign keys reference.
       const left = rows - (removed(name) - removedBefore);
       if (!isThere(name, after) && left > 0) this.#add("removed", name, left);
     }

@@ -8,8 +8,8 @@ const FOREIGN_KEY_FAILED = 787;
 const MISMATCH = "foreign key mismatch";
 
 /**
- * Given a JSON list of table names, selects the ordinary tables that have foreign keys and either are in the
- * list or reference a table in it.
+ * Selects the tables to check, given a JSON list of table names. An ordinary table with foreign keys is
+ * selected if it is in the list or references a listed table.
  */
 const CONCERNED = `SELECT name FROM sqlite_schema AS s
   WHERE type = 'table' AND sql LIKE 'CREATE TABLE%REFERENCES%' AND (
@@ -24,27 +24,36 @@ const UTF8 = new TextDecoder();
 const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
-/** Counts of rows with dangling references, by table and referencing values. */
+/** The number of rows with dangling references, grouped by table and by foreign key values. */
 type Violations = Map<string, { readonly table: string; readonly values: string; count: number }>;
 
 const keyOf = (table: string, values: string): string => `${table.toLowerCase()}\0${values}`;
 
 /**
- * Finds the foreign key violations introduced by a batch that runs with foreign keys off. It checks the
- * existing tables that the batch changes, and the tables that reference them. Each table is also checked
- * before its first change, so that existing violations do not fail the batch.
+ * Finds new foreign key violations after a batch has run with foreign keys off. The check covers every
+ * existing table that the batch changes, and every table that references a changed table. Each table is also
+ * checked before its first change, so that old violations do not fail the batch.
  */
 export class ForeignKeyCheck {
   readonly #session: SqlSession;
-  /** The tables that existed before the batch, including any new names that the batch gives them. */
+  /**
+   * The names of the tables that existed before the batch. If the batch renames such a table, the new name is
+   * added.
+   */
   readonly #existing: Set<string>;
   /** The existing tables that the batch has changed. */
   readonly #changed = new Set<string>();
   readonly #seen = new Set<string>();
   readonly #before: Violations = new Map();
-  /** The tables affected by the last ALTER TABLE, keyed by root page because a rename does not change it. */
+  /**
+   * The tables that the last ALTER TABLE may have renamed. They are keyed by root page, which survives a
+   * rename.
+   */
   #altered: ReadonlyMap<number, string> = new Map();
-  /** Maps a table's current name to the earlier names under which its violations may have been recorded. */
+  /**
+   * Maps a table's current name to its earlier names. Violations may have been recorded under any of those
+   * names.
+   */
   readonly #formerNames = new Map<string, ReadonlySet<string>>();
 
   /** Must be called inside the batch's transaction, before the first statement. */
@@ -75,8 +84,7 @@ export class ForeignKeyCheck {
 
   /**
    * Must be called after the last statement.
-   *
-   * @param changed the table being redefined, if the check is not for a batch
+   * @param changed the table that is being redefined. Omitted when checking a batch.
    * @throws NodeError if there are new violations
    */
   finish(changed?: string): void {
@@ -121,8 +129,8 @@ export class ForeignKeyCheck {
 
   #rename(former: string, name: string): void {
     const isExisting = this.#existing.has(former);
-    // If a new table replaces an existing one, its violations are compared with those recorded for the old
-    // table.
+    // A new table is taking the name of a table that existed before the batch. Keep the state recorded under
+    // that name, so that the new table's violations are compared with the old table's.
     if (!isExisting && this.#existing.has(name)) return;
     const names = [former, ...this.#formerNames.get(former) ?? [], ...this.#formerNames.get(name) ?? []];
     this.#formerNames.set(name, new Set(names));
@@ -158,8 +166,8 @@ export class ForeignKeyCheck {
   }
 
   /**
-   * Builds a SQL expression for a violation's referencing values. These values identify the violation,
-   * because rowids and foreign key numbers change when a table is rebuilt.
+   * Builds a SQL expression for the foreign key values of a violating row. A violation is identified by these
+   * values, because rebuilding a table changes its rowids and foreign key numbers.
    */
   #values(table: string): string {
     const columns = new Map<number, string[]>();

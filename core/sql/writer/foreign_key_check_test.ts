@@ -101,7 +101,7 @@ Deno.test("only new violations fail a batch that runs with foreign keys off", as
     "DROP TABLE child",
     "ALTER TABLE new_child RENAME TO child",
   );
-  // Fixing one violation does not offset a new one.
+  // A batch that adds a violation is rejected even if it also fixes another violation.
   rejected("DELETE FROM child WHERE parent_id = 99", "DELETE FROM parent WHERE id = 2");
   rejected("INSERT INTO child VALUES ('n', 77)");
   rejected("UPDATE parent SET id = 3 WHERE id = 2");
@@ -116,7 +116,7 @@ Deno.test("only new violations fail a batch that runs with foreign keys off", as
   // A client can opt out of the check.
   const unchecked = { client: { foreignKeys: false } };
   database.batch(["PRAGMA foreign_keys = OFF", "DELETE FROM Été"], unchecked);
-  // New tables are not checked, because a dump may contain dangling references from its source.
+  // New tables are not checked, because a dump may come from a database that already had dangling references.
   ok("CREATE TABLE pet(owner REFERENCES person)", "INSERT INTO pet VALUES (1)");
   ok("CREATE TABLE person(id INTEGER PRIMARY KEY)", "INSERT INTO person VALUES (5)");
 });

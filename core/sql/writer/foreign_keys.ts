@@ -5,12 +5,12 @@ import type { SqlSession } from "../sql_session.ts";
 import type { ClientState } from "../values.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 
-/** A no-op that runs in place of a PRAGMA that has already been applied. */
+/** A no-op statement. It replaces a client's `PRAGMA foreign_keys` after `obey` has applied the setting. */
 const SETTLED_SWITCH = "PRAGMA foreign_keys = ON";
 
 /**
- * Controls whether the writer's connection enforces foreign keys, and runs a substitute check when it does
- * not.
+ * Controls whether the writer's connection enforces foreign keys. While enforcement is off, a
+ * `ForeignKeyCheck` detects new violations instead.
  */
 export class ForeignKeys {
   readonly #session: SqlSession;
@@ -36,8 +36,8 @@ export class ForeignKeys {
   }
 
   /**
-   * Applies `PRAGMA foreign_keys` within a batch. SQLite ignores this PRAGMA inside a transaction, so tools
-   * that rebuild a table would otherwise lose rows.
+   * Applies `PRAGMA foreign_keys` within a batch. SQLite itself ignores this PRAGMA inside a transaction. If
+   * foreign keys stayed on while a tool rebuilt a table, cascading deletes would lose rows.
    * @returns the SQL to run in place of `sql`
    */
   obey(sql: string): string {
@@ -48,7 +48,10 @@ export class ForeignKeys {
     return SETTLED_SWITCH;
   }
 
-  /** Runs a batch nested in a request. It starts with foreign keys on and has its own check. */
+  /**
+   * Runs a batch that is nested inside a request. The batch starts with foreign keys on and gets its own
+   * `ForeignKeyCheck`.
+   */
   inside<T>(batch: () => T): T {
     const [areOn, check] = [this.#areOn, this.#check];
     this.enforce(true);

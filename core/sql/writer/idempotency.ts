@@ -12,9 +12,9 @@ const HOUR_MS = 3_600_000;
 const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?`;
 
 /**
- * Stores the responses of writes that have an idempotency key. A response is saved in the same database and
- * transaction as its write, so it is replicated with the write, and a retry finds it even after a leader
- * change (promise 5).
+ * Stores the responses of writes that have an idempotency key. Each response is saved in the same database
+ * and transaction as its write. The two are therefore replicated together, and a retry finds the response
+ * even after a leader change (promise 5).
  *
  * The `answer` column holds the response fields as one msgpack map, with rows as arrays.
  */
@@ -22,8 +22,8 @@ export class IdempotencyStore {
   readonly #session: SqlSession;
   readonly #clock: Clock;
   /**
-   * The existing key tables. There can be two if nodes running old and new versions have taken turns as
-   * leader.
+   * The existing key tables. A database can have two if leadership has alternated between old and new walraft
+   * versions.
    */
   #tables: readonly KeyTable[] = [];
   #writes = 0;
@@ -66,9 +66,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Must be called inside the write's transaction.
-   * @param tableName the table name that all nodes support, or undefined if some nodes could not be queried.
-   * If undefined, the table keeps its current name.
+   * Stores a key and its response. Must be called inside the write's transaction.
+   * @param tableName the table name that all nodes support. If some nodes could not be queried, this is
+   * undefined and the table keeps its current name.
    */
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
@@ -80,8 +80,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Returns a timestamp that never decreases. If the wall clock steps back or is behind the previous leader's
-   * clock, the time is extrapolated from the newest key's timestamp.
+   * Returns the timestamp for a new key. Timestamps never decrease, even if the wall clock steps back or lags
+   * the previous leader's clock. In that case, the result is the newest key's timestamp plus the elapsed
+   * monotonic time.
    */
   #nextTime(table: string): number {
     const atMs = this.#clock.nowMs();
@@ -95,9 +96,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Deletes expired keys. A forward clock jump must not expire keys early, but it is indistinguishable from
-   * an idle period. Any gap between two keys therefore counts as at most one hour, so a key ages only while
-   * other keys are being written.
+   * Deletes expired keys. A key's age counts only periods in which other keys were written: any gap between
+   * two keys counts as at most one hour. A long gap could be a forward clock jump rather than an idle period,
+   * and a clock jump must not expire keys early.
    */
   #removeOld(table: string, nowMs: number): void {
     const newestMs =

@@ -11,8 +11,9 @@ export interface KeyTable {
 }
 
 /**
- * `plain` is the only name that version 0.1 nodes support, but schema migration tools would drop a table with
- * that name. `hidden` starts with `sqlite_`, like sqlite_stat1, so those tools ignore it.
+ * The two names of the key table. Version 0.1 nodes support only the `plain` name, but schema migration tools
+ * would drop a table with that name. The tools ignore the `hidden` name, because it starts with `sqlite_`,
+ * like sqlite_stat1.
  */
 export type KeyTableName = "plain" | "hidden";
 
@@ -52,8 +53,8 @@ const RESERVED =
 const firstText = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
 /**
- * Returns the names of all objects with reserved names, as a JSON array. Some may have been created by a
- * newer version before a downgrade, and must be left intact.
+ * Returns the names of all objects with reserved names, as a JSON array. After a downgrade, the list may
+ * include objects that a newer version created. Those objects must be left intact.
  */
 export function reservedNames(session: SqlSession): string {
   const names = `SELECT json_group_array(name) FROM sqlite_schema WHERE ${RESERVED}`;
@@ -72,9 +73,9 @@ const namesKeyTable = (column: string): string =>
   `${column} COLLATE NOCASE IN ('${plain.name}', '${plain.index.name}', '${hidden.name}')`;
 
 /**
- * Finds objects that have a key table's name, or are attached to a key table, but were not created by
- * walraft. An uploaded file could contain such an object, for example a trigger that lets a write run twice
- * with the same key.
+ * Finds schema objects that tamper with a key table. Such an object has a key table's name or is attached to
+ * a key table, but walraft did not create it. For example, an uploaded file could contain a trigger that lets
+ * a write run twice with the same key.
  */
 export const INVALID_KEY_TABLES = {
   sql: `SELECT name FROM sqlite_schema WHERE (${namesKeyTable("name")} OR ${

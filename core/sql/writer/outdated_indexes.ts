@@ -1,7 +1,7 @@
 /**
- * Different SQLite builds or versions may evaluate the same expression differently, for example JSON with
- * real numbers, or LIKE on blobs. If one build creates an index on such an expression, another build may not
- * find the index entry for a row that it needs to change. The index then appears corrupt.
+ * Rebuilds outdated indexes, which are indexes that a different SQLite build or version computed. Builds may
+ * evaluate the same expression differently, such as JSON with real numbers or LIKE on blobs. A build may then
+ * fail to find a row's entry in an index that another build created. SQLite reports this as a corrupt index.
  */
 import { NodeError } from "../../base/errors.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
@@ -49,8 +49,8 @@ export function hasForeignIndexes(session: SqlSession, writtenBy: number): boole
 }
 
 /**
- * Rebuilds the computed indexes if a different SQLite version last wrote page 1, then rewrites page 1 to
- * record this version.
+ * Rebuilds the computed indexes if a different SQLite version last wrote page 1. Page 1 is then rewritten, so
+ * that it records the current SQLite version.
  */
 export function reindexIfOutdated(session: SqlSession, writtenBy: number): void {
   if (!hasForeignIndexes(session, writtenBy)) return;

@@ -13,8 +13,8 @@ const SCHEMA = [
 const REMOVE = "DELETE FROM j WHERE id = 1";
 
 /**
- * Writes a database with one build and opens it with the other. It is treated as too large to reindex up
- * front.
+ * Writes a database with one SQLite build and opens it with the other. The size limit is lowered so that the
+ * indexes are not rebuilt before the first write.
  */
 async function open(): Promise<SqlDatabase> {
   const database = await SqlDatabase.open({ engine: "wa-sqlite", limits: { reindexedAtOnceBytesMax: 0 } });

@@ -5,19 +5,20 @@ export type BatchNumber = number;
 
 interface OverlayPage {
   readonly bytes: Uint8Array;
-  /** The batch that the page source must have received before it can serve this page. */
+  /** The page source can serve this page once it has received this batch. */
   readonly batch: BatchNumber;
 }
 
 /**
- * Holds pages that a checkpoint moved out of the writer's WAL but that the page source cannot serve yet,
- * because their batch has not been written to the Raft log and indexed.
+ * Holds pages that have left the writer's WAL but that the page source cannot serve yet. A checkpoint moves
+ * pages here. They stay until their batch has been written to the Raft log and indexed.
  *
  * SQLite reads from the WAL first, then from the overlay, then from the page source. This order always finds
- * the newest version. A page in the WAL was committed after the last checkpoint, so it is newer than the
- * overlay. A page in the overlay was the newest as of that checkpoint, so it is at least as new as the
- * source. A page is dropped only when the source has its batch; any later version is in the WAL, or in the
- * overlay under a later batch.
+ * the newest version of a page:
+ * - A version in the WAL was committed after the last checkpoint, so it is newer than the overlay's version.
+ * - A version in the overlay was the newest at that checkpoint, so it is at least as new as the source's.
+ * - The overlay drops a version only after the source has received its batch. Any later version is in the
+ * WAL, or in the overlay under a later batch.
  */
 export class PageOverlay {
   readonly #pages = new Map<PageNumber, OverlayPage>();

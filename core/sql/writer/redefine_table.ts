@@ -1,10 +1,10 @@
 /**
  * Replaces a table's definition. SQLite's ALTER TABLE can only add, drop and rename columns.
  *
- * First, a draft table is created with the new definition, under the normal statement policy. If it would
- * store rows exactly as the old table does, only the SQL in `sqlite_schema` is changed. Otherwise the rows
- * are copied to the draft, which replaces the old table. In both cases, `sqlite_schema` receives only SQL
- * that SQLite itself has accepted.
+ * First, an empty draft table is created with the new definition, under the normal statement policy. If the
+ * draft has the same storage format as the old table, only the SQL in `sqlite_schema` is changed. If the
+ * formats differ, the rows are copied to the draft, which then replaces the old table. In both cases, SQLite
+ * has validated the SQL that ends up in `sqlite_schema`.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { ColumnSource } from "../../base/schema_statements.ts";
@@ -25,7 +25,10 @@ export interface TableChange {
 
 const NOT_NULL_FAILED = 1299;
 const CHECK_FAILED = 275;
-/** Matches a constant default, which SQLite can supply for stored rows that lack the column. */
+/**
+ * Matches a constant default value. SQLite can supply such a value when it reads a row that was stored
+ * without the column.
+ */
 const CONSTANT =
   /^(?:[-+]?(?:\d[\d.]*(?:e[-+]?\d+)?|\.\d+|0x[\da-f]+)|'(?:[^']|'')*'|x'[\da-f]*'|null|true|false)$/i;
 /** Matches an identifier, which SQLite treats as a string when it is used as a default. */
@@ -112,9 +115,9 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
 }
 
 /**
- * Changes only the table's SQL in `sqlite_schema`.
- * @returns false if the new SQL would change existing values. This can happen because a row written before an
- * ADD COLUMN stores no value for that column, so SQLite returns the column's current default.
+ * Changes only the table's SQL in `sqlite_schema`. This can change existing values: rows that predate an ADD
+ * COLUMN store no value for that column, so they read as its current default.
+ * @returns false if the new SQL changes existing values
  */
 function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): boolean {
   const changed = old.columns.filter(({ defaultText }, index) =>
@@ -198,7 +201,8 @@ function takeRows(
   );
   run(`INSERT INTO ${into} (${names.join()}) SELECT ${values.join()} FROM ${from}`);
   run(`DROP TABLE ${from}`);
-  // Views and other tables' triggers still reference the dropped table, so a normal rename would fail.
+  // Use the legacy rename. A normal rename would fail, because the dropped table is still referenced by views
+  // and by triggers on other tables.
   run("PRAGMA legacy_alter_table = ON");
   try {
     run(`ALTER TABLE ${into} RENAME TO ${from}`);
@@ -240,8 +244,8 @@ function setLastSequence(session: SqlSession, table: string, last?: number | big
 }
 
 /**
- * Validates the schema by renaming a column to its current name, which makes SQLite check all views and
- * triggers.
+ * Returns whether all views and triggers are valid. To make SQLite check them, it renames a column to the
+ * name that the column already has.
  */
 function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
   const run = (sql: string): void => void session.examine(sql, [], () => undefined);

@@ -1,14 +1,18 @@
 import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
 
 /**
- * Computes a 64-bit hash of a keyed request. It is stored with the response to detect a key that is reused
- * for a different request. It guards against mistakes, not attacks. The response format is not hashed.
+ * Computes a 64-bit hash of a request that has an idempotency key. The hash is stored with the response, in
+ * order to detect reuse of the key for a different request. It guards against mistakes, not attacks. The
+ * response format is not hashed.
  *
- * The input is a sequence of 32-bit words: the kind (1 for execute, 2 for batch), the number of statements,
- * then each statement's SQL and parameter count, then each parameter's name, tag and value. Named parameters
- * are sorted by name, and positional ones are named "0", "1" and so on. A string is its length followed by
- * its UTF-16 code units, two per word. Hashes are stored in databases, so changing this encoding would make
- * valid retries look like key reuse.
+ * The hash input is this sequence of 32-bit words:
+ * - the kind (1 for execute, 2 for batch) and the number of statements
+ * - for each statement, its SQL and parameter count, followed by each parameter's name, tag and value
+ *
+ * Named parameters are sorted by name. Positional parameters are named "0", "1" and so on. A string is
+ * encoded as its length followed by its UTF-16 code units, two per word.
+ *
+ * Never change this encoding. Hashes are stored in databases, so valid retries would look like key reuse.
  */
 export function hashRequest(kind: "execute" | "batch", statements: readonly Statement[]): Uint8Array {
   const hash = new Hash64();
@@ -33,7 +37,10 @@ function hashParameters(hash: Hash64, parameters: SqlParameters): void {
   }
 }
 
-/** Values that SQLite stores identically have the same hash, such as true and 1, or 5 and 5n. */
+/**
+ * Adds a value to the hash. Two values hash alike if SQLite stores them identically, such as true and 1, or 5
+ * and 5n.
+ */
 function hashValue(hash: Hash64, value: SqlParameter): void {
   if (value === null) hash.word(Tag.null);
   else if (typeof value === "string") {

@@ -25,7 +25,7 @@ export function schemaChangeOf(sql: string, parameters: SqlParameters): SchemaCh
   return (session, foreignKeys, { writer, format }) => {
     const lastInsertRowid = session.connection.lastInsertRowid();
     changeOf(sql, parameters)(session, foreignKeys);
-    // Copying a table inserts rows, which must not affect the client's last rowid.
+    // Restore the client's last rowid, because copying a table inserts rows and overwrites that value.
     session.connection.setLastInsertRowid(lastInsertRowid);
     writer.outcome(0, lastInsertRowid);
     return { format, ...writer.take(), outcome: { rowCount: 0, changes: 0, lastInsertRowid } };

@@ -21,7 +21,7 @@ export interface StoredTable {
   /** Whether one of the columns is an alias for the rowid. */
   readonly hasRowidAlias: boolean;
   readonly columns: readonly StoredColumn[];
-  /** Encodes whether the table is STRICT, and the indexes created by its constraints. */
+  /** A string that encodes the table's STRICT flag and the indexes that its constraints create. */
   readonly rules: string;
   /** The table's foreign keys, as JSON. */
   readonly references: string;
@@ -79,8 +79,8 @@ function affinityOf(type: string): string {
 }
 
 /**
- * SQLite does not expose a column's collation, so this function infers it by counting how many sample strings
- * are distinct under that collation.
+ * Infers a column's collation, which SQLite does not expose. It compares sample strings under the collation
+ * and counts how many are distinct.
  */
 function collationOf(session: SqlSession, table: string, column: string): number {
   const [different = 0] = session.examine(

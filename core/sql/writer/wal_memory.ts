@@ -13,13 +13,13 @@ export interface PageImage {
 }
 
 /**
- * The writer's in-memory WAL file (https://sqlite.org/fileformat2.html#walformat). Frames never span chunks,
- * so growing copies nothing and each SQLite access stays within one chunk.
+ * The writer's in-memory WAL file (https://sqlite.org/fileformat2.html#walformat). It is stored in chunks of
+ * whole frames. Growing the file therefore copies nothing, and each SQLite access stays within one chunk.
  *
- * Frames cannot be collected as they are written, because after a cache spill SQLite rewrites a transaction's
- * frames in place, including their headers. Only the state at commit counts, as signaled by the database
- * file's COMMIT_PHASETWO file control. Frames after the last commit belong to a rolled-back transaction, and
- * the next transaction overwrites them.
+ * Frames are collected only after a commit, which SQLite signals by sending COMMIT_PHASETWO to the database
+ * file. Until then they can change: after a cache spill, SQLite rewrites a transaction's frames in place,
+ * including their headers. A rolled-back transaction leaves frames after the last commit, and the next
+ * transaction overwrites them.
  */
 export class WalMemory implements EngineFile {
   readonly pageSize: number;
@@ -30,8 +30,8 @@ export class WalMemory implements EngineFile {
   #chunks: Uint8Array[] = [];
   #size = 0;
   /**
-   * The number of frames up to and including the latest commit frame, and the database size recorded in that
-   * frame.
+   * These two fields describe the latest commit frame: the number of frames through that frame, and the
+   * database size that it records.
    */
   #writtenFrames = 0;
   #writtenPageCount = 0;
@@ -47,15 +47,15 @@ export class WalMemory implements EngineFile {
   /** The database quota. A commit is rejected if it would grow the database beyond this size. */
   pageCountMax = Infinity;
   /**
-   * If true, every commit frame is rejected, which implements dry runs. Writing the commit frame is a
-   * transaction's last step, so any other error in the transaction is still detected.
+   * If true, the WAL rejects every commit frame, so that the transaction is a dry run. The commit frame is
+   * written last, so the dry run still detects any other error in the transaction.
    */
   isDry = false;
   /** Whether a commit frame was rejected because of `isDry`. The code that sets `isDry` resets this. */
   hasRejectedCommit = false;
   /**
-   * Whether the transaction has so far only deleted data. Such a transaction is exempt from the quota,
-   * because storing its idempotency key may need space before the deletes free any.
+   * Whether the transaction has so far only deleted data. Such a transaction is exempt from the quota. It may
+   * need to grow the database to store its idempotency key before the deletes free any space.
    */
   onlyDeletes = false;
 
@@ -161,7 +161,7 @@ export class WalMemory implements EngineFile {
     this.#size = Math.min(this.#size, WAL_HEADER_BYTES + this.#committedFrames * this.#frameBytes);
   }
 
-  /** Called by the database file, which receives the commit file control. */
+  /** Called by the database file when SQLite signals a commit. */
   commit(): void {
     if (this.#writtenFrames === this.#committedFrames) return;
     assert(this.#writtenFrames > this.#committedFrames, "A commit removed frames from the WAL");
@@ -192,9 +192,9 @@ export class WalMemory implements EngineFile {
   }
 
   /**
-   * The database can grow past a page without writing that page, as with the lock-byte page at 1 GiB. An
-   * older version of the page may exist from before the database shrank. All nodes must see the same bytes
-   * (promise 4), so such pages are returned filled with zeros.
+   * Adds zero-filled pages for any new pages that SQLite did not write, such as the lock-byte page at 1 GiB.
+   * If the database was once larger, a node may still have an older version of such a page. Writing zeros
+   * ensures that all nodes see the same bytes (promise 4).
    */
   #addPagesWithoutFrame(newest: Map<PageNumber, Uint8Array>): void {
     if (this.#committedFrames === this.#deliveredFrames) return;

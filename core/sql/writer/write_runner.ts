@@ -35,11 +35,11 @@ interface Response {
 const MSGPACK_FIXED_MAP = 0x80;
 
 /**
- * A delete is exempt from the quota only if its stored response is no larger than this. The size is enough
- * for a batch of about 100 statements, but not for a large RETURNING result.
+ * A request that only deletes is exempt from the quota, unless its stored response exceeds this size. The
+ * limit allows a batch of about 100 statements, but not a large RETURNING result.
  */
 const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
-/** The savepoint that wraps a statement if the statement could fail after making changes. */
+/** The savepoint for statements that could fail after they have made changes. */
 const STATEMENT_SAVEPOINT = "walraft_statement";
 
 /** Runs each request as an atomic transaction, or runs an interactive transaction one statement at a time. */
@@ -98,8 +98,8 @@ export class WriteRunner {
   }
 
   /**
-   * Runs the request normally, except that the WAL rejects the commit frame. The dry run thus detects every
-   * error that a real run would, but never leaves any changes behind.
+   * Runs the request normally, but makes the WAL reject the commit frame. A dry run therefore fails in the
+   * same ways as a real run, but changes nothing.
    */
   #runDry(job: WriteJob): Response {
     const { commits } = this.#wal;
@@ -126,7 +126,10 @@ export class WriteRunner {
     return (this.#dryRun ?? this.#session).use(sql, work);
   }
 
-  /** If `run` fails on an index written by another SQLite build, rebuilds the indexes and retries once. */
+  /**
+   * Calls `run`. If it fails on an index that another SQLite build wrote, this method rebuilds the indexes
+   * and retries once.
+   */
   #withIntactIndexes<T>(run: () => T, reindex: (sql: string) => unknown): T {
     try {
       return run();
@@ -176,9 +179,10 @@ export class WriteRunner {
       return this.#session.withDeadline(this.#clock.nowMs() + job.runMsMax, () => policy.inTransaction(run));
     } catch (error) {
       const { connection } = this.#session;
-      // Roll back, because SQLite keeps the changes that the statement made before the index error.
+      // After an outdated index error, SQLite keeps the statement's partial changes, so roll back the
+      // transaction.
       if (isOutdatedIndexError(error) && connection.failure === undefined) this.rollBack();
-      // SQLite may have rolled back automatically, undoing schema changes too.
+      // SQLite may have rolled back the transaction automatically, which would also undo any schema changes.
       if (isOrdinary(error) && connection.failure === undefined) {
         this.#changedSchema ||= connection.isAutocommit();
       }
@@ -246,8 +250,8 @@ export class WriteRunner {
   }
 
   /**
-   * Runs a statement in a savepoint, so that it can be undone afterward, for example if its result is too
-   * large or it used a reserved name.
+   * Runs a statement in a savepoint, so that the statement can be undone after it finishes. This is needed
+   * if, for example, its result is too large or it used a reserved name.
    */
   #inSavepoint<T>(compiled: CompiledStatement | undefined, work: () => T): T {
     const { connection } = this.#session;
@@ -260,8 +264,8 @@ export class WriteRunner {
       if (!isOrdinary(error) || connection.failure !== undefined || connection.isAutocommit()) throw error;
       // A savepoint cannot be released while a write statement is still active.
       compiled?.engine.reset();
-      // If SQLite raised the error, it has already undone the statement, except for changes that `OR FAIL`
-      // keeps.
+      // Roll back only if the error did not come from SQLite. After its own errors, SQLite has already undone
+      // the statement, except for changes that `OR FAIL` keeps.
       if (compiled === undefined || !(error instanceof SqliteError)) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
       }
@@ -282,8 +286,8 @@ export class WriteRunner {
   }
 
   /**
-   * Clears the statement cache after a schema change, which may alter what a statement accesses, especially
-   * through triggers.
+   * Clears the statement cache after a schema change. A change such as a new trigger can make a cached
+   * statement access different tables.
    */
   #forgetOutdated(): void {
     if (this.#changedSchema) this.#session.forgetStatements();
@@ -458,7 +462,10 @@ export class WriteRunner {
     return response;
   }
 
-  /** Runs a request's only statement inside an explicit transaction, as keyed requests and dry runs require. */
+  /**
+   * Runs a single-statement request inside an explicit transaction. Dry runs and requests with an idempotency
+   * key need such a transaction.
+   */
   #runSingle(statement: Statement, target: ResponseTarget): EncodedFields {
     const { sql, parameters } = statement;
     if (isCall(sql)) return this.#call(statement, target);

@@ -16,8 +16,8 @@ export interface WriterFilesOptions {
 }
 
 /**
- * The writer's file system: an in-memory WAL, and a database file that reads from the page source at the tip.
- * It never writes to disk. Committed pages are collected with `takePages`.
+ * The writer's file system, which never writes to disk. The WAL is in memory. The database file reads from
+ * the page source, at the last appended log index. Call `takePages` to collect the committed pages.
  */
 export class WriterFiles implements EngineFileSystem {
   readonly temporarySpace: TemporarySpace;
@@ -73,8 +73,8 @@ export class WriterFiles implements EngineFileSystem {
 }
 
 /**
- * The writer's database file. Every page that a checkpoint writes to it belongs to a batch no later than
- * `#lastBatch`.
+ * The writer's database file. A checkpoint writes only pages from `#lastBatch` or earlier batches to this
+ * file.
  */
 class WriterDatabaseFile implements EngineFile {
   readonly overlay = new PageOverlay();

@@ -23,7 +23,7 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly module: EngineModule;
   /** The page size for a new database. An existing database uses the source's page size. */
   readonly pageSize: number;
-  /** The database at the tip. */
+  /** The database as of the last appended log index (the tip). */
   readonly source: PageSource;
   readonly random: Random;
   readonly cancel: CancelFlag;
@@ -31,9 +31,9 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
-   * If true, the session also checks for a timeout or cancellation before each page read, and then rolls the
-   * request back. Such a session never rebuilds indexes written by another SQLite build. If any indexes need
-   * rebuilding, it returns an empty batch so that another session runs the requests.
+   * If true, the session also checks for a timeout or cancellation before each page read, and rolls back a
+   * request that it stops. Such a session never rebuilds indexes that another SQLite build wrote. If a
+   * rebuild is needed, the session returns an empty batch, and another session runs the requests.
    */
   readonly stopsAtPages?: boolean;
 }
@@ -71,8 +71,8 @@ export type WriteResult =
     readonly ok: true;
     readonly fields: EncodedFields;
     /**
-     * Whether the idempotency key had been used before. If so, this is the original response and nothing was
-     * written.
+     * Whether the idempotency key was already used. If so, this result is the original response, and nothing
+     * was written.
      */
     readonly replayed: boolean;
     /** Whether the request committed any pages. */
@@ -103,9 +103,9 @@ export interface WriteBatch {
 }
 
 /**
- * The only connection that writes to a database. It reads at the tip. Calls are synchronous and must not
- * overlap. Each batch returns the pages that it committed; if they do not reach the Raft log, the session
- * must be discarded.
+ * The only connection that writes to a database. It reads at the last appended log index (the tip). Calls are
+ * synchronous and must not overlap. Each batch returns its committed pages. If those pages do not reach the
+ * Raft log, the session must be discarded.
  */
 export class WriterSession {
   readonly #session: SqlSession;
@@ -115,8 +115,8 @@ export class WriterSession {
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
   /**
-   * The SQLite version that last wrote the database. This is reset to undefined once the indexes are known to
-   * match this build, or if they will not be rebuilt up front.
+   * The SQLite version that last wrote the database, for as long as an index rebuild may be pending. It
+   * becomes undefined once the indexes match this build or the initial rebuild is skipped.
    */
   #foreignVersion: number | undefined;
 
@@ -194,7 +194,10 @@ export class WriterSession {
     return this.#takeChanges(1);
   }
 
-  /** Blocks the creation of system tables with the given reason, or allows it again if `reason` is undefined. */
+  /**
+   * Prevents the creation of system tables. Attempts fail with `reason`. Pass undefined to allow creation
+   * again.
+   */
   rejectSystemTables(reason: string | undefined): void {
     this.#runner.systemTables.refusal = reason;
   }
@@ -207,15 +210,15 @@ export class WriterSession {
 
   /**
    * Runs the requests in order, each in its own transaction. A failed request changes nothing and does not
-   * affect the others.
+   * affect the other requests.
    *
-   * The batch ends early, omitting the remaining results, in three cases: `isResponse` rejects an error; a
-   * call needs script memory that an earlier procedure exhausted (`prepareCalls` replaces it); or a call
-   * lacks its module's code and must be retried before the requests after it.
-   *
+   * The batch ends early, without results for the remaining requests, in three cases:
+   * - `isResponse` returns false for an error.
+   * - A CALL needs script memory, but an earlier procedure exhausted it. `prepareCalls` replaces the memory.
+   * - The code for a CALL is missing. That CALL must be retried before any later request runs.
    * @param batchNumber must be greater than the previous batch's number
-   * @param isResponse returns false for an error that must not be returned to the client; that request's
-   * result is omitted too
+   * @param isResponse returns false if an error must not reach the client. The failed request then has no
+   * result.
    */
   runBatch(
     jobs: readonly WriteJob[],
@@ -252,9 +255,9 @@ export class WriterSession {
   }
 
   /**
-   * Rebuilds outdated indexes before the first batch or inside the first transaction. If the rebuild fails,
-   * it is not retried until a write fails because of an outdated index. If the failed rebuild killed the
-   * session, the caller reports the error.
+   * Rebuilds outdated indexes. This happens before the first batch or inside the first transaction. A failed
+   * rebuild is retried only when a write hits an outdated index. If the rebuild kills the session, the caller
+   * reports the error.
    * @returns false if the rebuild failed
    */
   #reindexIfOutdated(): boolean {
@@ -269,8 +272,8 @@ export class WriterSession {
   }
 
   /**
-   * Whether indexes still need rebuilding. If so, this session must not write, because a write would record
-   * the current SQLite version in page 1, and later sessions would then skip the rebuild.
+   * Whether any indexes still need rebuilding. If so, this session must not write. A write would record the
+   * current SQLite version in page 1, and later sessions would wrongly skip the rebuild.
    */
   #leavesIndexes(): boolean {
     const version = this.#foreignVersion;
@@ -288,8 +291,8 @@ export class WriterSession {
     this.#checkpointWhenLarge();
     const begin = (): void => this.#session.guard(() => this.#runner.begin(client));
     begin();
-    // Rebuild inside the transaction, so that a rollback also undoes the rebuild. Otherwise a rollback would
-    // leave rebuilt pages that never reach the Raft log.
+    // Rebuild the indexes inside the transaction, so that a rollback undoes the rebuild too. A separately
+    // committed rebuild would survive the rollback, but its pages would never reach the Raft log.
     if (this.#reindexIfOutdated()) return;
     this.#foreignVersion = undefined;
     this.rollBackTransaction();
@@ -369,16 +372,15 @@ export class WriterSession {
   }
 
   /**
-   * Whether the statement can run inline. Call this between batches, after each successful run. It returns
-   * true only once per statement.
-   *
+   * Whether the statement can run inline (on the main thread). Call this between batches, after each
+   * successful run. It returns true only once per statement.
    * @throws NodeError
    */
   isShort(sql: string): boolean {
     if (!this.#session.isUsedAgain(sql)) return false;
     return this.#session.guard(() => {
-      // Check the statement with foreign keys on, because enforcement can add operations and another client
-      // may run the same statement with foreign keys on.
+      // Check the statement with foreign keys on, because enforcing them can add operations. Another client
+      // may run the same statement in that mode.
       this.#runner.foreignKeys.enforce(true);
       return isShortText(this.#session, sql);
     });

@@ -260,8 +260,8 @@ Deno.test("PRAGMA incremental_vacuum frees the requested number of pages, or all
 Deno.test("the WAL is emptied between batches, and the writer keeps pages until the source has them", async () => {
   const database = await openTable({ limits: { walBytesMax: 64 * 1024, cacheKib: 40 } });
   database.locatesAtOnce = false;
-  // This source receives pages only through `locate`, so until then the writer must read them from its own
-  // memory.
+  // This source receives pages only when the test calls `locate`. Until that call, the writer must read the
+  // pages from its own memory.
   const hidden = new MemoryPages();
   const { WriterSession } = await import("./writer_session.ts");
   const { loadEngineModule } = await import("../wasm/load_engine.ts");

@@ -10,8 +10,8 @@ import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
 
 /**
- * Procedures available in every database. They are called like user procedures, and only they may change
- * system tables.
+ * A module of built-in procedures, which every database has. Clients call them like user procedures. Only
+ * built-in procedures may change system tables.
  */
 export interface BuiltInModule {
   readonly [procedure: string]: BuiltInProcedure;
@@ -21,8 +21,8 @@ export interface BuiltInProcedure {
   /** Marks a read-only procedure, which any node can run. */
   readonly reads?: true;
   /**
-   * Marks a procedure that workers may retry without an idempotency key. `SystemTables.forbidOtherWrites`
-   * does not apply to such a procedure.
+   * Marks a procedure that workers may retry without an idempotency key. The procedure may write even after a
+   * call to `SystemTables.forbidOtherWrites`.
    */
   readonly isRetryable?: true;
   /**
@@ -41,10 +41,7 @@ export interface SystemTables {
   run(sql: string, ...values: readonly SqlParameter[]): number;
   /** Creates the table if it does not exist. */
   open(table: SystemTable): void;
-  /**
-   * Drops the table if it is empty, so that the database can be opened again after a downgrade to the
-   * previous release.
-   */
+  /** Drops the table if it is empty. The previous release can then open the database again after a downgrade. */
   close(table: SystemTable): void;
   /** Makes the leader reread the system tables after this transaction commits. */
   notifyLeader(): void;
@@ -67,9 +64,9 @@ export interface SystemTable {
   /** Starts with `sqlite_walraft_`, so that schema migration tools ignore the table. */
   readonly name: string;
   /**
-   * The part of CREATE TABLE after the name. Uploads must match it exactly, so a version that needs a
-   * different definition must use a new table name. SQLite does not allow CREATE INDEX on these tables, so
-   * indexes are declared as constraints.
+   * The part of CREATE TABLE after the name. An uploaded database must match this text exactly, so a changed
+   * definition requires a new table name. Indexes are declared as constraints, because SQLite does not allow
+   * CREATE INDEX on these tables.
    */
   readonly definition: string;
 }
@@ -84,19 +81,21 @@ export interface ModuleHost {
    */
   inspect(name: string, code: string, map: string | null): string;
   /**
-   * Converts code to the form that is stored in the modules table. If the code is shared between databases,
-   * that form is just a hash.
+   * Converts code to its stored form for the modules table. If databases share the code, the stored form is
+   * only a hash.
    */
   pack(code: string, module: string): Uint8Array;
   /** @throws NodeError */
   unpack(stored: SqlValue | undefined, module: string): string;
-  /** Returns the shared code with this hash, which was deployed to another database. @throws NodeError */
+  /**
+   * Looks up shared code by its hash. The code must already have been deployed to another database.
+   * @throws NodeError
+   */
   find(hash: string, module: string): string;
   /**
    * Runs a user's batch inside the open transaction, under the same policy as any user statement.
-   *
    * @returns the rows of each statement
-   * @throws NodeError with `statement_index`, after which the transaction must not be committed
+   * @throws NodeError with `statement_index`. The caller must not commit the transaction after this error.
    */
   batch(statements: readonly UserStatement[]): readonly (readonly OwnRow[])[];
 }

@@ -14,9 +14,9 @@ export const CACHE_TABLE: SystemTable = {
 };
 const { name: TABLE } = CACHE_TABLE;
 
-/** The overhead of an entry in the table and its index, in addition to the key and value. */
+/** The bytes that an entry occupies in the table and its index, excluding the key and value. */
 const ENTRY_SIZE = 64;
-/** `touch` skips entries that were used within this interval, to avoid a write. */
+/** To avoid a write, `touch` skips an entry if its last use is more recent than this. */
 const USED_MS = 60_000;
 const REMOVAL_BATCH_SIZE = 100;
 const TTL_MS_MAX = 100 * 365 * 24 * 3_600_000;
@@ -78,7 +78,7 @@ export const CACHE: BuiltInModule = {
       if (count === 0) return { count };
       tables.run(`DELETE FROM ${TABLE} WHERE ${fits}`, ...range);
       grow(tables, -Number(sum!.size));
-      // Drop the table when its last entry is removed, so that the node can be downgraded.
+      // Drop the table if no entries remain, because a system table would prevent a downgrade.
       tables.run(`DELETE FROM ${TABLE} WHERE key = '' AND size = 0 AND value IS NULL`);
       tables.close(CACHE_TABLE);
       return { count };

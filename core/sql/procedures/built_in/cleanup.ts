@@ -2,8 +2,8 @@ import type { BuiltInProcedure, SystemTable } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
 /**
- * Builds the procedure that drops empty system tables and returns the names of the remaining ones. The leader
- * calls it; see `core/group/system_tables`.
+ * Builds the cleanup procedure, which drops empty system tables and returns the names of the remaining
+ * tables. The leader calls this procedure; see `core/group/system_tables`.
  */
 export function cleanupProcedure(all: readonly SystemTable[]): BuiltInProcedure {
   return {

@@ -25,7 +25,10 @@ export interface Fields {
   readonly [field: string]: unknown;
 }
 
-/** The default retry count, which is enough to outlast a three-hour outage of a service such as a mail server. */
+/**
+ * The default retry count. The retries span enough time to survive a three-hour outage of, for example, a
+ * mail server.
+ */
 const RETRIES = 10;
 const RETRIES_MAX = 1_000;
 /** The latest timestamp that a JavaScript Date can represent. */
@@ -35,8 +38,8 @@ const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
 export const HELD_JOB: readonly string[] = ["id", "lease"];
 /**
- * The other job fields that `jobs.take` and `jobs.list` return. They are accepted as input so that callers
- * can pass a returned job back unchanged.
+ * Fields that `jobs.take` and `jobs.list` add to a job. These fields are also accepted as input, so that a
+ * caller can pass a job back unchanged.
  */
 const RETURNED = [
   "name",
@@ -53,9 +56,9 @@ const RETURNED = [
 ];
 
 /**
- * @param known the fields that the call takes
+ * @param known the fields that the call accepts
  * @param path the position of a nested object in the input, such as `jobs[2].`
- * @throws NodeError for any other field, and for an input that is not an object
+ * @throws NodeError if the input is not an object or has an unknown field
  */
 export function fieldsOf(input: unknown, known: readonly string[], path = ""): Fields {
   // PHP and Lua encode an empty object as an empty array.
@@ -163,8 +166,8 @@ export function numberOf(
   max: number = Number.MAX_SAFE_INTEGER,
 ): number {
   const given = fields[field] ?? preset;
-  // Computed durations, such as those with random jitter, may be fractional. A positive duration is never
-  // rounded below the minimum.
+  // Round durations, which may be fractional if the caller added random jitter. A positive duration is always
+  // raised to at least `min`.
   const isTime = typeof given === "number" && given > 0 && /_ms$|^run_at$/.test(field);
   const value = isTime ? Math.max(Math.round(given), min) : given;
   if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;

@@ -9,11 +9,15 @@ import type { SystemTable, SystemTables } from "./built_in.ts";
 export const PRIORITY_MAX = 10;
 
 /**
- * The per-database job queue. `due_ms` is the time at which a worker may take the job. For a waiting job this
- * is its scheduled time, and for a running job it is the end of its lease, so one query finds both new and
- * abandoned jobs. `due_ms` is NULL for a permanently failed job. `is_new` is nonzero if the job was added
- * after it was last taken, which can happen when a unique job is added again while it runs. A value above 1
- * is the time at which that replacement is due. Older versions treat such a value as 1.
+ * The per-database job queue.
+ *
+ * `due_ms` is the time at which a worker may take the job. It holds the scheduled time of a waiting job, or
+ * the lease expiry of a running job. One query therefore finds both new and abandoned jobs. `due_ms` is NULL
+ * if the job has failed permanently.
+ *
+ * `is_new` is nonzero if no worker has taken the job since it was last added. A running job can have this
+ * flag, because adding a unique job again creates a replacement in the same row. A value above 1 is the due
+ * time of the replacement. Older versions treat such a value as 1.
  */
 export const JOB_TABLE: SystemTable = {
   name: "sqlite_walraft_jobs",
@@ -74,16 +78,16 @@ const TAKEN = "id, name, attempt, retries, lease, is_new, due_ms, taken_ms, data
 const LISTED = "id, name, state, priority, due_ms, attempt, retries, added_ms, taken_ms, unique_key, error";
 
 /**
- * Each set of queries is pinned to one of the indexes that include `priority`, so that ANALYZE results cannot
- * change the plan.
+ * The queries for each kind of pattern. Each set is pinned to an index that includes `priority`, so that
+ * ANALYZE cannot change the query plan.
  */
 const EVERY = queriesOf("?1 = '*'", 1);
 const OF_TOPIC = queriesOf("topic = ?1", 2);
 const OF_NAME = queriesOf("name = ?1", 3);
 
 /**
- * The queries use `LIMIT +?` instead of `LIMIT ?`. SQLite uses the value of a plain parameter for query
- * planning, and would therefore recompile the query on every run.
+ * Builds the queries for one kind of pattern. They use `LIMIT +?` instead of `LIMIT ?`. With a plain
+ * parameter, SQLite would use the value for query planning and recompile the query on every run.
  */
 function queriesOf(fits: string, index: number): ScopeQueries {
   const ofScope = `FROM ${TABLE} AS job INDEXED BY sqlite_autoindex_${TABLE}_${index} WHERE ${fits}`;
@@ -108,8 +112,8 @@ function queriesOf(fits: string, index: number): ScopeQueries {
 export const COUNT_JOBS = `SELECT name, count(*) AS total, count(*) - count(due_ms) AS failed
   FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_3 GROUP BY name ORDER BY failed DESC, total DESC, name LIMIT +?`;
 /**
- * Counts running jobs. Leases are short, so only the jobs due soonest are scanned. Parameters: priority, now,
- * rows to scan.
+ * Counts running jobs. A running job is due when its lease expires, and leases are short. The query therefore
+ * scans only the jobs with the earliest due times. Parameters: priority, now, rows to scan.
  */
 export const COUNT_RUNNING = `SELECT name, count(*) AS running FROM (
     SELECT name, taken_ms FROM ${TABLE} INDEXED BY sqlite_autoindex_${TABLE}_1

@@ -36,8 +36,8 @@ const ERROR_LENGTH_MAX = 2_000;
 const PATTERNS_MAX = 16;
 const LOST_WORKER = "Its worker was lost: the lease expired before the job was finished or extended";
 /**
- * Ends a run of a job. The job is next due at the time given by the SQL parameter. If a replacement job was
- * added during the run and is due later than that, the replacement's due time is used instead.
+ * The SET clause that releases a running job. The SQL parameter is the job's next due time. If a replacement
+ * job was added during the run, the later of the two due times applies.
  */
 const RELEASE = "taken_ms = NULL, due_ms = max(?, is_new), is_new = min(is_new, 1)";
 /** The fields of `jobs.take`. `jobs.next` accepts them too, so that one input works for both calls. */
@@ -167,8 +167,8 @@ function addJob(tables: SystemTables, job: NewJob): number {
   }
   const { nowMs } = tables;
   const isRunning = known.state === "running";
-  // A running job keeps its lease. A job that is already due keeps its place in the queue, because frequent
-  // replacements would otherwise starve it.
+  // Keep the old due time in two cases. A running job must keep its lease. A job that is already due must
+  // keep its place in the queue, or frequent replacements could starve it.
   const keepsTime = isRunning || (dueMs === nowMs && Number(known.due_ms) <= nowMs);
   const columns = "(data, priority, retries, due_ms, is_new)";
   tables.run(
@@ -189,8 +189,8 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
   const givenLease = fields.lease === undefined ? undefined : numberOf(fields, "lease", undefined, 1);
-  // Escape malformed tags for the typed client, which is the only client that sends `again`. Older versions
-  // of that client throw on a malformed tag, which would crash the worker.
+  // Only the typed client sends `again`. Older versions of that client throw on malformed JSON tags, which
+  // would crash the worker, so escape such tags.
   const escapes = fields.again !== undefined;
   if (flagOf(fields, "again") && givenLease !== undefined) {
     const jobs = takenBefore(tables, scopes, givenLease, leaseMs);
@@ -244,8 +244,8 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
 }
 
 /**
- * An earlier version may have stored data that workers cannot read. Such a job must not block the jobs behind
- * it in the queue.
+ * Parses a job's data, which an earlier version may have stored in an unreadable form. A NodeError is
+ * returned instead of thrown, so that an unreadable job does not block the rest of the queue.
  */
 function readData(text: string, escapes: boolean): unknown {
   try {
@@ -257,8 +257,8 @@ function readData(text: string, escapes: boolean): unknown {
 }
 
 /**
- * Returns the jobs already taken under this lease, for a client that retries because the first response was
- * lost.
+ * Returns the jobs that were already taken under this lease. A client needs them when it retries after a lost
+ * response.
  */
 function takenBefore(
   tables: SystemTables,
@@ -266,7 +266,8 @@ function takenBefore(
   lease: number,
   leaseMs: number,
 ): unknown[] {
-  // Add a margin, in case a new leader's clock is behind the previous leader's.
+  // Search up to twice the lease duration ahead, because this leader's clock may be behind the clock of the
+  // leader that granted the lease.
   const untilMs = tables.nowMs + 2 * leaseMs;
   const jobs = scopes.flatMap((scope) =>
     [...prioritiesOf(tables, scope)].flatMap((priority) =>
@@ -370,8 +371,9 @@ function changeHeld(
 }
 
 /**
- * Accepts a retry of a call that already succeeded, provided that no worker has taken the job since. @throws
- * NodeError
+ * Checks that the call is a retry of a call that already released the job. The check fails if a worker has
+ * taken the job since then.
+ * @throws NodeError
  */
 function checkIsRetry(tables: SystemTables, job: HeldJob): void {
   const same = `SELECT 1 FROM ${TABLE} WHERE id = ? AND lease = ? AND taken_ms IS NULL`;

@@ -121,7 +121,7 @@ Deno.test("another worker can take a job whose lease expired, and the first work
   }
   assert.deepEqual(queue.call("extend", { jobs: [first, second] }), { lost: [first.id] });
   clock.advance(30_000);
-  // The number of attempts is limited, because the job itself may be what crashes the workers.
+  // A lost worker counts toward the attempt limit, because the job itself may have crashed the worker.
   assert.deepEqual(queue.take("*"), []);
   const [failed] = queue.call("list", { state: "failed" });
   assert.match(failed.error, /worker was lost/);

@@ -17,11 +17,10 @@ export interface ModuleMigration {
 }
 
 /**
- * Applies the pending migrations. It uses the same table as the client's `Database.migrate`, so either can
- * continue where the other stopped.
- *
+ * Applies the pending migrations. The client's `Database.migrate` records migrations in the same table, so
+ * each can resume the other's work.
  * @returns the number of migrations applied
- * @throws NodeError if a migration fails, or if its SQL has changed since it was applied
+ * @throws NodeError if a migration fails, or if the SQL of an applied migration has changed
  */
 export function applyMigrations(
   module: string,
@@ -49,8 +48,8 @@ export function applyMigrations(
 }
 
 /**
- * Returns the database's shared migration list or, if another module owns that list, a separate list for this
- * module.
+ * Returns the migration list that a module uses. This is normally the database's shared list. If another
+ * module owns the shared list, this module gets a separate list.
  */
 function listOf(
   module: string,
@@ -66,7 +65,10 @@ function listOf(
   return names.length === 0 || names.some(({ name }) => name === module) ? shared : own;
 }
 
-/** Reads with user permissions, because the table belongs to the user and may be a view. */
+/**
+ * Reads the applied migrations with user permissions. The migrations table belongs to the user, who may have
+ * replaced it with a view.
+ */
 function readApplied(
   list: MigrationList,
   tables: SystemTables,

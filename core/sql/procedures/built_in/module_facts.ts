@@ -43,7 +43,7 @@ function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts)
   return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
 
-/** @param optionNames the keys of the module's options, which modules built by older versions do not report */
+/** @param optionNames the keys of the module's options. Modules built by older versions do not report them. */
 function unknownNameIn({ procedures, timers }: Facts, optionNames: unknown): string | undefined {
   const problem = (kind: string, names: readonly string[], known: readonly string[]): string | undefined => {
     const name = names.find((each) => !known.includes(each))?.slice(0, FIELD_LENGTH_MAX);

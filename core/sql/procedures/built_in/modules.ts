@@ -7,8 +7,8 @@ import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.t
 import { setTimers } from "./timers.ts";
 
 /**
- * The modules deployed to a database. This is a rowid table because, in a WITHOUT ROWID table, a key lookup
- * would also read the modules' code.
+ * The modules deployed to a database. This is a rowid table, so that a lookup by key does not have to read
+ * the modules' code, as it would with WITHOUT ROWID.
  */
 export const MODULE_TABLE: SystemTable = {
   name: "sqlite_walraft_modules",
@@ -41,7 +41,8 @@ export const MODULES: BuiltInModule = {
       const { name, hash, map } = module;
       const code = module.code ?? host.find(hash, name);
       const packed = host.pack(code, name);
-      // Notify even if the module is unchanged, because the cluster may have lost the shared code.
+      // Notify the leader even if the module is unchanged. The cluster may have lost the module's shared code
+      // and need to store it again.
       tables.notifyLeader();
       const known = findSame(tables, module, packed);
       if (known !== undefined) return { name, hash, changed: false, applied: 0, ...known };
@@ -101,8 +102,8 @@ function describe({ facts, ...module }: OwnRow): object {
 }
 
 /**
- * Returns the stored description if this exact module is already deployed, so that the trial run and the
- * write can be skipped.
+ * Returns the stored description if an identical module is already deployed. The caller can then skip the
+ * trial run and the write.
  */
 function findSame(
   tables: SystemTables,
@@ -122,8 +123,8 @@ function findSame(
 }
 
 /**
- * Also accepts the fields that `modules.list` and `modules.show` return, so that their output can be passed
- * back unchanged, for example to copy a module to another database.
+ * Reads the input fields. The output fields of `modules.list` and `modules.show` are accepted too. A caller
+ * can therefore pass that output back unchanged, for example to copy a module to another database.
  */
 function moduleFields(input: unknown, known: readonly string[]): Fields {
   return (input as Fields | null)?.deployed_ms === undefined ? fieldsOf(input, known) : input as Fields;

@@ -97,7 +97,8 @@ Deno.test("module migrations run under the same policy as user statements", asyn
     ...["statement_refused", 1, 1],
   ]);
   assert.deepEqual(await database.rows("SELECT name FROM sqlite_schema"), []);
-  // Rebuild a table as drizzle-kit does. With foreign keys on, the referencing rows would be deleted.
+  // Rebuild a table as drizzle-kit does. If foreign keys stayed on, dropping the old table would delete the
+  // rows that reference it.
   database.batch([
     ITEM,
     "INSERT INTO item VALUES (7, 2)",

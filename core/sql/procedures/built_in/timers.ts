@@ -45,8 +45,8 @@ interface TimerRun {
 
 export const TIMERS: BuiltInModule = {
   /**
-   * Marks one scheduled run as done. If this call is in the same transaction as the CALL of the timer's
-   * procedure, that procedure runs exactly once per scheduled run, despite retries and leader changes.
+   * Marks one scheduled run as done. Call this in the same transaction as the timer's procedure. The
+   * procedure then executes exactly once per scheduled run, despite retries and leader changes.
    */
   fire: {
     run(tables, input) {
@@ -88,9 +88,8 @@ export const TIMERS: BuiltInModule = {
 };
 
 /**
- * Replaces a module's timers with the ones that its code declares. A timer whose interval is unchanged keeps
- * its schedule, so that frequent deployments cannot postpone it indefinitely.
- *
+ * Replaces a module's timers with the timers that its code declares. A timer keeps its schedule if its
+ * interval is unchanged. Otherwise, frequent deployments could postpone the timer indefinitely.
  * @throws NodeError
  */
 export function setTimers(tables: SystemTables, module: string, timers: ModuleTimers = {}): void {

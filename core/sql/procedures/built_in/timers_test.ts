@@ -12,7 +12,7 @@ async function open(everyMs: number | undefined = MINUTE_MS): Promise<SqlDatabas
   return database;
 }
 
-/** Deploys a module whose `tidy` procedure adds a row and whose `fail` procedure fails. */
+/** Deploys a module with two procedures: `tidy` adds a row, and `fail` fails. */
 function deploy(database: SqlDatabase, everyMs: number | undefined): void {
   const timers = everyMs === undefined ? {} : { tidy: { every_ms: everyMs } };
   const facts = JSON.stringify({ contract: 1, procedures: ["tidy", "fail"], timers });

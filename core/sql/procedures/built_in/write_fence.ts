@@ -1,9 +1,9 @@
 import type { NodeError } from "../../../base/errors.ts";
 
 /**
- * Prevents a worker from committing a job's work after it has lost its lease on the job. A call that finishes
- * such a job is harmless on its own, because the call may be a retry. It becomes an error if the same
- * transaction makes any other write, whether before or after the call. Each instance covers one transaction.
+ * Prevents a worker from committing a job's writes after the worker has lost its lease. A transaction may
+ * still mark the job as finished, because that call may be a harmless retry. However, the transaction fails
+ * if it makes any other write, before or after that call. Each instance covers one transaction.
  */
 export class WriteFence {
   #hasWritten = false;

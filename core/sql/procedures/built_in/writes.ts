@@ -3,8 +3,8 @@ import type { BuiltInModule } from "./built_in.ts";
 import { fieldsOf } from "./job_input.ts";
 
 /**
- * The idempotency table has two possible names, and a database may have a table under each (see
- * `writer/key_table.ts`).
+ * Selects the idempotency tables. There are two possible table names, and a database may have both tables
+ * (see `writer/key_table.ts`).
  */
 const KEY_TABLES = `SELECT name FROM sqlite_schema
   WHERE type = 'table' AND name IN ('sqlite_walraft_idempotency', 'walraft_idempotency')`;
@@ -21,8 +21,8 @@ export const WRITES: BuiltInModule = {
       }
       for (const { name } of tables.all(KEY_TABLES)) {
         const [row] = tables.all(`SELECT answer FROM ${name} WHERE key = ?`, key);
-        // The cast is needed because the npm package is compiled without `toBase64`. That package has no
-        // idempotency table.
+        // This file is also compiled for the npm package, where `toBase64` is not declared, so a cast is
+        // needed. The npm package has no idempotency table and never reaches this code.
         if (row !== undefined) {
           return { answer: (row.answer as unknown as { toBase64(): string }).toBase64() };
         }

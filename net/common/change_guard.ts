@@ -3,8 +3,8 @@ import { textWithoutValues } from "../../core/sql/text_without_values.ts";
 import { someToken } from "./sql_text.ts";
 
 /**
- * The first of these keywords after a WITH clause determines the statement type. They are reserved words, so
- * they cannot be table or column names.
+ * The keywords that can start the main statement after a WITH clause. The first match determines the
+ * statement type. These words are reserved, so they cannot be table or column names.
  */
 const MAIN_WORD = /^(?:SELECT|VALUES|INSERT|UPDATE|DELETE)$/i;
 const CHANGES = /^(?:UPDATE|DELETE)$/i;

@@ -18,10 +18,9 @@ const NAMES =
   /(?:(?:UNIQUE|NOT NULL|CHECK) constraint failed: |^.*cannot store \w+ value in \w+ column )(.*)$/s;
 
 /**
- * Returns the constraint that a statement violated. The constraint is parsed from SQLite's message, because
- * errors sent between nodes have no field for it. Returns undefined if something other than a table
- * constraint caused the error, such as RAISE in a trigger. For a foreign key, SQLite does not report the
- * columns.
+ * Returns the table constraint that a statement violated, or undefined for other errors, such as RAISE in a
+ * trigger. The constraint is parsed from SQLite's message, because nodes do not send it to each other as a
+ * separate field. SQLite does not report the columns of a foreign key.
  */
 export function constraintOf(sqliteCode: number | undefined, message: string): Constraint | undefined {
   const kind = KINDS[sqliteCode ?? 0];
@@ -35,8 +34,8 @@ export function constraintOf(sqliteCode: number | undefined, message: string): C
 }
 
 /**
- * Splits a list such as `table.a, table.b` into columns. It splits at the table name rather than at commas,
- * because a column name may contain a comma.
+ * Splits a list such as `table.a, table.b` into column names. The table name serves as the separator, because
+ * a column name may contain a comma.
  */
 function columnsOf(list: string): string[] {
   const table = list.slice(0, list.indexOf(".") + 1);

@@ -1,24 +1,21 @@
 import { isCall } from "../../core/base/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 
-/**
- * The maximum length of a statement that is searched for an error's position. Searching this many characters
- * takes about a millisecond.
- */
+/** Errors in longer statements get no position. Searching this many characters takes about a millisecond. */
 const CHARACTERS_MAX = 256 * 1024;
 
 /**
- * Adds the error's offset in the SQL text, so that an editor can highlight it.
- *
- * @param statements the request's statements; a batch error has the index of the one that failed
+ * Adds the error's offset in the SQL text, so that an editor can highlight the error.
+ * @param statements the request's statements. For a batch, the error's `statement_index` selects the
+ * statement.
  */
 export function withPlace(error: unknown, statements: readonly { readonly sql: string }[]): unknown {
   if (!(error instanceof NodeError) || error.code !== "sql_error") return error;
   const { sql_offset: offsetBytes, statement_index: index = 0 } = error.details;
   const sql = statements[index]?.sql;
   if (sql === undefined || sql.length > CHARACTERS_MAX) return error;
-  // Drop the offset of a CALL error, because it refers to a statement inside the procedure, not to the text
-  // that was sent.
+  // Drop the offset of a CALL error. That offset points into a statement inside the procedure, not into the
+  // client's SQL.
   if (isCall(sql)) {
     const { sql_offset: _, ...details } = error.details;
     return new NodeError(error.code, error.message, details, { cause: error });
@@ -40,10 +37,9 @@ const NAMED = [
 ];
 
 /**
- * Returns the position of a SQLite error in a statement, in UTF-16 code units. If SQLite gave no offset,
- * searches for the text that the message quotes. Returns undefined unless that text occurs exactly once,
- * because a wrong position is worse than none.
- *
+ * Returns the position of a SQLite error in a statement, in UTF-16 code units. If SQLite gave no offset, this
+ * function searches the statement for the text that the message quotes. The text must occur exactly once; if
+ * it does not, the result is undefined rather than a guess.
  * @param offsetBytes the offset that SQLite reported, in UTF-8 bytes
  */
 export function errorPlace(sql: string, message: string, offsetBytes?: number): number | undefined {

@@ -1,12 +1,15 @@
 /**
- * Converts values to and from tagged JSON (`core/base/json_tags.ts`), which procedures, jobs and the cache
- * use. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
+ * Converts values to and from tagged JSON (`core/base/json_tags.ts`), the encoding for procedures, jobs and
+ * the cache. These functions also run inside modules, so they use only core JavaScript and no platform APIs.
  */
 import { type JsonFields, tagName, validTag } from "../../core/base/json_tags.ts";
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** Built-in classes whose contents are not in enumerable properties, each with advice on what to pass instead. */
+/**
+ * Built-in classes that cannot be serialized, because their data is not in enumerable properties. Each entry
+ * includes advice on what to pass instead.
+ */
 const OPAQUE: readonly (readonly [type: abstract new (...args: never) => object, advice: string])[] = [
   [Set, "use an array: [...set]"],
   [Map, "use Object.fromEntries(map) or [...map]"],
@@ -27,9 +30,9 @@ interface Position {
 }
 
 /**
- * Converts a value to a form that can be passed to `JSON.stringify` and later restored by `unpack`. Like
- * `JSON.stringify`, it calls `toJSON` and omits properties that are undefined.
- * @param root names the value in errors
+ * Converts a value to a form that `JSON.stringify` accepts and `unpack` can restore. Like `JSON.stringify`,
+ * this function calls `toJSON` and omits undefined properties.
+ * @param root the name of the value, for error messages
  * @throws TypeError if a value cannot be represented in JSON. The message gives the value's path.
  */
 export function pack(value: unknown, root = "value"): unknown {
@@ -126,8 +129,8 @@ function unsupported({ root, keys }: Position, what: string, advice: string): Ty
 }
 
 /**
- * Restores a packed value. It never throws, because it treats malformed tags as ordinary objects and uses no
- * recursion that could overflow the stack.
+ * Restores a packed value. This function never throws. It treats malformed tags as ordinary objects, and deep
+ * nesting cannot overflow its stack.
  * @param json the result of `JSON.parse`, which is modified in place
  */
 export function unpack(json: unknown): unknown {

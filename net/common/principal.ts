@@ -4,8 +4,8 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 
 /**
- * Permissions in ascending order; each includes the previous ones. `schema` also allows creating, dropping
- * and replacing the database.
+ * Permissions in ascending order. Each permission includes all lower permissions. `schema` also allows
+ * creating, dropping and replacing the database.
  */
 export const PERMISSIONS = ["read", "write", "schema"] as const;
 export type Right = typeof PERMISSIONS[number];
@@ -37,8 +37,8 @@ export interface Principal {
   /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs?: Milliseconds | undefined;
   /**
-   * When the token was created. The token cannot read databases that were dropped before that time. If this
-   * is undefined, the token cannot read any dropped database.
+   * The token's creation time. The token cannot read databases that were dropped before this time. A token
+   * without a creation time cannot read any dropped database.
    */
   readonly createdMs?: Milliseconds | undefined;
 }
@@ -96,8 +96,8 @@ const WORDS: Readonly<Record<Right, string>> = {
 };
 
 /**
- * Matches a `*` pattern without a regular expression, because a pattern from a token could cause catastrophic
- * backtracking.
+ * Matches a name against a `*` pattern. A regular expression is not used, because a pattern from a token
+ * could cause catastrophic backtracking.
  */
 function matches(pattern: string, name: string): boolean {
   const [first = "", ...others] = pattern.split("*");

@@ -1,9 +1,9 @@
 import { LIMITS } from "../../core/base/limits.ts";
 
 /**
- * Splits SQL text into statements, and determines only each statement's end, type and parameter count. A
- * mistake here can produce a worse error message but never a wrong result, because SQLite compiles every
- * statement itself and rejects writes in a query.
+ * Splits SQL text into statements. The scanner determines only where each statement ends, its type and its
+ * parameter count. SQLite still compiles every statement and rejects writes in a query. A scanner bug can
+ * therefore produce a worse error message, but never a wrong result.
  */
 
 /**
@@ -84,8 +84,8 @@ const STARTS: readonly TokenStart[] = Array.from({ length: 0x80 }, (_, code) => 
 });
 
 /**
- * Maps each opening delimiter to its closing delimiter. A string that contains a doubled quote is scanned as
- * two adjacent strings, which does not affect where the statement ends.
+ * Maps each opening delimiter to its closing delimiter. A doubled quote needs no special handling: it scans
+ * as two adjacent strings, and the statement still ends in the same place.
  */
 export const CLOSINGS: Readonly<Record<string, string>> = {
   "'": "'",
@@ -126,7 +126,7 @@ export class StatementScanner {
   #closing: string | undefined;
   #draft = new Draft();
   #line = 1;
-  /** `#line` includes the line breaks in `#text` up to this offset. */
+  /** The offset in `#text` up to which line breaks have been counted in `#line`. */
   #linePosition = 0;
 
   /** @param text the initial input */
@@ -144,8 +144,8 @@ export class StatementScanner {
   }
 
   /**
-   * Returns the statements that this chunk completes. Throws StatementTooLongError if an unterminated one
-   * exceeds the limit.
+   * Returns the statements that this chunk completes. Throws StatementTooLongError if an unterminated
+   * statement exceeds the length limit.
    */
   push(chunk: string): StatementText[] {
     this.#text += chunk;
@@ -156,8 +156,8 @@ export class StatementScanner {
   }
 
   /**
-   * Ends the input and resets the scanner. Returns the statement after the last semicolon, and the construct
-   * that is left unterminated, if any.
+   * Ends the input and resets the scanner. Returns the statement after the last semicolon, if any. Also
+   * reports any unterminated construct, such as a string.
    */
   finish(): { readonly last: StatementText | undefined; readonly open: Exclude<OpenPart, "statement"> } {
     this.next(true);
@@ -336,8 +336,8 @@ export function someToken(
 }
 
 /**
- * Returns a token's kind and end offset. It reads each character only once, because a slow scan of a
- * multi-MiB input would block the thread that sends heartbeats.
+ * Returns a token's kind and end offset. Each character is read only once. The scan runs on the thread that
+ * sends heartbeats, so it must be fast even for several MiB of input.
  */
 function tokenAt(text: string, start: number): readonly [TokenKind, number] {
   const code = text.charCodeAt(start);
@@ -372,7 +372,10 @@ class Draft {
   keyword = "";
   parameterCount = 0;
   readonly #words: string[] = [];
-  /** The first of `MAIN_WORDS` outside parentheses, which gives the type of a WITH statement. */
+  /**
+   * The first keyword from `MAIN_WORDS` that appears outside parentheses. It determines the type of a WITH
+   * statement.
+   */
   #mainWord: string | undefined;
   #depth = 0;
   #isTrigger = false;
@@ -416,8 +419,8 @@ class Draft {
   }
 
   /**
-   * Whether a word could affect the result and so must be converted to uppercase. After the leading words,
-   * only `MAIN_WORDS` and END matter, so other words can often be ruled out by their length.
+   * Whether a word could affect the classification. Only such words are converted to uppercase. After the
+   * leading words, only `MAIN_WORDS` and END matter, so the length alone rules out many words.
    */
   #mayMatter({ length }: string): boolean {
     return this.#words.length < WORDS_KEPT || (length >= 3 && length <= 7);

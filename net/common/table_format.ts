@@ -81,8 +81,8 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((total, each)
 
 /**
  * Pads or truncates cells to their column's width. `right` specifies which columns are right-aligned. A
- * nonzero entry in `fixed` overrides that column's computed width, and a negative entry also right-aligns the
- * column.
+ * nonzero entry in `fixed` sets a column's width explicitly. If the entry is negative, the column is also
+ * right-aligned.
  */
 export function alignCells(
   rows: readonly (readonly string[])[],

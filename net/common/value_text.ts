@@ -38,8 +38,8 @@ export function csvField(text: string, delimiter = ","): string {
 }
 
 /**
- * Characters that a script cannot contain: SQLite ends a statement at NUL, and its shell drops a CR before a
- * line feed.
+ * Characters that cannot appear literally in a SQL script. SQLite ends a statement at NUL, and the SQLite
+ * shell drops a CR before a line feed.
  */
 const UNSAFE = /[\0\r]/;
 

@@ -5,12 +5,12 @@ import { UsageError } from "../common/usage_error.ts";
 import type { ServeOptions } from "./serve_options.ts";
 
 /**
- * Returns the addresses to advertise. If the node listens on a wildcard address, it looks for the `--join`
- * entry that names this machine and the node's port, and advertises that entry. This lets every machine use
- * the same command line.
+ * Returns the addresses to advertise. A node that listens on a wildcard address advertises the `--join` entry
+ * that matches its own host and port. Every machine can therefore use the same command line.
  * @param isOwnHost whether a host name or address belongs to this machine
- * @param lastRaftAddress the previously advertised address, used unless exactly one entry is local
- * @throws NodeError if no entry is local yet; UsageError if a retry would not help
+ * @param lastRaftAddress the previously advertised address. It is the fallback if no entry or several entries
+ * match.
+ * @throws NodeError if no entry matches yet; UsageError if a retry would not help
  */
 export function advertisedAddresses(
   { http, raft, advertiseHttp, advertiseRaft, join, bootstrap }: ServeOptions,
@@ -44,7 +44,8 @@ function ownAddress(
   if (own.length > 1) {
     throw new UsageError(`${text}: ${own.join(" and ")} are both local; choose one with --advertise-raft`);
   }
-  // The network may not be up yet, so use an error that lets a supervisor restart the node.
+  // The network may not be up yet. Throw a NodeError rather than a UsageError, so that a supervisor restarts
+  // the node.
   throw new NodeError(
     "no_leader",
     `${text}: none of ${

@@ -43,7 +43,10 @@ async function readBundled(): Promise<Page | undefined> {
   }
 }
 
-/** Bundles the console on demand when running from source, which takes about a third of a second. */
+/**
+ * Bundles the console on demand, which takes about a third of a second. This is needed only when walraft runs
+ * from source.
+ */
 async function bundlePage(): Promise<Page> {
   const entry = fileURLToPath(new URL("../console/main.tsx", import.meta.url));
   const directory = await Deno.makeTempDir({ prefix: "walraft-console-" });

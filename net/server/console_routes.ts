@@ -16,7 +16,7 @@ type ConsoleRequest = Pick<HttpRequest, "method" | "path" | "headers">;
 
 export interface ConsoleOptions {
   readonly random: { bytes(length: number): Uint8Array };
-  /** Returns the origins of all nodes, so that the page can fail over when its node dies. */
+  /** Returns the origins of all nodes, so that the console page can fail over to another node. */
   readonly origins: () => readonly string[];
 }
 

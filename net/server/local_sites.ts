@@ -34,8 +34,8 @@ export class LocalSites implements Sites {
     if (found?.directory === other.directory && found.device === other.device) {
       return unlessFailing(() => DataDirLock.isTaken(other.path));
     }
-    // The directory was probably removed or replaced. The result is unknown if the path belongs to another
-    // container or this user lacks permission to read it.
+    // The directory was not found at its path, so it was probably removed or replaced. Return undefined if
+    // this process cannot tell, because the path belongs to another container or is unreadable.
     const isVisible = other.host === own.host && other.mounts === own.mounts;
     return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
   }
@@ -47,7 +47,10 @@ function readId(path: string): string | undefined {
   return id ? createHash("sha256").update(`walraft ${id}`).digest("hex").slice(0, 16) : undefined;
 }
 
-/** The creation time distinguishes directories that reuse an inode number. */
+/**
+ * Identifies a directory. The result includes the creation time, because a new directory may reuse an old
+ * inode number.
+ */
 function identify(path: string): Pick<Site, "device" | "directory"> {
   const { dev, ino, birthtime } = Deno.statSync(path);
   return { device: String(dev), directory: `${ino}-${birthtime?.getTime() ?? 0}` };

@@ -31,7 +31,7 @@ export interface NodeTuning {
   readonly logFormat: "text" | "json";
 }
 
-/** If a trait is undefined, the member keeps its current value for that trait. */
+/** Per-member settings. An undefined field leaves the member's current value unchanged. */
 export interface MemberTraits {
   readonly role: "voter" | "stand_by" | "spare" | undefined;
   readonly weight: number | undefined;
@@ -67,7 +67,10 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly join: readonly string[];
   /** Whether an empty data directory starts a new single-node cluster. */
   readonly bootstrap: boolean;
-  /** Whether to accept older nodes that cannot encrypt traffic, even though a secret is set. */
+  /**
+   * Whether to accept unencrypted traffic from older nodes even though a cluster secret is set. Those nodes
+   * cannot encrypt.
+   */
   readonly allowOldMembers: boolean;
   /** Whether to stop when standard input closes. */
   readonly exitWithParent: boolean;
@@ -80,8 +83,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
 }
 
 /**
- * The marker file that identifies a data directory created by version 0.1. A later version writes the file
- * when it runs in such a directory.
+ * A marker file that means that version 0.1 created the data directory. Version 0.1 does not write the
+ * marker; later versions add it when they start in such a directory.
  */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =

@@ -54,8 +54,8 @@ import { listen } from "../common/tcp/listen.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 
 /**
- * The default number of readers is capped because each uses about 50 MiB, and a container without a CPU limit
- * sees all of its host's cores.
+ * The maximum default number of readers. Each reader uses about 50 MiB. Without this cap, a container with no
+ * CPU limit would size the pool for all of its host's cores.
  */
 const READERS_DEFAULT_MAX = 16;
 const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
@@ -204,16 +204,16 @@ function forPages(
 }
 
 /**
- * Records that version 0.1 created the directory. Once this version has written its own files, the marker is
- * the only evidence of that.
+ * Writes a marker file if version 0.1 created the directory. After this version writes its own files there,
+ * the directory's origin cannot be detected in any other way.
  */
 function markOlderDirectory(directory: string): void {
   const path = `${directory}/${OLDER_DIRECTORY_MARK}`;
   try {
     if (!existsSync(path)) Deno.writeTextFileSync(path, OLDER_DIRECTORY_TEXT, { mode: 0o600 });
   } catch {
-    // Ignore a full disk. The node can still serve reads, but without the marker, the next start may reject
-    // options that only version 0.1 allowed.
+    // Ignore a full disk, because the node can still serve reads. If the marker is missing, the next start
+    // may reject options that only version 0.1 allowed.
   }
 }
 
@@ -281,8 +281,8 @@ async function signedTokens(
 }
 
 /**
- * Returns the connection limit per client listener, chosen so that the node always has file descriptors left
- * for its Raft log.
+ * Returns the connection limit for each client listener. The limit leaves enough file descriptors for the
+ * Raft log.
  */
 function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: ConsoleEvents): number {
   const { connectionCountMax, filesReserved } = LIMITS;
@@ -294,8 +294,8 @@ function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: C
 }
 
 /**
- * Exits immediately, so that no further write is acknowledged, not even one that is already in progress
- * (promise 1).
+ * Returns the handler for fatal errors. It exits immediately, so that the node acknowledges no more writes,
+ * including writes in progress (promise 1).
  */
 function fatal(events: ConsoleEvents): (error: Error) => void {
   return (error) => {
@@ -415,8 +415,8 @@ function announce(options: ServeOptions): ReturnType<typeof advertisedAddresses>
 }
 
 /**
- * Tests whether a host is local by binding to it. The network interfaces are checked too, because
- * `ip_nonlocal_bind` allows binding to nonlocal addresses.
+ * Tests whether a host is local by binding to it. With `ip_nonlocal_bind`, binding succeeds for nonlocal
+ * addresses too, so the network interfaces are also checked.
  */
 function isOwnHost(hostname: string): boolean {
   try {

@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 export type ArchivePlace = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
 
 /**
- * Matches anything that looks like a URL, including the typo `s3:/bucket`. Treating that typo as a directory
- * would store the archive locally, where it would be lost with the machine.
+ * Matches anything that looks like a URL, including the typo `s3:/bucket`. If that typo were accepted as a
+ * directory, the archive would be stored locally and lost along with the machine.
  */
 const LIKE_URL = /^(?:s3:|[a-z][a-z0-9+.-]+:\/)/i;
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9._-]+)(?:\/+([^?#%]*?))?\/*$/i;

@@ -11,8 +11,8 @@ const LISTING_MS_MAX = 5_000;
 
 /**
  * Maps database names to the top-level directories of an archive. A directory is normally named after its
- * database. On a case-insensitive file system, two names that differ only in case would share a directory, so
- * the second database gets a directory name with a suffix.
+ * database. On a case-insensitive file system, `Shop` and `shop` would share a directory. The database that
+ * is archived second therefore gets a suffix on its directory name.
  */
 export class DatabaseDirectories {
   readonly #root: string;
@@ -34,8 +34,8 @@ export class DatabaseDirectories {
   }
 
   /**
-   * Returns the directory to write to. If two names that differ only in case are claimed concurrently, the
-   * one whose `mkdir` succeeds gets the unsuffixed directory.
+   * Returns the directory to write to. Two databases whose names differ only in case may call this
+   * concurrently. The first successful `mkdir` gets the directory without a suffix.
    */
   async claim(name: string): Promise<string> {
     const found = await this.find(name);
@@ -58,13 +58,14 @@ export class DatabaseDirectories {
   async #hasExactly(name: string): Promise<boolean> {
     if (!await this.#exists(name)) return false;
     const other = name === name.toLowerCase() ? name.toUpperCase() : name.toLowerCase();
-    // On a case-sensitive file system, this check avoids listing a directory that may have 100,000 entries.
+    // If the name does not also exist in another capitalization, the file system is case-sensitive and the
+    // match is exact. This avoids listing a directory that may have 100,000 entries.
     if (other === name || !await this.#exists(other)) return true;
     const readMs = this.#clock.wallMs();
     const known = this.#listing;
     if (known?.names.has(name) && Math.abs(readMs - known.readMs) < LISTING_MS_MAX) return true;
-    // If a suffixed directory exists, the unsuffixed one must belong to a database whose name differs only in
-    // case.
+    // If this database has a directory with a suffix, the directory without the suffix belongs to another
+    // database.
     if (await this.#exists(withCaseSuffix(name))) return false;
     const names = new Set(await Array.fromAsync(Deno.readDir(this.#root), (entry) => entry.name));
     this.#listing = { names, readMs };

@@ -16,8 +16,8 @@ import { archiveFailed, UNFINISHED_MS_MAX } from "./store_deps.ts";
 const UNFINISHED = ".unfinished";
 const LEVELS = "ltx/";
 /**
- * A write that stalls for this long is rejected. The writing process must have been suspended, so its view of
- * the archive is stale. S3 has the same limit.
+ * A write is rejected if it stalls for this long. Such a stall means that the process was suspended, so its
+ * view of the archive is stale. S3 has the same limit.
  */
 const STALL_MS_MAX = 15 * 60_000;
 
@@ -117,8 +117,8 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /**
-   * Whether the archive directory was deleted or emptied. Returns false if its disk was unmounted instead,
-   * because archiving must not resume in the empty mount point.
+   * Whether the archive directory was deleted or emptied. An unmounted disk does not count, because archiving
+   * must not resume in the empty mount point.
    */
   async #wasEmptied(): Promise<boolean> {
     if (await unlessMissing(Deno.stat(`${this.name}/${UNFINISHED}`)) !== undefined) return false;
@@ -139,8 +139,8 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /**
-   * Publishes a file by creating a hard link. Returns false if the target already exists. A rename would
-   * overwrite the target instead.
+   * Publishes a file by creating a hard link, and returns false if the target already exists. A rename cannot
+   * be used, because it would overwrite the target.
    */
   async #link(from: string, name: string): Promise<boolean> {
     let dir: string;
@@ -153,8 +153,8 @@ export class DirectoryStore implements ObjectStore {
         break;
       } catch (error) {
         if (error instanceof Deno.errors.AlreadyExists) return false;
-        // Retry once, because another process may have removed the directory when it deleted the last object
-        // in it.
+        // Retry once. Another process may have deleted the directory's last object and then removed the
+        // directory.
         if (isLast || !(error instanceof Deno.errors.NotFound)) throw error;
       }
     }

@@ -8,7 +8,7 @@ export interface StoreDeps {
   readonly signal?: AbortSignal;
 }
 
-/** An unfinished object older than this was left by a killed process, since no write takes this long. */
+/** No write takes this long, so any older unfinished object must come from a process that was killed. */
 export const UNFINISHED_MS_MAX = 7 * 86_400_000;
 
 /** @param what the action that failed, such as `write shop/0000/….ltx to s3://bucket` */

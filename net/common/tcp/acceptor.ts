@@ -25,13 +25,13 @@ export interface AcceptorOptions extends TlsDemands {
   readonly open: (stream: ByteStream, from: string) => ServedConnection;
   /**
    * Sends an error to a client that exceeds the connection limit. If this callback is missing or returns
-   * undefined, the socket is closed without a response. The callback is never called on a TLS port, since the
-   * handshake would cost more than serving most requests.
+   * undefined, the socket is closed without a response. TLS ports never use the callback, because a handshake
+   * costs more than serving a typical request.
    */
   readonly refuse?: (stream: ByteStream) => ServedConnection | undefined;
   /**
-   * Sends an error to a client that connected without TLS when TLS is required. If this callback is missing
-   * or returns undefined, the socket is closed without a response.
+   * Sends an error to an unencrypted client on a port that requires TLS. If this callback is missing or
+   * returns undefined, the socket is closed without a response.
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
   readonly onAcceptFailed: (error: unknown) => void;
@@ -69,9 +69,9 @@ export class Acceptor {
   }
 
   /**
-   * Stops accepting, closes idle connections and lets in-flight requests finish. Connections that remain
-   * after `drainMs` are closed. Resolves when all are closed, although a handler that ignores its signal may
-   * still be running.
+   * Stops accepting, closes idle connections and lets in-flight requests finish. After `drainMs`, the
+   * remaining connections are closed too. Resolves when all connections are closed. A handler that ignores
+   * its abort signal may still be running at that point.
    */
   async stop(drainMs: Milliseconds): Promise<void> {
     const { listener, clock } = this.#options;

@@ -31,7 +31,7 @@ export function closeSocket(socket: ByteStream): void {
   }
 }
 
-/** A stream that replays the bytes that were read ahead to detect its protocol. */
+/** Wraps a stream whose first bytes were already read for protocol detection. Reads return those bytes first. */
 export class BegunStream implements ByteStream {
   #begun: Uint8Array;
   readonly #rest: ByteStream;

@@ -20,7 +20,7 @@ export interface TlsOptions {
   readonly origins?: TlsFiles;
   readonly clock: Clock;
   readonly events: EventSink;
-  /** Returns the reason why an otherwise valid certificate is unsuitable, if there is one. */
+  /** An extra check for a valid certificate. Returns the reason if the certificate is unsuitable. */
   readonly problem?: (certificate: X509Certificate) => string | undefined;
 }
 
@@ -33,9 +33,8 @@ const ADVICE = "`walraft certs` creates certificates";
 const ORIGINS = { certificate: "--tls-cert", key: "--tls-key", authority: "--tls-ca" };
 
 /**
- * This node's certificate, private key and trusted CA. When the files change, they are reloaded the next time
- * the credentials are used. If the new files are unusable, an event is logged and the previous credentials
- * stay in use.
+ * This node's certificate, private key and trusted CA. Changed files are reloaded on the next use. If the new
+ * files are unusable, the node logs an event and keeps the previous credentials.
  */
 export class CredentialFiles {
   readonly #options: TlsOptions;
@@ -78,12 +77,12 @@ export class CredentialFiles {
     this.#warnInTime();
   }
 
-  /** Time until the certificate for new connections expires. */
+  /** Returns the time left before the current certificate expires. New connections use this certificate. */
   leftMs(): Milliseconds {
     return this.current.certificate.validToDate.getTime() - this.#options.clock.wallMs();
   }
 
-  /** Warns about an expiring certificate daily, since a single old log line is easy to miss. */
+  /** Logs a daily warning while the certificate is close to expiry. A single warning would be easy to miss. */
   #warnInTime(): void {
     const { clock, events, files } = this.#options;
     const until = this.#inUse.certificate.validToDate;

@@ -1,11 +1,12 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 
 /**
- * A signal that aborts a query when its client disconnects or sends a message that cancels the query. The
- * signal starts watching the connection only when `aborted` is first read or a listener is added. Most
- * queries finish before either happens. An AbortController is not used because it would cost more than a
- * short query. Because watching starts lazily, `aborted` is always false the first time it is read. To be
- * notified of a message that has already arrived, add a listener.
+ * A signal that aborts a query when the client disconnects or sends a cancel message. It replaces an
+ * AbortController, which would cost more than a short query.
+ *
+ * The signal starts watching the connection only when a caller reads `aborted` or adds a listener. Most
+ * queries finish before that happens. As a result, the first read of `aborted` always returns false. To
+ * detect a message that has already arrived, add a listener.
  */
 export class Interruption<Message> implements CancelSignal {
   readonly #read: () => Promise<Message | undefined>;

@@ -1,7 +1,7 @@
 import { strictEqual } from "node:assert/strict";
 import { Interruption } from "./interruption.ts";
 
-/** Returns which listeners fire when `next` arrives. One of the two listeners is removed beforehand. */
+/** Adds two listeners, removes one of them, and returns the listeners that fire when `next` resolves. */
 async function heardOf(next: Promise<string | undefined>): Promise<string> {
   const interruption = new Interruption(() => next, (message) => message === "stop");
   const heard: string[] = [];

@@ -14,7 +14,7 @@ export interface ByteBudget {
 export interface MessageStreamLimits {
   /** The timeout for the opening handshake, and between reads within a message. */
   readonly readMsMax: Milliseconds;
-  /** The maximum time that writing a response may go without progress. */
+  /** The maximum time for which a response write may make no progress. */
   readonly writeMsMax: Milliseconds;
 }
 
@@ -84,8 +84,8 @@ export class MessageStream<T> {
 
   /**
    * Resolves with the next message, or undefined if the client disconnected or sent invalid input (see
-   * `refusal`). Calls must not overlap. Call `release` after serving the message. Never rejects, because the
-   * promise may not be awaited yet.
+   * `refusal`). Calls must not overlap. Call `release` after serving the message. The promise never rejects,
+   * because a caller may start it long before awaiting it.
    */
   next(): Promise<T | undefined> {
     return this.received(this.#takeMessage);
@@ -134,7 +134,10 @@ export class MessageStream<T> {
     this.#budget.bytes -= released;
   }
 
-  /** Releases all but `bytes` bytes. This is for protocols whose messages overlap. */
+  /**
+   * Releases this connection's share of the memory budget, except for `bytes` bytes. Protocols use this
+   * instead of `release` if their messages overlap.
+   */
   releaseAllBut(bytes: number): void {
     this.release(Math.max(0, this.#held - bytes));
   }
@@ -169,8 +172,8 @@ export class MessageStream<T> {
   }
 
   /**
-   * Discards any further input and then closes the connection. Closing immediately while the client is still
-   * sending would make the kernel reset the connection, and the client could lose the response.
+   * Discards any further input and then closes the connection. If the socket closed while the client was
+   * still sending, the kernel would reset the connection. The client could then lose the response.
    */
   async linger(): Promise<void> {
     this.#reading.set(LINGER_MS_MAX);

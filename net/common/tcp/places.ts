@@ -54,8 +54,8 @@ export class Places {
   }
 
   /**
-   * Frees a connection's slot. It must be idempotent, because for an evicted connection it is called again
-   * when the connection ends.
+   * Frees a connection's slot. This method must be idempotent, because it is called twice for an evicted
+   * connection: on eviction and when the connection ends.
    */
   leave(connection: Placed): void {
     const source = this.#taken.get(connection);

@@ -36,9 +36,9 @@ export abstract class ServedMessages<T> implements ServedConnection {
 
   /**
    * Handles a message and sends the response.
-   * @param signal aborts when the client disconnects or sends a message for which `isInterrupt` is true.
-   * Using the signal causes the next message to be read early. Do not use it if clients may half-close the
-   * connection after their last message, because that would look like a disconnect.
+   * @param signal aborts when the client disconnects or sends a cancel message (see `isInterrupt`). Using the
+   * signal starts reading the next message early, so a half-close looks like a disconnect. Do not use the
+   * signal if clients may half-close after their last message.
    * @returns whether to keep the connection open
    * @throws SendError, or any error that `refuse` can report
    */

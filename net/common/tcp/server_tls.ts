@@ -7,8 +7,8 @@ import { EncryptedSocket, TlsStream } from "./tls_stream.ts";
 /** A protocol's requirements for the TLS handshake. */
 export interface TlsDemands {
   /**
-   * Whether to require a client certificate if a client CA is configured. This is for protocols that have no
-   * tokens.
+   * Whether to require a client certificate. Applies only if a client CA is configured. Protocols without
+   * tokens use this option.
    */
   readonly asksClient?: boolean;
   /** The ALPN protocol name, such as `h2`, for clients that require one. */
@@ -46,7 +46,7 @@ export class ServerTls {
     throw new Error(`The client certificate was rejected: ${rejection}`);
   }
 
-  /** Time until the certificate for new connections expires. */
+  /** Returns the time left before the current certificate expires. New connections use this certificate. */
   leftMs(): Milliseconds {
     return this.#credentials.leftMs();
   }
@@ -71,13 +71,13 @@ export async function shakeHands(encrypted: EncryptedSocket, options: TLSSocketO
 }
 
 /**
- * Returns the verification error for the client's certificate, or undefined if it is trusted. The handshake
- * proves only that the client has the certificate's key, not that a trusted CA signed it.
+ * Returns the verification error for the client's certificate, or undefined if the certificate is trusted. A
+ * successful handshake is not enough. It proves that the client has the private key, but not that a trusted
+ * CA signed the certificate.
  */
 export function rejectionOf(socket: TLSSocket): unknown {
-  // `authorized` is set only on sockets from `tls.Server`, so call the internal function that `tls.Server`
-  // uses. We cannot use `tls.Server` itself, because it does not report which connection finished its
-  // handshake.
+  // Only `tls.Server` sets `authorized`, so call its internal verification function directly. `tls.Server`
+  // itself is unsuitable, because it does not report which connection finished its handshake.
   const { _handle: handle } = socket as unknown as { readonly _handle: { verifyError(): unknown } };
   return handle.verifyError() || undefined;
 }

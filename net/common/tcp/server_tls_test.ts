@@ -133,8 +133,8 @@ Deno.test("an unencrypted MessageStream can be upgraded to TLS", async () => {
   await writeAll(inClear, bytesOf("tls?"));
   const client = await Deno.startTls(inClear, { hostname: "127.0.0.1", caCerts: [authority.text] });
   const handshake = client.handshake();
-  // The client does not wait for a response, so the start of the handshake arrives together with its last
-  // unencrypted message.
+  // The client starts the handshake without waiting for a response. The server therefore receives the last
+  // unencrypted message and the first handshake bytes together.
   const socket = await fixture.accept();
   const begun = new BegunStream(await readAll(socket, 11), socket);
   const reader = new WordReader();

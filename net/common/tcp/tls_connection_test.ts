@@ -108,8 +108,8 @@ Deno.test("a TLS port keeps serving after abandoned and malformed handshakes", (
     ) {
       const client = await Deno.connect({ hostname: "127.0.0.1", port });
       await client.write(Uint8Array.of(...hello.subarray(0, length), ...new Uint8Array(tail).fill(7)));
-      // The server sends an alert for a malformed handshake. Closing without reading it would reset the
-      // connection.
+      // The server responds to a malformed handshake with an alert. Read the alert, because closing with
+      // unread data would reset the connection.
       if (tail > 0) await client.read(new Uint8Array(1)).catch(() => {});
       client.close();
     }

@@ -5,17 +5,17 @@ import { type ByteStream, closeSocket, writeAll } from "./byte_stream.ts";
 
 const READ_BYTES = 16 * 1024;
 /**
- * The maximum number of bytes encrypted per write. Small writes complete often, so a slow connection that is
- * making progress does not hit the write deadline.
+ * The maximum number of bytes encrypted per write. The write deadline applies to each write, so small writes
+ * keep a slow but working connection from timing out.
  */
 const WRITE_BYTES_MAX = 64 * 1024;
 
 type Done = (error?: Error | null) => void;
 
 /**
- * Adapts a ByteStream for `node:tls`. That module keeps reading even if the data is not consumed, which could
- * exhaust memory. To prevent this, after the handshake the socket is read only when a `TlsStream.read` call
- * is waiting for data.
+ * Adapts a ByteStream for `node:tls`. That module keeps reading even if no caller consumes the data, which
+ * could exhaust memory. After the handshake, this class therefore reads the socket only while a
+ * `TlsStream.read` call is waiting.
  */
 export class EncryptedSocket extends Duplex {
   readonly #stream: ByteStream;

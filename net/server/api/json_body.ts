@@ -2,9 +2,8 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
 /**
- * A whole number that was encoded as a REAL in the request (`3.0`, `1e3` or a msgpack float64). The
- * difference between REAL and INTEGER matters only for SQL parameters, so `plainNumbers` unwraps these values
- * everywhere else.
+ * A whole number that the request encoded as a REAL (`3.0`, `1e3` or a msgpack float64). Only SQL parameters
+ * distinguish REAL from INTEGER. In all other fields, `plainNumbers` converts this wrapper to a number.
  */
 export class RealLiteral {
   constructor(readonly value: number) {}
@@ -17,9 +16,10 @@ export class RealLiteral {
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Parses a JSON body. Integers beyond 2^53 become bigints, and integral REAL literals become RealLiteral.
- * Throws NodeError bad_request for invalid UTF-8, invalid JSON or nesting deeper than `requestDepthMax`, and
- * body_too_large for more than `requestValuesMax` values.
+ * Parses a JSON body. Integers beyond 2^53 become bigints. Whole numbers written as REALs, such as `3.0`,
+ * become RealLiteral.
+ * @throws NodeError bad_request for invalid UTF-8, invalid JSON or nesting deeper than `requestDepthMax`
+ * @throws NodeError body_too_large for more than `requestValuesMax` values
  */
 export function decodeJsonBody(bytes: Uint8Array): unknown {
   const reader = new JsonReader(decodeUtf8(bytes), new ValueBudget());
@@ -47,8 +47,8 @@ export function decodeUtf8(bytes: Uint8Array): string {
 const SLICE_COPIED_MAX = 12;
 const NUMBER = /^-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?$/;
 /**
- * No double has this many digits. A number with more digits would be infinite as a REAL and out of range as
- * an INTEGER.
+ * The maximum number of digits that are converted exactly. A longer number fits in neither a REAL nor an
+ * INTEGER.
  */
 const DIGITS_MAX = 400;
 const BEYOND_ANY_NUMBER = 10n ** BigInt(DIGITS_MAX);
@@ -91,8 +91,8 @@ export class JsonReader {
   }
 
   /**
-   * Parses the whole input. The items of the top-level array field `name` are not stored; they are passed to
-   * `take` one at a time.
+   * Parses the whole input. If the top-level field `name` is an array, its items are passed to `take` one at
+   * a time instead of being stored.
    */
   async readWithList(name: string, take: (item: unknown) => Promise<void>): Promise<unknown> {
     if (this.#next() !== OBJECT) return this.#whole(this.read(0));
@@ -102,8 +102,8 @@ export class JsonReader {
     else {
       do {
         const key = this.#key();
-        // Reject a second occurrence of the field, because the items of the first were already passed to
-        // `take`.
+        // Reject a duplicate of the list field. The duplicate cannot replace the earlier list, because `take`
+        // has already received its items.
         if (key === name && Object.hasOwn(map, name)) {
           throw new NodeError("bad_request", `Cannot read the body: it has the field "${name}" twice`);
         }
@@ -258,8 +258,8 @@ export function setField(map: Record<string, unknown>, key: string, value: unkno
 }
 
 /**
- * Limits the number of values in a body. A value is far more expensive once parsed than its encoded size
- * suggests, and parsing blocks the thread that sends heartbeats.
+ * Limits the number of values in a body. A size limit alone is not enough, because even a tiny value is
+ * expensive to parse and store. Parsing also blocks the thread that sends heartbeats.
  */
 export class ValueBudget {
   readonly #valuesMax: number;

@@ -52,7 +52,7 @@ Deno.test("input is rejected exactly when JSON.parse rejects it", () => {
   };
   fc.assert(
     fc.property(fc.oneof(corrupt, fc.array(chunk, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
-      // Round-trip the text first, because a lone surrogate does not survive UTF-8.
+      // Encode and decode the text first, because UTF-8 encoding replaces lone surrogates.
       const sent = new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8.encode(text));
       assert.equal(
         accepts(() => decode(sent)),
@@ -109,7 +109,8 @@ Deno.test("nesting beyond the limit is rejected early", () => {
     name: "request_depth",
     value: requestDepthMax,
   });
-  // The input is invalid JSON, so the depth error proves that the check comes first.
+  // The input is both too deep and invalid. A depth error proves that the depth is checked before the syntax
+  // error is reached.
   for (const text of ["[".repeat(1_000_000), '{"a":'.repeat(200_000)]) {
     assert.equal(rejection(utf8.encode(text)).details.limit?.name, "request_depth");
   }

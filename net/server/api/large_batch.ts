@@ -5,7 +5,7 @@ import { decodeUtf8, JsonReader, ValueBudget } from "./json_body.ts";
 import { BatchRequestBody, StatementOrText } from "./schemas.ts";
 import { type Output, validate } from "./validate.ts";
 
-/** A smaller body takes only a few milliseconds to parse. */
+/** The size at which a batch is parsed incrementally. A smaller body takes only a few milliseconds to parse. */
 export const LARGE_BATCH_BYTES = 256 * 1024;
 /** The number of statements between clock checks. */
 const STATEMENTS_EACH = 64;

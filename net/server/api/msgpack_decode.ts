@@ -6,12 +6,13 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
  * Parses a msgpack body (github.com/msgpack/msgpack, spec.md). Safe integers become numbers, and larger
- * integers become bigints. Integral floats become RealLiteral, because both msgpack and SQLite distinguish 3
- * from 3.0. Byte strings are copied out of `bytes`.
+ * integers become bigints. Floats with whole values become RealLiteral, because both msgpack and SQLite
+ * distinguish 3 from 3.0. Byte strings are copied out of `bytes`.
  *
- * Throws NodeError bad_request if the body is not exactly one complete value, or if it contains extension
- * types, non-string or duplicate map keys, or nesting deeper than `requestDepthMax`. Throws body_too_large if
- * the body has more than `requestValuesMax` values.
+ * The body must be exactly one complete value, without extension types. Map keys must be unique strings, and
+ * nesting must not exceed `requestDepthMax`.
+ * @throws NodeError bad_request if the body breaks these rules
+ * @throws NodeError body_too_large for more than `requestValuesMax` values
  */
 export function decodeMsgpackBody(bytes: Uint8Array): unknown {
   const reader = new MsgpackReader(bytes);
@@ -134,8 +135,8 @@ class MsgpackReader {
   }
 
   /**
-   * Checks that the remaining input can hold the declared number of items, given that each item takes at
-   * least one byte.
+   * Checks the limits before an array or map is read. Each item takes at least one byte, so an item count
+   * that exceeds the remaining input is rejected immediately.
    */
   #enter(values: number, bytesMin: number, depth: number): void {
     checkDepth(depth);

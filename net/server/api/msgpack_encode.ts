@@ -101,7 +101,10 @@ class MsgpackWriter {
     this.#append(value);
   }
 
-  /** Writes the type `base`, `base + 1` or `base + 2`, followed by the length in 1, 2 or 4 bytes. */
+  /**
+   * Writes a type byte and a length. The type is `base` for a 1-byte length, `base + 1` for 2 bytes, and
+   * `base + 2` for 4 bytes.
+   */
   #length8(length: number, base: number): void {
     if (length < 0x100) this.#typed(base, 1, (at) => this.#view.setUint8(at, length));
     else if (length < 0x10000) this.#typed(base + 1, 2, (at) => this.#view.setUint16(at, length));

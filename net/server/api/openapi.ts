@@ -187,8 +187,8 @@ function reference(schemaName: string): { readonly $ref: string } {
 }
 
 /**
- * The JSON schemas for the input of `toSqlParameters`. That function validates its input manually, so there
- * is no zod schema to convert.
+ * Handwritten JSON schemas for SQL parameters. They cannot be generated, because `toSqlParameters` validates
+ * parameters without a zod schema.
  */
 const PARAMETERS = [
   { type: "array" as const, maxItems: LIMITS.parametersPerStatementMax, items: reference("Parameter") },
@@ -218,8 +218,8 @@ function componentSchemas(): Record<string, Json> {
 }
 
 /**
- * Removes `{}` members from unions. These members stand for values that JSON Schema cannot describe, which
- * come only from msgpack or from our own JSON parser.
+ * Removes `{}` members from unions. Such a member stands for a value that JSON Schema cannot describe. Only
+ * msgpack and our own JSON parser produce these values.
  */
 function withoutEmptyBranches(json: Json): Json {
   if (isList(json)) return json.map(withoutEmptyBranches);

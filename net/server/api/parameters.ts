@@ -1,6 +1,6 @@
 /**
- * Validates statement parameters without zod, stopping at the first invalid parameter. A zod union would
- * build an error for each union member (40 µs per invalid value) and then continue with the next value, so a
+ * Validates statement parameters and stops at the first invalid parameter. This module avoids zod, which
+ * would check every value and build an error for each member of the union. At 40 µs per invalid value, a
  * single body could take 27 s to validate.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -30,7 +30,8 @@ export function toSqlParameters(params: unknown): SqlParameters {
   checkCount(entries.length);
   const named: Record<string, SqlParameter> = {};
   for (const [name, value] of entries) {
-    // The codec used between nodes rejects the key `__proto__`, so use the equivalent name with a `:` prefix.
+    // The codec between nodes rejects the key `__proto__`. Use `:__proto__`, which names the same SQL
+    // parameter.
     named[name === "__proto__" ? ":__proto__" : name] = toParameter(value, name);
   }
   return named;

@@ -1,7 +1,7 @@
 /**
- * The response bodies of API version 1. The schemas define the types that handlers return (`ResponseBody`),
- * generate the OpenAPI document, and validate real responses in tests. Responses are not validated at run
- * time, because executors return rows already encoded.
+ * The response bodies of API version 1. The schemas have three uses: they define the handlers' return types
+ * (`ResponseBody`), generate the OpenAPI document, and validate real responses in tests. Responses are not
+ * validated at run time, because executors have already encoded the rows.
  */
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode, type ErrorDetails } from "../../../core/base/errors.ts";
@@ -30,8 +30,8 @@ export const QueryAnswer = z.strictObject({
   index: Index,
   level: z.enum(["linearizable", "index", "stale", "as_of"]),
   /**
-   * The maximum staleness: the result includes everything committed at least this long before the query.
-   * Omitted if unknown.
+   * The maximum staleness. The result includes every write that was committed at least this long before the
+   * query. Omitted if unknown.
    */
   age_ms: z.number().optional(),
   time_ms: z.number(),
@@ -65,8 +65,8 @@ const WRITE_FACTS = {
   /** Set if the request was a dry run, so nothing was written. */
   dry_run: z.literal(true).optional(),
   /**
-   * The rows that the request would change if it were not a dry run, including changes made by triggers and
-   * foreign keys. Omitted if the engine cannot count them.
+   * The rows that a real run of the request would change, including changes made by triggers and foreign
+   * keys. Omitted if the engine cannot count them.
    */
   would_change: z.array(TableChanges).optional(),
 };
@@ -96,13 +96,16 @@ export const Database = z.strictObject({
   bytes: Count,
   /** The Raft log index of the latest published change. */
   index: Index,
-  /** The index of the last entry appended for this database, which may not be committed. */
+  /** The index of the last entry that was appended for this database. The entry may still be uncommitted. */
   tip: Index,
   /** The `.db` file contains all changes up to this index. */
   checkpoint_index: Index,
   /** The index at which the database was uploaded or restored. Omitted if it was created empty. */
   uploaded_index: Index.optional(),
-  /** True if this database is a copy that a rollback kept of the data it replaced. Omitted otherwise. */
+  /**
+   * A rollback saves the replaced data as a separate database. This field is true for such a database and is
+   * omitted for all others.
+   */
   undone: z.boolean().optional(),
   /** The oldest index that this node can currently read with `as_of`. */
   history_index: Index.optional(),
@@ -150,23 +153,26 @@ export const Activity = z.strictObject({
 });
 export const CancelAnswer = z.strictObject({
   /**
-   * `stopping` means that the statement will be stopped within milliseconds, unless it finishes first.
-   * `logged` means that it is too late to cancel.
+   * `stopping` means that the statement will stop within milliseconds, unless it finishes first. `logged`
+   * means that the write is already in the Raft log and cannot be canceled.
    */
   outcome: z.enum(["cancelled", "stopping", "logged"]),
 });
 export const RestoreAnswer = z.strictObject({ index: Index, pages: Count, page_size: Count });
 export const History = z.strictObject({
   /**
-   * The changes, oldest first. Each item describes one change and summarizes the period before it. Older
-   * items cover longer periods.
+   * The changes, oldest first. Each item describes one change and summarizes the period that led up to that
+   * change. Older items cover longer periods.
    */
   changes: z.array(z.strictObject({
     /** The time of the change, in ISO 8601. */
     time: z.string(),
     /** Null for changes that were never in this cluster's Raft log. */
     index: Index.nullable(),
-    /** The number of bytes written, counting whole pages for the Raft log and compressed pages for the archive. */
+    /**
+     * The number of bytes written. Changes from the Raft log count whole pages, and changes from the archive
+     * count compressed pages.
+     */
     bytes: Count,
     source: z.enum(["log", "archive"]),
   })),
@@ -187,7 +193,7 @@ export const RollbackAnswer = z.strictObject({
   index: Index,
   /** The new name of the database that the rollback replaced. */
   kept_as: z.string(),
-  /** Null if the rollback used `to` to name another database. */
+  /** Null if the rollback target was another database (`to`) rather than a point in time. */
   shows: RestoreAsOfAnswer.shape.shows.nullable(),
   damaged_files: RestoreAsOfAnswer.shape.damaged_files,
 });
@@ -196,7 +202,7 @@ const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z
 /** A row in a diff. An integral REAL is always tagged, and long strings and blobs are truncated. */
 const DiffRow = z.array(z.union([Value, z.strictObject({ begins: Value, bytes: Count })])).nullable();
 export const Diff = z.strictObject({
-  /** `from` and `to` give the last change that each side of the comparison includes. */
+  /** `from` and `to` identify the last change in each of the two compared states. */
   from: DiffSide,
   to: DiffSide,
   schema: z.array(z.strictObject({
@@ -239,8 +245,10 @@ export const Member = z.strictObject({
   weight: Unsigned,
   failure_domain: Unsigned,
   /**
-   * The reason why the member cannot participate, if known: its secret or certificate was rejected, its Raft
-   * log conflicts with the majority's, or its version is too old.
+   * The reason why the member cannot participate, if known:
+   * - `other_secret`: its secret or certificate was rejected.
+   * - `other_log`: its Raft log conflicts with the majority's log.
+   * - `too_old`: its version is too old.
    */
   trouble: z.enum(["other_secret", "other_log", "too_old"]).nullable(),
 });
@@ -278,9 +286,9 @@ export const Cluster = z.strictObject({
   /** The archive status. Omitted if no archive is configured or the token is limited to specific databases. */
   archive: z.strictObject({
     url: z.string(),
-    /** The archive lag: every change older than this is archived. */
+    /** The archive lag. Every change older than this has been archived. */
     behind_ms: z.number(),
-    /** The number of databases that are being uploaded or are waiting to be. */
+    /** The number of databases with an upload in progress or pending. */
     waiting_databases: Count,
     /** The value of `--archive-every`. */
     every_ms: z.number(),
@@ -339,7 +347,7 @@ export const Traffic = z.strictObject({
 });
 export const MemberId = z.strictObject({ id: z.int() });
 export const TransferAnswer = z.strictObject({ leader_id: z.int() });
-/** The cluster's archive, if any, and a flag that indicates whether the cluster was restored from that archive. */
+/** The cluster's archive, if any, and whether the cluster was restored from that archive. */
 export const TakeoverAnswer = z.strictObject({ archive: z.string().nullable(), continued: z.boolean() });
 /** The only response that contains the secret token. */
 export const CreateTokenAnswer = z.strictObject({ id: z.string(), token: z.string() });
@@ -441,16 +449,16 @@ export const QueuedAnswer = z.strictObject({
 });
 
 /**
- * The outcome of a write. If the outcome is `committed`, the fields of the original response are included. If
- * it is `failed`, the error is included.
+ * The outcome of a write. A `committed` outcome includes the fields of the original response. A `failed`
+ * outcome includes the error.
  */
 export const OutcomeAnswer = StatementResult.partial().extend({
   results: z.array(StatementResult).optional(),
   outcome: z.enum(["committed", "failed", "waiting", "not_done"]),
   error: ErrorResponse.shape.error.optional(),
   /**
-   * The index at which the stored original response was looked up. This may be later than the index of the
-   * write.
+   * The log index at which the node looked up the outcome. This may be later than the index of the write
+   * itself.
    */
   index: Index.optional(),
   time_ms: z.number(),

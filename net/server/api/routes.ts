@@ -70,7 +70,7 @@ export interface Route {
   readonly request?: SchemaName<typeof REQUEST_SCHEMAS>;
   /** The schema of the query string, for routes that take their options there. */
   readonly query?: SchemaName<typeof QUERY_SCHEMAS>;
-  /** Whether the route accepts `Idempotency-Key`. If `"asks"`, the key identifies an earlier write to look up. */
+  /** Whether the route accepts `Idempotency-Key`. An `"asks"` route uses it to look up an earlier write. */
   readonly idempotencyKey?: true | "asks";
   /** Whether the route may respond 202 with a `QueuedAnswer`. */
   readonly mayQueue?: true;

@@ -1,7 +1,7 @@
 /**
  * The request bodies of API version 1. `validate.ts` checks bodies against these schemas, and `openapi.ts`
- * documents them. Handlers receive the output types, with parameters converted to SqlParameter and defaults
- * applied.
+ * documents them. Validation also applies defaults and converts parameters to SqlParameter, so handlers
+ * receive the schemas' output types.
  */
 import { z } from "zod";
 import type { Unsigned64 } from "../../../core/base/ids.ts";
@@ -94,7 +94,7 @@ function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   }
 }
 
-/** Returns the effective read level, which is `as_of` if only a point in time is given. */
+/** Returns the effective read level. A request that gives a point in time but no level uses `as_of`. */
 export function toLevel(
   { level, as_of: pointInTime }: Pick<GivenLevel, "level" | "as_of">,
 ): { readonly level: ReadLevel; readonly asOf?: AsOf } {
@@ -308,8 +308,8 @@ export const CallQuery = TimeoutQuery.extend({
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
   /**
-   * Marks the database as a copy kept by a rollback. Its timers are paused, and database name patterns do not
-   * match it.
+   * Marks the database as a copy of the data that a rollback replaced. The copy's timers are paused, and name
+   * patterns never match the copy.
    */
   undone: z.enum(["true", "false"]).optional(),
 });

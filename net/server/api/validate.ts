@@ -13,8 +13,8 @@ type Path = readonly PropertyKey[];
 const WHOLE_BODY = "body";
 
 /**
- * Stops at the first issue, because only that issue is reported. Otherwise, validating 100,000 invalid
- * statements would take two seconds.
+ * Makes zod stop at the first issue, because only that issue is reported. Collecting the issues of 100,000
+ * invalid statements would take two seconds.
  */
 const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
 
@@ -32,8 +32,9 @@ export function validate<S extends Schema>(schema: S, body: unknown, at: Path = 
 }
 
 /**
- * Converts REAL literals, as in `{"timeout_ms": 1e3}`, to plain numbers, because REAL and INTEGER differ only
- * inside `params`. Only the top level of the body has numeric fields.
+ * Converts REAL literals to plain numbers, as in `{"timeout_ms": 1e3}`. REAL and INTEGER need to be
+ * distinguished only inside `params`. Nested objects are skipped, because all other numeric fields are at the
+ * top level.
  */
 function plainNumbers(body: unknown): unknown {
   if (typeof body !== "object" || body === null || Array.isArray(body)) return body;

@@ -59,7 +59,7 @@ export interface AppOptions {
   /** The long polls for jobs, which must be ended before the node stops. */
   readonly jobWaits?: JobWaits;
   readonly events?: EventSink;
-  /** Origins, such as `https://app.example`, whose pages may use the API from a browser. */
+  /** The origins whose web pages may use the API, such as `https://app.example`. */
   readonly corsOrigins?: readonly string[];
   /** Returns the origins of the web consoles served by the cluster's nodes. See `member_origins.ts`. */
   readonly memberOrigins?: () => readonly string[];

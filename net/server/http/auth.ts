@@ -34,14 +34,14 @@ const PROXY_HEADERS = [
 ];
 
 /**
- * Throws NodeError if a request came from a proxy or a third-party web page. A node that has no token listens
- * on loopback and grants full access, so only local programs should be able to use it.
- * @param allowsProxies whether to accept proxied requests and any IP address as the host. Domain names are
- * still rejected.
+ * Throws NodeError if a request came from a proxy or a third-party web page. A node without a token listens
+ * on loopback and grants full access. Only local programs should be able to use such a node.
+ * @param allowsProxies whether to accept proxied requests, and any IP address in the host header. Domain
+ * names are still rejected.
  */
 export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
-  // By default, nginx adds no proxy header. However, it uses HTTP/1.0, which other clients no longer do, so
-  // that version indicates a proxy.
+  // Treat HTTP/1.0 as a sign of a proxy. By default, nginx uses that version and adds no proxy header. Other
+  // clients no longer use HTTP/1.0.
   const sign = version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(
@@ -50,9 +50,9 @@ export function requireLocalClient({ version, headers }: HttpRequest, allowsProx
         "proxy could read and change all data; start the node with --token",
     );
   }
-  // Check the host header for two reasons. A web page can make its own domain resolve to 127.0.0.1 (DNS
-  // rebinding) and then appear to be same-origin. Also, a proxy may forward the host name or address that its
-  // client used.
+  // Check the host header for two reasons. First, a web page can make its own domain resolve to 127.0.0.1 and
+  // so appear to be same-origin (DNS rebinding). Second, a proxy may pass on the host header that it received
+  // from its client.
   const hostname = (headers.get("host") ?? "").replace(/:[0-9]*$/, "");
   if (isLocalName(hostname, allowsProxies)) return;
   throw new NodeError(

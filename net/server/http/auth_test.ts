@@ -98,7 +98,7 @@ Deno.test("a node without a token rejects non-local host names", async () => {
   for (const host of ["localhost:4001", "127.0.0.1", "[::1]:4001"]) {
     assert.equal((await send(fixture, { target: "/v1/cluster", headers: { host } })).status, 200, host);
   }
-  // Even this machine's own IP address is rejected, because it indicates a proxied request.
+  // Even this machine's own IP address is rejected as the host, because it indicates a proxied request.
   for (
     const host of [
       "evil.example",

@@ -41,15 +41,15 @@ export interface HttpConnectionDeps {
 }
 
 /**
- * After a request head is rejected, further input is discarded up to these time and byte limits, and then the
- * socket is closed.
+ * After rejecting a request head, the server discards further input. It closes the socket when either of
+ * these limits is reached.
  */
 export const LINGER_MS = 2_000;
 const LINGER_BYTES = 256 * 1024;
 /**
- * The limits for discarding an unread body. Many clients write the whole body before reading, and would miss
- * the response if the socket closed early. Most oversized bodies exceed the size limit only slightly, so a
- * much larger body is not worth reading to the end.
+ * The time and byte limits for discarding an unread request body. Many clients send the whole body before
+ * they read the response, so closing early would lose the response. The byte limit covers most oversized
+ * bodies, which exceed the size limit only slightly.
  */
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
@@ -209,8 +209,8 @@ export class HttpConnection implements ServedConnection {
     metrics.responses.bytes += bytes;
     try {
       const written = writeResponse(this.io, response, { ...facts, date: this.#deps.date });
-      // Stop the timer once the first write has been issued, because the remaining time depends on how fast
-      // the client reads.
+      // Record the response time before awaiting the write. Any further delay depends on how fast the client
+      // reads.
       if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
       await written;
     } finally {
@@ -246,8 +246,8 @@ export class HttpConnection implements ServedConnection {
 }
 
 /**
- * The request acts as its own abort signal, because creating an AbortController would cost more than parsing
- * the request.
+ * An HTTP request that also acts as its own abort signal. Creating an AbortController would cost more than
+ * parsing the request.
  */
 class ConnectionRequest implements HttpRequest, CancelSignal {
   readonly version: HttpVersion;

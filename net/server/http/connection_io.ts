@@ -83,7 +83,8 @@ export class ConnectionIo {
       this.#makeSpace();
       this.#reading = this.#readIntoBuffer();
     }
-    // An idle timeout needs no error response, so it simply closes the socket, which ends the read.
+    // An idle connection needs no interruptible read. Its timeout sends no error response and simply closes
+    // the socket, which ends the read.
     return this.#phase === "idle" ? this.#reading : this.#interruptible(this.#reading);
   }
 
@@ -123,9 +124,9 @@ export class ConnectionIo {
   }
 
   /**
-   * Closes a connection whose client may still be sending. Closing immediately would make the kernel reset
-   * it, and the client could lose the response. Discards up to `bytesMax` bytes until the client closes or
-   * `limitMs` passes.
+   * Closes a connection whose client may still be sending. Input is discarded until the client closes,
+   * `bytesMax` is reached or `limitMs` passes. An immediate close would make the kernel reset the connection,
+   * and the client could lose the response.
    */
   async linger(limitMs: Milliseconds, bytesMax: number): Promise<void> {
     this.enter("lingering", limitMs);
@@ -167,8 +168,8 @@ export class ConnectionIo {
   }
 
   /**
-   * These callbacks are created once, because allocating two closures per read would cost more than running
-   * them.
+   * The success and failure callbacks for reads. They are created once, because allocating two closures per
+   * read would cost more than running them.
    */
   readonly #filled = (count: number | null): void => {
     this.end += this.#arrived(count);

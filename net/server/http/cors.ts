@@ -5,7 +5,7 @@ const METHODS = "GET, POST, PUT, DELETE";
 const REQUEST_HEADERS = "authorization, content-type, idempotency-key, walraft-cluster";
 const PREFLIGHT_SECONDS = 600;
 
-/** Implements CORS. Only pages from the configured origins and from cluster nodes may use the API in a browser. */
+/** Implements CORS. A web page may use the API only if its origin is a cluster node or a configured origin. */
 export class CrossOrigin {
   readonly #origins: ReadonlySet<string>;
   readonly #memberOrigins: () => readonly string[];
@@ -39,9 +39,9 @@ export class CrossOrigin {
   }
 
   /**
-   * Throws NodeError bad_request if the request comes from a page with a disallowed origin. This check covers
-   * requests that browsers send without a preflight, such as a POST with no body. Browsers always send the
-   * origin header with such requests; other clients omit it.
+   * Throws NodeError bad_request if the request comes from a web page whose origin is not allowed. Browsers
+   * send some requests without a preflight, such as a POST with no body, so this check is needed too.
+   * Browsers always include the origin header in those requests, and other clients omit it.
    */
   requireOwnPage(request: HttpRequest): void {
     const origin = request.headers.get("origin");

@@ -212,9 +212,8 @@ export class Exchange {
   }
 
   /**
-   * Identifies an admin request by hashes of its `Idempotency-Key` and arguments. Returns undefined if it has
-   * no key.
-   *
+   * Identifies an admin request by hashing its `Idempotency-Key` and its arguments. Returns undefined if the
+   * request has no key.
    * @param request the operation and its arguments, without the timeout
    */
   keyed(request: readonly unknown[], timeoutMs: Milliseconds): KeyedRequest | undefined {
@@ -225,8 +224,8 @@ export class Exchange {
   }
 
   /**
-   * Runs an admin request, or returns the original result if the idempotency key was already used. If the
-   * caller is not an admin, the key is ignored and `run` is left to reject the request.
+   * Runs an admin request, or returns the original result if the idempotency key was already used. For a
+   * caller that is not an admin, the key is ignored and `run` itself rejects the request.
    */
   once<Result>(
     request: readonly unknown[],
@@ -247,8 +246,8 @@ export class Exchange {
   }
 
   /**
-   * Builds a response whose only field is a list. A long JSON list is encoded in chunks, yielding to the
-   * event loop between them.
+   * Builds a response whose only field is a list. A long JSON list is encoded in chunks, and other tasks can
+   * run between the chunks.
    */
   async respondWithList<T>(
     field: string,

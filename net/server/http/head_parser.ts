@@ -1,7 +1,9 @@
 /**
  * A strict parser for HTTP/1.1 and 1.0 request heads (RFC 9112). To prevent request smuggling, it rejects
- * anything that two implementations could parse differently: bare LF, folded lines, a space before the colon,
- * duplicate or malformed framing headers, and both kinds of framing in one request.
+ * anything that two implementations could parse differently:
+ * - a bare LF, a folded line, or a space before the colon
+ * - a duplicate or malformed content-length or transfer-encoding header
+ * - both of those headers in one request
  */
 import { Buffer } from "node:buffer";
 
@@ -39,7 +41,7 @@ const SPACE = 0x20;
 const TAB = 0x09;
 const COLON = 0x3a;
 
-/** This limit is above what real clients send, and bounds the cost of each request's header map. */
+/** Real clients send fewer headers than this. The limit bounds the cost of building each request's header map. */
 export const HEADER_COUNT_MAX = 128;
 
 const TOKEN_CHARACTERS = "!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -67,9 +69,9 @@ const SINGLE_HEADERS = new Set([
 
 /**
  * Finds the empty line that ends a request head.
- * @param from where to start: the beginning of the head, or `resume` from the previous call
- * @returns `end` (the position after the empty line, or -1 if there is none yet) and `resume` (the start of
- * the first incomplete line)
+ * @param from the start of the head, or the `resume` value from the previous call
+ * @returns `end`, the position after the empty line, or -1 if that line has not arrived. `resume` is the
+ * start of the first incomplete line.
  */
 export function findHeadEnd(
   bytes: Uint8Array,
@@ -237,8 +239,8 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
     return "chunked";
   }
   if (length === undefined) return 0;
-  // A number with up to 15 digits is always a safe integer. Any other value is rejected, even a list that
-  // repeats the same length.
+  // Accept at most 15 digits, so that the length is a safe integer. A list such as `5, 5` is rejected even
+  // though its lengths agree.
   if (!/^[0-9]{1,15}$/.test(length)) throw new HeadRejected(400, "The content-length is not a number");
   return Number(length);
 }

@@ -89,8 +89,8 @@ export interface HttpResponse {
 }
 
 /**
- * Extra paths that another module serves on the API's port. Unless they are public, they require the same
- * token as the API.
+ * Extra paths that another module serves on the API's port. These paths require the same token as the API,
+ * unless `isPublic` is set.
  */
 export interface HttpExtension {
   /** The route label used in metrics. */
@@ -104,8 +104,7 @@ export interface HttpExtension {
    */
   serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined;
   /**
-   * Like `serve`, but for a WebSocket upgrade, where the client sends its token in its first message.
-   *
+   * Like `serve`, but for a WebSocket upgrade. A WebSocket client sends its token in its first message.
    * @param admit rejects with a NodeError if the token is invalid or missing
    */
   upgrade?(request: HttpRequest, admit: AdmitClient): HttpResponse | undefined;

@@ -20,9 +20,9 @@ export interface MemberOriginsOptions {
 const LOOPBACK = ["127.0.0.1", "localhost", "[::1]"];
 
 /**
- * Returns the browser origins of the pages served by the nodes. `localhost:4001` and `127.0.0.1:4001` are
- * different origins, so a node that listens on loopback has several origins. Other ports on the same machine
- * are not included.
+ * Returns the browser origins of the pages that the nodes serve. A node on loopback has several origins,
+ * because browsers distinguish `localhost:4001` from `127.0.0.1:4001`. Other ports on the same machine are
+ * not included.
  */
 export function memberOrigins(options: MemberOriginsOptions): readonly string[] {
   const { addresses, schemes, isOpen, allowsProxies } = options;

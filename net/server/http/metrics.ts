@@ -6,7 +6,7 @@ import type { PendingResponses } from "../service/pending_responses.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 
-/** Labels use status classes instead of statuses, which limits the number of series. */
+/** Metrics are labeled by status class rather than by exact status, to limit the number of time series. */
 const STATUS_CLASSES = ["1xx", "2xx", "3xx", "4xx", "5xx"] as const;
 
 /** Requests that matched no route are counted together. */
@@ -29,12 +29,12 @@ export class HttpMetrics {
   /** The memory held for this node's clients, across all protocols. */
   readonly memory: ClientMemory;
   /**
-   * The total time between receiving the request head and entering the write path, for writes that this node
-   * committed as leader.
+   * The total time from the arrival of a request head to the start of its write. Only writes that this node
+   * committed as leader are counted.
    */
   writeParseMs = 0;
   /**
-   * The total time between the commit and writing the response to the socket, for the writes counted in
+   * The total time from a commit until its response is written to the socket. It covers the same writes as
    * `writeParseMs`.
    */
   writeResponseMs = 0;

@@ -47,12 +47,13 @@ export type BodyDecoders<T> = { readonly [format in BodyFormat]: (bytes: Uint8Ar
 export const VALUES: BodyDecoders<unknown> = { json: decodeJsonBody, msgpack: decodeMsgpackBody };
 
 /**
- * Reads and parses a JSON or msgpack body. Throws NodeError unsupported_media_type, body_too_large (before
- * reading, if the length is declared), bad_request, request_timeout or queue_full.
+ * Reads and parses a JSON or msgpack body.
  *
- * A body without a content type is treated as JSON, unless an origin header shows that the request came from
- * a browser. The reason is that any web page can send a POST without a content type to any address, including
- * loopback, whereas a JSON or msgpack content type requires a CORS preflight.
+ * A body without a content type is treated as JSON. Browser requests, which have an origin header, must
+ * declare the type. That rule forces a CORS preflight. Without it, any web page could POST to any address,
+ * including loopback.
+ * @throws NodeError unsupported_media_type, bad_request, request_timeout, queue_full or body_too_large. If
+ * the request declares its length, the size is checked before the body is read.
  */
 export function readValue<T>(
   request: HttpRequest,
@@ -108,7 +109,7 @@ function isGzip({ headers }: HttpRequest): boolean {
   );
 }
 
-/** Input chunks are small because each can expand a thousandfold. */
+/** Compressed data is passed to the decompressor in small chunks, because each chunk can expand a thousandfold. */
 const ZIPPED_CHUNK_BYTES = 4 * 1024;
 /**
  * The number of bytes to decompress between yields to the event loop. Decompressing this much takes a few
@@ -184,8 +185,7 @@ export async function* readChunks(
   bytesMax: number,
 ): AsyncGenerator<Uint8Array> {
   if (body instanceof Uint8Array) {
-    // Copy the bytes, because they are a view of the connection's buffer and the node may pass them to an
-    // executor.
+    // Copy the bytes out of the connection's buffer, because the node may pass them to an executor.
     if (body.length > 0) yield body.slice();
     return;
   }

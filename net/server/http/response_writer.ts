@@ -32,8 +32,8 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
 };
 
 /**
- * These statuses are sent without content-length. On a 304, the header would have to give the length of the
- * client's cached file.
+ * Responses with these statuses omit content-length. On a 304, that header would have to state the length of
+ * the client's cached file.
  */
 const HAS_NO_LENGTH: ReadonlySet<number> = new Set([204, 304]);
 
@@ -182,8 +182,8 @@ async function writeToEnd(io: ConnectionIo, body: StreamBody): Promise<void> {
 }
 
 /**
- * Suspends the connection's deadline while waiting for the next chunk of the body, because that delay is not
- * the client's fault.
+ * Waits for the next chunk of the response body. The connection's deadline is suspended during the wait,
+ * because the client is not causing the delay.
  */
 async function nextChunk(io: ConnectionIo, body: StreamBody): Promise<Uint8Array | undefined> {
   io.enter("handling", Infinity);

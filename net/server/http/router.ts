@@ -53,8 +53,8 @@ interface Found extends Omit<RouteMatch, "route"> {
 }
 
 /**
- * The trailing slash is kept for DELETE. Otherwise, a path built with an empty name could resolve to the
- * parent resource and delete it.
+ * Removes a trailing slash, except on DELETE. A client may accidentally send an empty name as the last
+ * segment. Removing the slash would then delete the parent resource.
  */
 function withoutLastSlash(path: string, method?: string): string {
   return method !== "DELETE" && path.length > 1 && path.endsWith("/") ? path.slice(0, -1) : path;

@@ -14,7 +14,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
 /**
- * The maximum number of rejected connections that can be sent an error response concurrently. Further
+ * The maximum number of rejected connections that may be receiving an error response at one time. Further
  * connections are closed without a response.
  */
 const CONCURRENT_REJECTIONS_MAX = 64;

@@ -21,10 +21,7 @@ export interface AccessDeps {
 /** The size of the digest cache. Each entry takes about 100 bytes. */
 const DIGESTS_MAX = 10_000;
 
-/**
- * Authenticates clients and limits each client to the operations that it is permitted. All protocols use this
- * class.
- */
+/** Authenticates clients and enforces their permissions. All protocols use this class. */
 export class Access {
   readonly tokens: Tokens;
   readonly links: DownloadLinks;
@@ -39,8 +36,8 @@ export class Access {
   readonly #digest: Uint8Array | undefined;
   readonly #signed: SignedTokens | undefined;
   /**
-   * Cached digests of valid tokens. Hashing the token on every request would add a third to the cost of a
-   * short query.
+   * Cached digests of valid tokens. Hashing the token on every request would make a short query about
+   * one-third slower.
    */
   readonly #digests = new Map<string, Uint8Array>();
 

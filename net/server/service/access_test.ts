@@ -395,7 +395,7 @@ Deno.test("writers cannot change the schema and readers cannot write, even in tr
   await cluster.finish(transaction.commit(1_000));
   for (const sql of texts) await rejects(cluster.finish(write(writer, sql)), { code: "forbidden" }, sql);
 
-  // The first write to a new name would create the database.
+  // A first write would implicitly create a missing database. Write permission alone must not allow that.
   const pragma = [{ sql: "PRAGMA user_version = 1", parameters: [] }];
   const other = as("write", "other");
   const creating = other.write({ ...RESPONSE, database: "other", kind: "execute", statements: pragma });
@@ -420,7 +420,8 @@ Deno.test("writers cannot change the schema and readers cannot write, even in tr
     await cluster.finish(session.run(mustHave(statementsOf(sql).next().value, "statement"), []));
   }
 
-  // A read inside a write transaction can create the database, unless the client has only read permission.
+  // Even a read can create a missing database if it runs inside a write transaction. Read permission must not
+  // allow that.
   const missing = await cluster.finish(
     as("read", "new").beginTransaction("new", { access: "write", timeoutMs: 1_000 }),
   );

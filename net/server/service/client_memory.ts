@@ -9,8 +9,8 @@ export class ClientMemory {
   /** Unauthenticated clients have a separate budget, so that they cannot starve authenticated ones. */
   readonly unauthenticated: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
   /**
-   * The budget for requests. A request counts against this budget from its first byte until the response is
-   * sent, because the decoded request stays in memory that long.
+   * The budget for requests. A request is charged from its first byte until its response is sent. The decoded
+   * request stays in memory for that whole time.
    */
   readonly requests: ByteBudget = { bytes: 0, bytesMax: LIMITS.requestBodiesBytesMax };
   /** The budget for SQL and values that connections retain between requests. See `Kept`. */
@@ -19,7 +19,7 @@ export class ClientMemory {
   readonly calls = new WritingCalls();
 }
 
-/** One connection's share of the memory retained between requests, such as for prepared statements. */
+/** Tracks the memory that one connection retains between requests, for example for prepared statements. */
 export class Kept {
   readonly #budget: ByteBudget;
   #bytes = 0;

@@ -28,8 +28,8 @@ const ID = /^([1-9][0-9]{0,14})-([A-Za-z0-9_-]{32})$/;
 const ASK_MS_MAX = 5_000;
 
 /**
- * Single-use links that expire after a minute. Behind a proxy, a request for a link may reach any node, which
- * then forwards the lookup to the node that created the link.
+ * Single-use download links that expire after a minute. Behind a proxy, a download request may reach any
+ * node. That node looks up the link on the node that created it.
  */
 export class DownloadLinks {
   readonly #node: Cluster;

@@ -64,8 +64,8 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   diff: "read",
   openPages: "read",
   writeOutcome: "write",
-  // Write permission is enough. Canceling can discard another client's changes, but an ordinary write can
-  // undo them too.
+  // Write permission is enough. Canceling discards another client's changes, but any writer could already
+  // undo those changes.
   cancel: "write",
   createDatabase: "schema",
   dropDatabase: "schema",
@@ -177,8 +177,8 @@ const OVERRIDES: {
     return client.node.diff(name, { ...options, fromAsOf, asOf, tokenId: client.principal.id });
   },
   /**
-   * A rollback creates the database `keepAs` and may rename a third database, so the client needs permission
-   * on those databases too.
+   * A rollback also creates the database `keepAs` and may rename the target database. The client needs schema
+   * permission on both.
    */
   rollback(client, name, options) {
     const { node, principal } = client;
@@ -210,8 +210,8 @@ export function grantedNode(node: NodeService, principal: Principal, checkToken:
 }
 
 /**
- * A node whose methods and properties are generated from `NEEDS`. They are defined once on the prototype to
- * keep instances cheap, because most instances serve only one short query.
+ * Wraps a node with access checks. The methods and properties are generated from `NEEDS` and defined once, on
+ * the prototype. Instances must be cheap to create, because most serve only one short query.
  */
 class GrantedNode {
   readonly #client: Client;
@@ -290,8 +290,8 @@ class Client {
   }
 
   /**
-   * Databases that were dropped at or before this time are hidden from the client, because their names may
-   * have been reused.
+   * The client cannot see databases that were dropped at or before this time. The token may have been issued
+   * for a newer database with the same name.
    */
   get tokenCreatedMs(): Milliseconds | undefined {
     const { role, createdMs = Number.MAX_SAFE_INTEGER } = this.principal;
@@ -299,8 +299,8 @@ class Client {
   }
 
   /**
-   * Adds `tokenCreatedMs` to a point in time, so that the client cannot read databases that were dropped
-   * before its token was created.
+   * Adds `tokenCreatedMs` to an as-of request. This hides databases that were dropped before the client's
+   * token was created.
    */
   limit(asOf: AsOf): AsOf {
     const { tokenCreatedMs } = this;
@@ -318,8 +318,8 @@ class Client {
   }
 
   /**
-   * Prevents a client without schema permission from implicitly creating a database with its first write.
-   *
+   * A write to a missing database normally creates the database. This method prevents that if the client
+   * lacks schema permission.
    * @throws NodeError database_not_found
    */
   async preventImplicitCreate(database: string): Promise<void> {
@@ -338,9 +338,9 @@ class Client {
   }
 
   /**
-   * A statement that does not match `CHANGES_ROWS` may change the schema or do maintenance, so it needs
-   * schema permission. Checking the first keyword is enough, because multi-statement strings are rejected
-   * later.
+   * Authorizes a write. Statements that match `CHANGES_ROWS` need write permission. All others need schema
+   * permission, because they may change the schema or do maintenance. Only the first keyword is checked,
+   * because SQL with several statements is rejected later.
    */
   authorizeWrite(statement: Pick<Statement, "sql">, database: string): void {
     if (isCall(statement.sql)) return this.#authorizeCall(statement, database);
@@ -356,21 +356,21 @@ class Client {
     if (access === "read") return this.authorizeRead(statement, database);
     const keyword = keywordOf(statement.sql);
     if (CHANGES_NOTHING.test(keyword)) return;
-    // A client that has only read or call permission may open a write transaction in order to call
-    // procedures, so check each statement.
+    // Check each statement separately. A client without write permission may open a write transaction in
+    // order to call procedures.
     if (READS_ONLY.test(keyword)) this.authorizeRead(statement, database);
     else this.authorizeWrite(statement, database);
   }
 
   /**
-   * A procedure's own statements are not checked against the caller's permissions. Its input is checked,
-   * because the input is a SQL expression.
+   * Authorizes a CALL. The statements inside the procedure are not checked against the caller's permissions.
+   * The argument is checked, because it is a SQL expression that could read any table.
    */
   #authorizeCall({ sql }: Pick<Statement, "sql">, database: string): void {
     const { principal } = this;
     const call = parseCall(sql);
-    // A malformed CALL never runs, so it is safe to authorize. Clients with call permission then receive the
-    // syntax error.
+    // Allow a malformed CALL if the client has any call permission, so that the client receives the syntax
+    // error. This is safe because such a CALL never runs.
     if (call === undefined) {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }

@@ -31,13 +31,16 @@ interface WatchedDatabase {
 /** The interval between checks of timeouts and change indexes. These checks are cheap. */
 const TICK_MS = 10;
 /**
- * The pause between polls of a database is the duration of the last poll multiplied by this factor, and is
- * clamped to the two bounds below.
+ * After polling a database, the node pauses for this many times the duration of the poll. The next two
+ * constants are the minimum and maximum pause.
  */
 const POLL_PAUSE_FACTOR = 20;
 const POLL_PAUSE_MS = 20;
 const POLL_PAUSE_MS_MAX = 200;
-/** The poll interval when this node has no copy of the database, as on a spare, and must query the leader. */
+/**
+ * The poll interval on a node that has no copy of the database, such as a spare. Such a node must query the
+ * leader.
+ */
 const REMOTE_POLL_MS = 1_000;
 const POLL_MS_MAX = 10_000;
 /** The maximum input length, which is enough for sixteen patterns. */
@@ -45,9 +48,9 @@ const INPUT_LENGTH_MAX = 10_000;
 const UTF8 = new TextDecoder();
 
 /**
- * Implements long polling for jobs. When the database changes or a job becomes due, the node checks its local
- * copy and wakes one waiting call per available job. The leader therefore receives only calls that are likely
- * to get a job.
+ * Implements long polling for jobs. The node checks its local copy of a database whenever the database
+ * changes or a job becomes due. It wakes one waiting call per available job, so the leader receives only
+ * calls that are likely to get a job.
  */
 export class JobWaits {
   readonly #clock: Clock;
@@ -149,7 +152,7 @@ export class JobWaits {
         for (const waiter of waiters.slice(0, ready)) waiter.end();
         if (nextMs !== null) watched.dueMs = Math.min(watched.dueMs, this.#clock.nowMs() + nextMs);
       } catch {
-        // Wake the waiters, so that their own calls report the error.
+        // The poll failed. Wake the waiters, so that each waiter's own call hits the error and reports it.
         for (const waiter of waiters) waiter.end();
       }
     }

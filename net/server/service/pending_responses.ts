@@ -8,15 +8,15 @@ const SHORT_RESPONSE_BYTES = 64 * 1024;
 export class PendingResponses {
   bytes = 0;
 
-  /** Returns an error if too much response data is already buffered to serve another request. */
+  /** Returns an error if buffered responses use so much memory that the node cannot serve another request. */
   refusal(): NodeError | undefined {
     return this.#rejectionOf(0, LIMITS.responsesBytesMax);
   }
 
   /**
-   * Returns an error if a query result must be discarded. This second check runs after the query, because
-   * many concurrent queries can pass `refusal()` before any of their results are buffered. Large results may
-   * use only half of the budget, so that a slow client cannot block small queries or writes.
+   * Returns an error if there is no space to buffer a query result. Calling `refusal()` before the query is
+   * not enough, because many concurrent queries can pass that check before any result is buffered. Large
+   * results may use only half of the budget, so that a slow client cannot block small queries or writes.
    */
   queryRejection(bytes: number): NodeError | undefined {
     return bytes <= SHORT_RESPONSE_BYTES ? undefined : this.#rejectionOf(bytes, LIMITS.responsesBytesMax / 2);

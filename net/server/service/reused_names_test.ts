@@ -1,4 +1,4 @@
-/** Tests what a token can read from dropped databases whose names were reused. */
+/** Tests which dropped databases a token can read after their names have been reused. */
 import { deepStrictEqual } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
@@ -42,7 +42,7 @@ async function start() {
       throw error;
     });
   let count = 0;
-  /** Returns the operations through which the client can access that state. */
+  /** Returns the operations that let the client read the archived state. */
   const reached = async (node: NodeService, asOf: AsOf = { wallMs }) => {
     const attempts: Record<string, () => unknown> = {
       backup: async () => (await node.backup("main", timeoutMs, undefined, asOf)).chunks.return?.(),
@@ -72,7 +72,7 @@ Deno.test("a token cannot access a database dropped before its creation, but old
   await reuse();
   const newer = [await issue(), await sign(), await sign(false)];
   await bench.settle();
-  // Wait until the nodes no longer retain a record of the drop, so that only the archive has one.
+  // Wait until the nodes have discarded their records of the drop, so that only the archive knows about it.
   await bench.until(() => bench.leader.member.group.options.changed!.drops.size === 0);
   for (const node of [...older, await issue("admin")]) deepStrictEqual(await reached(node), ALL);
   for (const node of newer) {
@@ -82,7 +82,7 @@ Deno.test("a token cannot access a database dropped before its creation, but old
       false,
     );
   }
-  // Even without the drop marker, the drop is inferred from the creation of a new database with the same
+  // Remove the archive's drop marker. The drop must still be detected, because a new database has the same
   // name.
   await bench.store.remove([...bench.store.objects.keys()].filter((name) => name.includes("/dropped/")));
   deepStrictEqual(await reached(newer[0]!), []);

@@ -52,19 +52,23 @@ const SET_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\s*(?:=|\()\s*[
 const SWITCHED_ON = /^(?:[1-9]\d*|on|yes|true)$/i;
 const COUNTS_CHANGES = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
 /**
- * Queries that call these functions run on the writer, because the client's state can be restored only on the
- * writer's connection.
+ * A query that calls these functions runs on the writer. The functions return per-client state, and only the
+ * writer's connection can load that state.
  */
 const STATE_FUNCTIONS: ReadonlySet<string> = new Set(["last_insert_rowid", "changes"]);
 const ASKS_FOR_FOREIGN_KEYS = /^PRAGMA\s+(?:main\s*\.\s*)?foreign_keys\b/i;
-/** These functions are nondeterministic, so a deferred transaction could not revalidate a read that uses them. */
+/**
+ * Nondeterministic functions. A query that calls them needs the writer, because a deferred transaction could
+ * not revalidate the query's result.
+ */
 const RANDOM_FUNCTIONS: ReadonlySet<string> = new Set(["random", "randomblob"]);
 /** The state of a new connection. Reader connections always have this state. */
 const FRESH: ClientState = { foreignKeys: true, lastInsertRowid: 0, changes: 0 };
 
 /**
- * One client's connection to one database, with the state that SQLite would keep for it: an interactive
- * transaction and settings. Calls must not overlap. Errors are NodeErrors, which each protocol translates.
+ * One client's connection to one database. The session holds the per-connection state that SQLite would
+ * normally keep: the open transaction and the settings. Calls must not overlap. All errors are NodeErrors,
+ * which each protocol translates.
  */
 export class Session {
   readonly #node: Sql;
@@ -76,9 +80,9 @@ export class Session {
   #client = FRESH;
   #isClosed = false;
   /**
-   * The log index at which the previous statement in this request read or wrote. It is 0 if no statement has
-   * run yet or the previous statement failed. It stays undefined until `beginRequest` is called, because each
-   * statement is then a separate request.
+   * The log index at which the previous statement in this request read or wrote. It is 0 before the first
+   * statement and after a failed statement. It is undefined if `beginRequest` was never called; each
+   * statement then counts as a separate request.
    */
   #observedIndex: LogIndex | undefined;
   /** The log index of the last transaction committed with COMMIT. */
@@ -107,9 +111,9 @@ export class Session {
   }
 
   /**
-   * Treats all statements until the next `beginRequest` as one request. Only the first query in a request
-   * needs a linearizable read, because a request does not have to see changes that other clients commit after
-   * it arrives.
+   * Starts a request, which includes all statements until the next `beginRequest`. Only the request's first
+   * query needs a linearizable read. Later queries do not have to see changes that other clients committed
+   * after the request arrived.
    */
   beginRequest(): void {
     this.#observedIndex = 0;
@@ -118,9 +122,9 @@ export class Session {
   /**
    * Runs a statement. Depending on its kind, the statement runs in the open transaction, as a query, as a
    * write, or on the session itself. A query returns synchronously when possible.
-   * @param signal cancels a query, or a statement in a transaction, even one that is waiting for the write
-   * lock. It does not cancel a write outside a transaction, because the client may merely have disconnected;
-   * use `cancelWrite` for that.
+   * @param signal cancels a query or a statement in a transaction, including a wait for the write lock.
+   * Writes outside a transaction ignore the signal, because it also aborts on a disconnect. Use `cancelWrite`
+   * to cancel such a write.
    * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
    */
   run(
@@ -177,8 +181,8 @@ export class Session {
    * @throws NodeError if SQLite rejects the statement
    */
   async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
-    // A PRAGMA can take effect as soon as it is compiled, so never compile a PRAGMA inside the transaction,
-    // where it could affect other clients.
+    // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
+    // affect other clients.
     const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";
     const options = { ...RESPONSE, format: "json", isDescribed: true, signal };
     return toDescription(
@@ -189,7 +193,7 @@ export class Session {
   }
 
   /**
-   * Cancels this session's write, which is identified by `activityId` and may be running on any node. Other
+   * Cancels this session's write on whichever node is running it. `activityId` identifies the write. Other
    * statements are canceled through their signal.
    */
   async cancelWrite(): Promise<void> {

@@ -51,8 +51,8 @@ type Row = readonly [string, string, Role, string, string, number, number | null
 
 const ID = /^[0-9a-f]{12}$/;
 /**
- * Matches `NAME@HOST`, the ID of a MySQL account whose password was chosen by an admin. Such an account is
- * valid only for the MySQL protocol.
+ * Matches the ID of a MySQL account, `NAME@HOST`. An account has a password that an admin chose, and works
+ * only with the MySQL protocol.
  */
 const ACCOUNT = /^[^]{1,32}@[^@]{1,255}$/;
 /** Matches a token, which has the form `wr_ID_SECRET`. */
@@ -73,8 +73,8 @@ export class Tokens {
   /** The cached tokens by ID. An ID that maps to undefined is known not to exist. */
   readonly #known = new Map<string, KeptToken | undefined>();
   /**
-   * The change index that the settings database had when `#known` was filled. The cache is valid only at that
-   * index.
+   * The change index of the settings database when `#known` was filled. The cache becomes invalid when that
+   * index changes.
    */
   #knownIndex: LogIndex = 0;
 
@@ -94,9 +94,8 @@ export class Tokens {
   }
 
   /**
-   * Like `create`, but a retry returns the same token. The token is derived from a stored salt and from
-   * `secret`.
-   * @param secret parts of the request that the cluster does not store
+   * Like `create`, but a retry returns the same token. The token is derived from `secret` and a stored salt.
+   * @param secret text taken from the request. The cluster does not store this text.
    */
   async createOnce(
     tokenRequest: TokenRequest,
@@ -206,7 +205,7 @@ export class Tokens {
     // cached.
     if (!isTokenId(id)) return undefined;
     const found = await this.#read(id, "stale") ?? await this.#read(id, "linearizable");
-    // Do not cache on a spare, which has no databases and would not notice changes.
+    // A spare must not cache tokens. It has no databases, so it would never notice that a token changed.
     const present = await this.#node.changeIndex(SETTINGS_DATABASE);
     const isCurrent = index === this.#knownIndex && index === present;
     if (isCurrent && this.#node.runsHere("read")) this.#known.set(id, found);

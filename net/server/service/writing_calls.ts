@@ -4,15 +4,15 @@ import { NodeError } from "../../../core/base/errors.ts";
 /** The maximum number of cached procedures. Each takes a few dozen bytes. */
 const KNOWN_MAX = 10_000;
 /**
- * After this many calls have gone directly to the writer, the next call is tried as a query again, in case
- * the module has changed.
+ * The number of calls that go directly to the writer before the procedure is tried as a query again. A new
+ * version of the module may have made the procedure read-only.
  */
 const CALLS_MAX = 1_000;
 
 /**
- * A cache of the procedures that may write. Only the module knows whether a procedure writes, so each call is
- * first tried as a query, which any node can serve. If the query fails with `read_only`, the call goes to the
- * writer. The cache lets most writing calls skip the query.
+ * Remembers which procedures may write. Only a module knows whether its procedures write, so a call is first
+ * tried as a query, which any node can serve. If the query fails with `read_only`, the call goes to the
+ * writer. Most later calls to that procedure then skip the query.
  */
 export class WritingCalls {
   /** For each procedure, the number of remaining calls that go directly to the writer. */
@@ -33,8 +33,8 @@ export class WritingCalls {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
     const left = this.#known.get(name);
-    // Reset the count before trying the call as a query, so that concurrent calls keep going directly to the
-    // writer instead of waiting for this attempt.
+    // If the count has reached 0, this call is tried as a query. Reset the count first, so that concurrent
+    // calls still go directly to the writer during the attempt.
     if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
     if (left !== undefined && left > 0) return write();
     return this.#try(name, query, write);

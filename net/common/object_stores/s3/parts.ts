@@ -2,8 +2,8 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { ObjectChunks } from "../../../../core/archive/object_store.ts";
 
 /**
- * The part size increases after this many parts, so that the largest database (1 TiB) fits within S3's limit
- * of 10,000 parts.
+ * The part size increases after this many parts. S3 allows only 10,000 parts, and they must hold the largest
+ * database (1 TiB).
  */
 const SMALL_PARTS = 5_000;
 const LARGER = 26;
@@ -11,8 +11,8 @@ const LARGER = 26;
 /** Splits an object into parts for a multipart upload. */
 export async function* partsOf(chunks: ObjectChunks): AsyncGenerator<Uint8Array<ArrayBuffer>, undefined> {
   let partBytes: number = LIMITS.archivePieceBytesMax;
-  // Most objects are only a few KiB, so collect the chunks and allocate a part's buffer only when its size is
-  // known.
+  // Most objects are only a few KiB. Collect the chunks first, and allocate each part's buffer once its size
+  // is known.
   let held: Uint8Array[] = [];
   let [length, count] = [0, 0];
   for await (const chunk of chunks) {

@@ -31,10 +31,7 @@ export interface S3Response {
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
-/**
- * Error codes that cause the credentials to be reread, since the credentials file may have been updated with
- * new temporary keys.
- */
+/** After these error codes, the credentials are reread, because the file may now contain new temporary keys. */
 const OLD_KEYS_CODES: ReadonlySet<string> = new Set(["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"]);
 const REGION_DEFAULT = "us-east-1";
 /** Only this much of a response body is searched for an error. */
@@ -151,16 +148,16 @@ export class S3Requests {
   }
 
   /**
-   * Rereads the credentials and returns whether they differ from the rejected ones. It compares against
-   * `rejected` because another request may already have loaded the new credentials.
+   * Rereads the credentials and returns whether the access key now differs from `rejected`. A comparison with
+   * the previous settings would not work, because another request may already have loaded the new key.
    */
   #hasOtherKeysThan(rejected: string): boolean {
     try {
       const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
       this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
     } catch {
-      // Another process may be rewriting the credentials file. Ignore this error, so that the store's error
-      // is reported.
+      // Another process may be rewriting the credentials file. Ignore the read error, so that the caller
+      // reports the original S3 error.
     }
     return this.#settings.accessKeyId !== rejected;
   }
@@ -184,8 +181,8 @@ export class S3Requests {
 }
 
 /**
- * Returns the URL of an object. Amazon buckets use virtual-hosted URLs, unless the bucket name contains a
- * dot, which would make the host name fail certificate verification.
+ * Returns the URL of an object. Amazon buckets normally use virtual-hosted URLs. A bucket name with a dot
+ * goes in the path instead, because such a host name would fail certificate verification.
  * @param key the object key, or undefined to get the URL of the bucket
  */
 export function objectUrl(

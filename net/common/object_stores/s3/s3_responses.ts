@@ -16,8 +16,8 @@ export function readList(text: string): ListPage {
   const nameOf = (name: string) => isEncoded ? decodeURIComponent(name.replaceAll("+", " ")) : name;
   const isTruncated = textOf(text, "IsTruncated") === "true";
   const token = isTruncated ? textOf(text, "NextContinuationToken") : undefined;
-  // Stores that support only ListObjects v1 send no token. Treating the listing as complete would hide
-  // databases.
+  // A store that supports only ListObjects v1 sends no continuation token. Fail here, because a truncated
+  // listing would hide databases.
   if (isTruncated && token === undefined) {
     throw new Error("the listing is truncated but has no continuation token");
   }

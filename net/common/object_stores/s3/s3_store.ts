@@ -16,7 +16,7 @@ import { type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
 const NEW_ONLY = { "if-none-match": "*" };
 /** The maximum number of objects that S3 deletes in one request. */
 const REMOVAL_BATCH_SIZE = 1_000;
-/** The interval between checks for multipart uploads that a killed process left behind. */
+/** The interval between checks for multipart uploads that were abandoned by a killed process. */
 const CLEANUP_INTERVAL_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
@@ -39,8 +39,8 @@ export class S3Store implements ObjectStore {
   }
 
   async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
-    // Sign every attempt with the time at which the write started. If the process is suspended long enough
-    // for its view of the archive to go stale, the store rejects the signature as too old.
+    // Sign every attempt with the start time of the write. After a long suspension, this process has a stale
+    // view of the archive and must not write. The store enforces this by rejecting the old signature.
     const signedMs = this.#deps.clock.wallMs();
     const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
     const parts = partsOf(chunks);
@@ -57,7 +57,7 @@ export class S3Store implements ObjectStore {
     if (status === 404) return undefined;
     if (status === 416) return new Uint8Array();
     if (status === 206 || range === undefined) return body;
-    // A proxy may ignore the range.
+    // A proxy may ignore the range header and return the whole object, so extract the range here.
     return "last" in range
       ? body.subarray(-range.last)
       : body.subarray(range.from, range.from + range.length);
@@ -93,9 +93,9 @@ export class S3Store implements ObjectStore {
   }
 
   /**
-   * Writes an object as a multipart upload. An upload can take hours, which is longer than a signature is
-   * valid, so each request is signed with the start time of the previous request. If the process is suspended
-   * for too long at any point, the store rejects the next request as too old.
+   * Writes an object as a multipart upload. An upload can take hours, so a single signing time would expire.
+   * Each request is instead signed with the start time of the previous request. After a long suspension of
+   * this process, the store therefore rejects the next request as too old.
    */
   async #upload(
     name: string,
@@ -142,8 +142,8 @@ export class S3Store implements ObjectStore {
       if (await this.get(name, { last: 1 }) !== undefined) return false;
       throw archiveFailed(`write ${name} to ${this.name}`, "the store discarded the multipart upload");
     } finally {
-      // Abort an unfinished upload, because its parts incur storage charges even though they do not appear in
-      // object listings.
+      // Abort an unfinished upload. Its parts do not appear in object listings, but they still incur storage
+      // charges.
       if (!isDone) await this.#abandon(name, uploadId);
     }
   }

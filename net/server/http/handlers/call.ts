@@ -43,7 +43,10 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
   );
 }
 
-/** `json=plain` applies only to JSON, because MessagePack has native types for bytes and integers. */
+/**
+ * Rejects `json=plain` if the request or response uses MessagePack. MessagePack has native types for bytes
+ * and integers, so the option does not apply.
+ */
 function requireJson({ format, request }: Exchange): void {
   if (format === "json" && !/msgpack/i.test(request.headers.get("content-type") ?? "")) return;
   const message =

@@ -74,8 +74,8 @@ async function sendBackup(
 }
 
 /**
- * `POST /v1/databases/{database}/backup`. Starts a trial backup before creating the link, so that any error
- * is reported now rather than when the browser follows the link.
+ * `POST /v1/databases/{database}/backup`. Creates a download link. A trial backup is started first, so that
+ * errors are reported in this response instead of during the browser's download.
  */
 export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
   const { principal, database, request: { query }, deps: { access: { links }, clock } } = exchange;

@@ -26,8 +26,8 @@ export async function diffAll(exchange: Exchange): Promise<HttpResponse> {
   });
   const { fields, rest } = response;
   const first = [toLine(spliceFields(fields, sidesOf(response)))];
-  // A generator would not work here. If the consumer closed it before the first `next()`, the generator would
-  // never close `rest`.
+  // Write the iterator by hand so that it always closes `rest`. A generator skips its cleanup if the consumer
+  // closes it before the first `next()`.
   const chunks: AsyncIterator<Uint8Array> = {
     async next() {
       if (first.length > 0) return { value: first.pop()! };

@@ -55,8 +55,8 @@ export function describePointInTime(
 }
 
 /**
- * The maximum number of generated names to try for the kept copy. Names collide when a database is rolled
- * back more than once in the same second.
+ * A rollback saves the replaced data under a generated name. This is the maximum number of names to try.
+ * Names collide if a database is rolled back more than once in the same second.
  */
 const SAME_SECOND_MAX = 20;
 

@@ -55,7 +55,7 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
   ];
   const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
   const change = ["set_quota", database, limits];
-  // Pass the idempotency key to the write as well, because running the write again could undo a later quota
+  // Give the SQL write the idempotency key too. If a retry ran the write again, it could undo a later quota
   // change.
   const keyed = exchange.keyed(change, timeoutMs);
   const { index } = await exchange.once(change, timeoutMs, async () => {

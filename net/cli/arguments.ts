@@ -20,7 +20,7 @@ import { messageOf } from "./terminal/describe_error.ts";
 
 export interface ParsedCommand {
   readonly command: Command;
-  /** The options that the command's `read` method returned, which are passed to its `run` method. */
+  /** The options to pass to the command's `run` method. They come from its `read` method. */
   readonly options: unknown;
 }
 
@@ -129,7 +129,10 @@ function addCommand(
   );
 }
 
-/** Returns the Commander flags for an option. If the option has a duration alias, help shows only the alias. */
+/**
+ * Converts an option to Commander flags. An option such as `--timeout-ms` also gets an alias such as
+ * `--timeout`, which takes a duration. Help shows only the alias.
+ */
 function toCommanderOptions(spec: OptionSpec): Option[] {
   const alias = durationAlias(spec);
   const option = toCommanderOption(spec, describeOption(spec));
@@ -147,8 +150,8 @@ function toCommanderOption(spec: OptionSpec, help: string): Option {
 }
 
 /**
- * Rewrites a boolean flag such as `--remove` to `--remove=true`, unless the next argument is a boolean value.
- * Otherwise Commander would consume the next argument as the flag's value.
+ * Rewrites a boolean flag such as `--remove` to `--remove=true`, so that Commander does not take the next
+ * argument as the flag's value. The flag is left unchanged if the next argument really is a boolean value.
  */
 function withValue(word: string, at: number, argv: readonly string[]): string {
   return BOOLEAN_FLAGS.has(word) && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;

@@ -28,20 +28,20 @@ export interface Command<Options = unknown> {
   /** Set if Ctrl-C is the normal way to stop the command. */
   readonly endsBySignal?: true;
   /**
-   * Set if the command exits quietly when its output pipe closes. Other commands report an error, because
-   * their work is unfinished.
+   * Set if the command exits quietly when its output pipe closes. Commands without this flag report an error,
+   * because their work is unfinished.
    */
   readonly endsWithReader?: true;
   /**
-   * Set if a single argument without a scheme or port is treated as a host rather than a database name, as in
-   * version 0.1. This applies only if no URL is configured.
+   * Set to keep a rule from version 0.1: if no URL is configured, a lone argument such as `db1` is a host,
+   * not a database name. The rule concerns only arguments without a scheme or port.
    */
   readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;
   /**
-   * Runs the command and returns the exit code. Use dynamic imports for modules that are slow to load,
-   * because every node loads all command files at startup.
+   * Runs the command and returns the exit code. Every node loads all command files at startup, so import slow
+   * modules dynamically in this method.
    */
   run(options: Options, context: CommandContext): Promise<number>;
 }

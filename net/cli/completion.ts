@@ -5,7 +5,10 @@ import { durationAlias, shownChoices } from "./options/option_spec.ts";
 
 const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript };
 
-/** @param commands returns all commands; it is a function because the list includes this one */
+/**
+ * @param commands returns all commands. It is a function because the list includes the `completion` command
+ * itself.
+ */
 export function completionCommand(commands: () => readonly Command[]): Command {
   return command({
     name: "completion",
@@ -48,9 +51,9 @@ function flagsOf({ options }: Command): Flag[] {
 }
 
 /**
- * Returns the shell code that the bash and zsh scripts share. Its inputs are the command name (empty while
- * the name is still being typed), the previous word and the current word. It stores the candidates in
- * `found`. If there are none, the shell completes file names.
+ * Returns the shell code that the bash and zsh scripts share. The code takes the command name, the previous
+ * word and the current word. The command name is empty while the user is still typing it. The code stores the
+ * candidates in `found`. If there are no candidates, the shell completes file names.
  */
 function candidates(commands: readonly Command[]): string {
   const names = commands.map(({ name }) => name).join(" ");

@@ -66,7 +66,7 @@ function processContext(entry: string, version: string): CommandContext {
   }
   const environment = Deno.env.toObject();
   const launcher = Number(environment.WALRAFT_LAUNCHER_PID ?? 0);
-  // The launcher is not the parent of this program's child processes, so they must not inherit this variable.
+  // Child processes must not inherit this variable, because the launcher is not their parent.
   Deno.env.delete("WALRAFT_LAUNCHER_PID");
   if (launcher > 0) watchParent(launcher, () => interrupted.abort("end of the launcher"));
   const ownCommand = selfCommand(environment, Deno.execPath(), entry);

@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 
 /**
- * The program needs permission to access any file or address given in its options, to start copies of itself,
- * and to lower the priority of long-running statements. `--allow-run=deno` is not enough, because under npx
+ * The program's Deno permissions. It must access any file or address in its options, start copies of itself,
+ * and lower the priority of long-running statements. `--allow-run=deno` is not enough, because under npx
  * `deno` is a link to the real binary. The tasks in `deno.json` use the same permissions.
  */
 export const PERMISSIONS = ["-RWNE", "--allow-run", "--allow-sys=setPriority,statfs,networkInterfaces"];
@@ -30,9 +30,8 @@ export function selfCommand(
 }
 
 /**
- * Returns the command that users and services should run, if it differs from `selfCommand`. The npm launcher
- * provides this command, because `selfCommand` refers to files in a per-user cache that other users cannot
- * read.
+ * Returns the command that users and services should run. It differs from `selfCommand` when the npm launcher
+ * started the program. In that case, `selfCommand` refers to a per-user cache that other users cannot read.
  */
 export function installedCommand(
   environment: Readonly<Record<string, string | undefined>>,

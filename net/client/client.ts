@@ -50,7 +50,7 @@ export interface ClientOptions {
   readonly idempotencyKeys?: boolean;
   /**
    * Whether to discover the cluster's leader and nodes. Default: true. If false, the client uses only the
-   * given URLs and leaders named in responses.
+   * given URLs and any leader that a response names.
    */
   readonly discover?: boolean;
   /** The default consistency level for queries. Default: `linearizable`. */
@@ -119,9 +119,9 @@ export class Client {
   }
 
   /**
-   * The highest log index that this client has seen. Queries at level `index` use it by default, so a client
-   * reads its own writes on any node. Pass it to another client's `sawIndex` to give that client the same
-   * guarantee.
+   * The highest log index that this client has seen. By default, queries at level `index` see at least this
+   * index, so the client reads its own writes on any node. To let another client see those writes, pass this
+   * value to its `sawIndex` method.
    */
   get lastIndex(): number {
     return this.#runner.seenIndex;
@@ -168,9 +168,9 @@ export class Client {
   }
 
   /**
-   * Lists the databases that match names or patterns such as `customer-*`. Patterns do not match the copies
-   * that a rollback keeps. Use this method to select databases for a worker, because those copies contain
-   * duplicates of the original database's jobs, which the worker should not run.
+   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip the copies that a
+   * rollback keeps. Those copies contain duplicates of the original database's jobs, so use this method to
+   * select the databases for a job worker.
    */
   async databasesMatching(
     patterns: string | readonly string[],
@@ -300,10 +300,10 @@ export class Client {
   }
 
   /**
-   * Makes the cluster resume writing to its configured archive if that archive has the given fingerprint.
-   * This is the last step of `walraft restore --all`. With `{ force: true }`, the cluster reclaims its
-   * archive even if a copy of the cluster or another cluster has taken it over, as `walraft take-archive`
-   * does. In the result, `archive` is the name of the cluster's archive, if it has one.
+   * Makes the cluster resume writing to its configured archive, provided that the archive has the given
+   * fingerprint. This is the last step of `walraft restore --all`. With `{ force: true }`, the call works
+   * like `walraft take-archive`: it reclaims the archive even from another cluster or from a copy of this
+   * cluster. In the result, `archive` is the name of the cluster's archive, if it has one.
    */
   async takeOverArchive(
     fingerprint: string | { readonly force: true },

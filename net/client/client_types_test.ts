@@ -65,8 +65,8 @@ type InJson<Name> = Name extends `${infer First}${infer Rest}`
   : Name;
 
 /**
- * Checks that the client's types match the API schemas. They are written separately so that the client does
- * not depend on zod.
+ * Checks that the client's types match the API schemas. The types are not derived from the schemas, because
+ * the client must not depend on zod.
  */
 export function responsesOfNodes(): void {
   type Member = ResponseBody<"Cluster">["members"][number];

@@ -66,8 +66,8 @@ import { runTransaction, type Transaction } from "./transactions/transaction.ts"
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
 
 /**
- * The contents of a `.db` file. In a browser, a `Blob` such as a file that the user picked is streamed from
- * disk. A stream can be sent only once; to allow retries, pass a function that returns a new stream.
+ * The contents of a `.db` file. In a browser, a `Blob` for a local file is streamed from disk. A stream can
+ * be sent only once. To allow retries, pass a function that returns a new stream.
  */
 export type RestoreSource =
   | Uint8Array
@@ -263,8 +263,9 @@ export class Database {
   }
 
   /**
-   * Runs `work` in a transaction, which commits if `work` resolves and rolls back if it throws. Once the
-   * transaction writes, it blocks other writers to the database, so avoid slow operations in it.
+   * Runs `work` in a transaction. The transaction commits if `work` resolves, and rolls back if `work`
+   * throws. After its first write, the transaction blocks other writers to the database, so avoid slow
+   * operations in it.
    *
    * If the transaction is lost before COMMIT is sent, for example in a leader change, `work` runs again from
    * the start. If the outcome of COMMIT is unknown, the error has `mayHaveCommitted` set. `timeoutMs` covers
@@ -420,9 +421,9 @@ export class Database {
   }
 
   /**
-   * Brings one node's `.db` file up to date. Nodes also do this automatically. The checkpoint runs on the
-   * leader; to run it on another node, use a client that has only that node's URL and `discover: false`. A
-   * `full` checkpoint fails with `timeout` if older queries are still running when the timeout expires.
+   * Brings one node's `.db` file up to date. Nodes also do this automatically. The checkpoint normally runs
+   * on the leader. To choose another node, use a client with only that node's URL and `discover: false`.
+   * A `full` checkpoint waits for older queries, and fails with `timeout` if they do not finish in time.
    */
   async checkpoint(options: CheckpointOptions = {}): Promise<CheckpointResult> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
@@ -442,7 +443,7 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /** Lists running and waiting statements and transactions on all nodes, oldest first, and what blocks them. */
+  /** Lists running and waiting statements and transactions on all nodes, oldest first, with their blockers. */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
@@ -549,7 +550,7 @@ export class Database {
       body: () => JSON.stringify(fields),
       isWrite: true,
       idempotencyKey: key,
-      // Without a key, a retry could overwrite a write made in the meantime.
+      // Without an idempotency key, a retry could overwrite a write made in the meantime.
       repeat: key === undefined ? "if_refused" : "always",
       purpose: "leader",
       timeoutMs,

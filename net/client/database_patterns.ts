@@ -2,7 +2,7 @@ import type { DatabaseInfo } from "./cluster/cluster_types.ts";
 
 /** Reports the databases that wildcard patterns skipped and the patterns that matched nothing. */
 export interface PatternReport {
-  /** Databases that match a pattern but were skipped because they are copies kept by a rollback. */
+  /** The databases that matched a pattern but were skipped. Each is a copy that a rollback kept. */
   readonly undone: readonly string[];
   /** Patterns that selected no database. */
   readonly unmatched: readonly string[];
@@ -17,8 +17,8 @@ export interface PatternMatch extends PatternReport {
 const SETTINGS_DATABASE = "_walraft";
 
 /**
- * Selects databases by name or pattern. Patterns never select the settings database or the copies kept by a
- * rollback, which must be given by their exact names.
+ * Selects databases by name or pattern. The settings database and the copies kept by a rollback can be
+ * selected only by their exact names.
  */
 export function matchDatabases(
   databases: readonly DatabaseInfo[],

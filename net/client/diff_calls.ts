@@ -65,7 +65,8 @@ async function* rowsOf({ tables }: Diff, lines: AsyncIterable<Json>): WholeDiff[
       yield { table, row: toRowDiff(row) };
     }
   }
-  // A proxy may end the response cleanly even though the node aborted it.
+  // Check that all rows arrived. If the node aborts its response, a proxy may still end the response without
+  // an error.
   if (missing > 0) throw endedEarly();
 }
 

@@ -11,8 +11,8 @@ export interface EachDatabaseOptions extends CallOptions {
 }
 
 /**
- * The work to do for one database. `isNamed` is true if the database was given by name rather than matched by
- * a pattern, in which case it may not exist yet.
+ * The work to do for one database. `isNamed` is true if the caller named the database instead of matching it
+ * with a pattern. A named database may not exist yet.
  */
 export type DatabaseWork<Result> = (database: string, isNamed: boolean) => Promise<Result>;
 
@@ -29,8 +29,8 @@ const CONCURRENCY_MAX = 64;
 const NAMED_MAX = 10;
 
 /**
- * Errors that affect the whole cluster. They stop the run, because every remaining database would only wait
- * for its timeout and then fail too.
+ * Errors that affect the whole cluster. Such an error stops the run, because every remaining database would
+ * also fail after waiting for its timeout.
  */
 const CLUSTER_WIDE_CODES: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>([
   "network_error",

@@ -22,8 +22,9 @@ const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DEL
 type Result = Pick<StatementResult, "lastInsertRowid" | "changes" | "columns">;
 
 /**
- * Emulates `last_insert_rowid()` and `changes()` across the requests of a script. Both would be 0 at the
- * start of each request, so this class rewrites statements to include the values from earlier requests.
+ * Emulates `last_insert_rowid()` and `changes()` across the requests of a script. On a node, both functions
+ * return 0 at the start of each request. This class rewrites statements to use the values from earlier
+ * requests.
  */
 export class LastWrite {
   #rowid: number | bigint = 0;
@@ -51,7 +52,8 @@ export class LastWrite {
       hasWritten ||= WRITES.has(keyword);
       if (keyword === "CREATE" || !HAS_CALL.test(statement.sql)) return statement;
       const sql = statement.sql.replace(TOKENS, (token, rowid?: string, changes?: string) => {
-        // Prefer SQLite's value, since an earlier statement in this request may have inserted a row.
+        // Prefer the rowid that SQLite reports, because an earlier statement in this request may have
+        // inserted a row.
         if (rowid !== undefined) return `coalesce(nullif(${rowid}, 0), ${this.#rowid})`;
         return changes !== undefined && isFirst ? `coalesce(${this.#changes}, ${changes})` : token;
       });

@@ -13,14 +13,14 @@ export class MigrationScriptError extends Error {
 }
 
 /**
- * `undo` is an ambiguous comment such as `-- Rollback`, which may start a down section or describe a forward
- * step.
+ * The kind of section that a comment starts. `undo` stands for an ambiguous comment such as `-- Rollback`,
+ * which may either start a down section or describe a forward step.
  */
 type Marker = "up" | "down" | "undo";
 
 /**
- * The kind of section marker seen so far. If a script has a migration tool's markers, plain headings are less
- * likely to start a section, because such tools ignore them.
+ * The kind of section markers that the script has used so far. Migration tools ignore plain headings such as
+ * `-- Down`. In a script with a tool's markers, such a heading is therefore less likely to start a section.
  */
 type Style = "none" | "headings" | "tool";
 
@@ -109,8 +109,8 @@ function forwardSection(script: string): string[] {
 }
 
 /**
- * Splits a line that ends with a section marker, such as `CREATE TABLE a (id); -- migrate:down`, after the
- * semicolon. If the line has no trailing marker, the first element of the result is empty.
+ * Splits a line such as `CREATE TABLE a (id); -- migrate:down` into its SQL and its trailing section marker.
+ * A line without such a marker is returned as `["", line]`.
  */
 function splitTrailingMarker(line: string): readonly [string, string] {
   const end = line.lastIndexOf(";") + 1;

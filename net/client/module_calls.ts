@@ -19,9 +19,9 @@ export interface PrintOptions {
 }
 
 /**
- * Options for every call made through a module handle. If `level` or `asOf` is set, only procedures declared
- * with `reads` can be called; they run on any node and use no idempotency key. If you set `idempotencyKey`,
- * use the handle for only one call.
+ * Options for every call made through a module handle. If `level` or `asOf` is set, the handle can call only
+ * read-only procedures (see `reads`). Those calls run on any node and use no idempotency key. If you set
+ * `idempotencyKey`, use the handle for only one call.
  */
 export interface ModuleCallOptions
   extends

@@ -146,7 +146,7 @@ function Console({ client, onLeave }: ConsoleProps) {
       <ConnectionNote />
       {moment === undefined ? null : <PastNote moment={moment} onBack={() => setPointInTime(undefined)} />}
       <main>
-        {/* While no database exists, views write to "main". Using "main" as the key keeps a view's state when that database is created. */}
+        {/* If no database exists yet, views write to "main". Using "main" as the key preserves the view's state when that database is created. */}
         <View
           key={database ?? "main"}
           {...{ client, database, moment, me }}

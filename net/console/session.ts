@@ -46,7 +46,9 @@ export function storeToken(token: string | undefined): void {
 }
 
 /**
- * @param watch steers requests away from unreachable nodes, where a write's outcome would be unknown
+ * Creates the console's client.
+ * @param watch redirects requests away from unreachable nodes, because a write sent to such a node would have
+ * an unknown outcome
  * @param send a replacement for `fetch`
  */
 export function clientFor(

@@ -70,7 +70,7 @@ each count as one write.`,
 });
 
 /**
- * The size of the smallest possible database. If a size limit is lower than this, such as 5, the user
+ * The size of the smallest possible database. A lower size limit, such as 5, is rejected because the user
  * probably forgot the unit.
  */
 const PAGE_BYTES = 4096;

@@ -128,10 +128,7 @@ export function formatDatabases(
   );
 }
 
-/**
- * Fetches the cluster status, from the leader if there is one, because only the leader knows each member's
- * lag.
- */
+/** Fetches the cluster status. It prefers the leader's response, because only the leader knows each node's lag. */
 export async function fetchStatus(
   client: Client,
   signal: AbortSignal,
@@ -153,9 +150,8 @@ function listDatabases(
 const ONCE = { attemptsMax: 1, discover: false };
 
 /**
- * Queries every member, because each has the best information on its own disk and data. Returns exit code 1
- * if there is no leader, and throws if no node responds.
- *
+ * Prints the cluster status. Every node is queried, because each node has the best information about its own
+ * disk and data. Returns exit code 1 if there is no leader. Throws if no node responds.
  * @param fetch replaces the global `fetch`
  */
 export async function runStatus(
@@ -179,7 +175,8 @@ export async function runStatus(
   const databases = await listDatabases(client, signal, options.prefix);
   const trouble = findTrouble(cluster, responses, options.urls.join()).map(({ text }) => text);
   const hasLeader = cluster.leaderId !== undefined;
-  // If there is no leader, report the error from listing the databases, because it explains why.
+  // Without a leader, listing the databases fails. Report that error, because it explains why there is no
+  // leader.
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
   output.stdout(

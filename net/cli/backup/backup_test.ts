@@ -160,7 +160,8 @@ Deno.test("backup continues after a failure, reports it, and leaves no partial f
     await run("backup URL --all DIR");
     const before = await Deno.readFile(`${folder}/main.db`);
     const whole = node.script;
-    // The first response lacks a page, as if a proxy had truncated it. The second is not a database at all.
+    // The first response lacks a page, as if a proxy had truncated it. The second response is not a database
+    // at all.
     for (const wrong of [before.subarray(0, 4_096), new TextEncoder().encode("<html>".repeat(99))]) {
       node.script = (request, self) =>
         request.path.includes("/main/backup") ? new Response(wrong) : whole(request, self);

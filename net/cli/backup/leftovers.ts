@@ -3,13 +3,16 @@
 import { statOf } from "./file_stream.ts";
 import { shellQuote } from "./shell_word.ts";
 
-/** The first bytes of a hot rollback journal. A journal that is only kept for reuse starts with zeros. */
+/**
+ * The first bytes of a hot rollback journal. An inactive journal, which SQLite keeps for reuse, starts with
+ * zeros.
+ */
 const JOURNAL_MAGIC = "d9d505f920a163d7";
 
 /**
- * Throws if the database has changes in a WAL or journal. If the path is a symlink, both locations are
- * checked: SQLite puts these files next to the link's target, but versions before 3.10 put them next to the
- * link.
+ * Throws if the database has changes in a WAL or journal. For a symlink, this function looks next to both the
+ * link and its target. SQLite before 3.10 puts these files next to the link, and later versions put them next
+ * to the target.
  * @returns false if the check was inconclusive: the file has hard links, so a WAL or journal could be in
  * another directory
  */
@@ -37,8 +40,8 @@ function howToCopy(path: string): string {
 }
 
 /**
- * Finds the hard links to a file and returns the ones that have a journal or WAL next to them. Only the
- * file's own directory is searched.
+ * Returns a file's hard links that have a journal or WAL next to them. Only the file's own directory is
+ * searched.
  */
 async function namesWithLeftovers(path: string): Promise<string[]> {
   const { ino, dev } = await Deno.stat(path);

@@ -58,8 +58,8 @@ function report(
 }
 
 /**
- * For files of at least this size, building a local SQLite file and uploading it is faster than sending
- * batches.
+ * Files of at least this size are loaded into a local SQLite file, which is then uploaded. For large files,
+ * that is faster than sending batches.
  */
 const LOCAL_FILE_BYTES_MIN = 8 * 1024 * 1024;
 
@@ -87,7 +87,7 @@ async function loadRows(
 }
 
 /**
- * Loads rows into an empty database by writing them to a local SQLite file and uploading it, as
+ * Loads rows into an empty database. It writes the rows to a local SQLite file and uploads that file, as
  * `loadThroughFile` does for scripts.
  */
 async function writeRowsThroughFile(

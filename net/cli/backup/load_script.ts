@@ -64,7 +64,7 @@ interface Progress {
   index: number;
   /** The line number of the last statement that was fully committed. */
   lastLine: number;
-  /** Whether part of the next statement has been committed too. */
+  /** Whether part of the statement after `lastLine` has also been committed. */
   hasPart: boolean;
 }
 

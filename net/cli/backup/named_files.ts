@@ -8,9 +8,10 @@ export async function entriesOf(directory: string): Promise<Set<string>> {
 }
 
 /**
- * Returns the path for a name in a directory. On a case-insensitive file system, the plain path may be taken
- * by a name that differs only in case. A case suffix is then added to the name.
- * @param entries the result of `entriesOf`; it need not be refreshed after files are created for other names
+ * Returns the path to use for `name` in a directory. On a case-insensitive file system, `shop` and `Shop`
+ * would share a path. If the path is taken in this way, a suffix that encodes the case is added to the name.
+ * @param entries the result of `entriesOf`. The same set can be reused after files are created for other
+ * names.
  */
 export async function pathForName(
   directory: string,

@@ -85,9 +85,8 @@ function readTime(text: string | undefined, reader: OptionReader): number | unde
 }
 
 /**
- * Whether the path refers to an archive: either a URL, or a directory that has subdirectories but no backup
- * files. An entry named `NAME.db` is not necessarily a backup file, because Litestream may give a
- * subdirectory such a name.
+ * Whether the path refers to an archive. An archive is either a URL, or a directory that has subdirectories
+ * but no backup files. An entry named `NAME.db` may be a Litestream subdirectory rather than a backup file.
  */
 async function isArchive({ database, path }: CopyOptions): Promise<boolean> {
   if (/^[a-z][a-z0-9+.-]+:\/\//i.test(path)) return true;

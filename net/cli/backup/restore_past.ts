@@ -38,7 +38,10 @@ interface GivenPast extends OptionValues<typeof PAST> {
   readonly replace: boolean;
 }
 
-/** Returns undefined if the source is a file, a directory or an archive. Throws UsageError. */
+/**
+ * Parses the options for a restore from the cluster's own history. Returns undefined if the user is restoring
+ * from a file, a directory or an archive instead. Throws UsageError.
+ */
 export function readPast(given: GivenPast, reader: OptionReader): PastOptions | undefined {
   const { database, file, all, from, replace } = given;
   const { asOf } = readState({ asOf: given.asOf, level: "linearizable" }, reader);

@@ -7,8 +7,8 @@ import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
 /**
- * The paths that mean standard output. Device paths are recognized instead of opened, because Deno can open
- * them only if it has all permissions.
+ * The paths that mean standard output. The device paths in this set are never opened, because Deno needs all
+ * permissions to open them.
  */
 const STANDARD_OUTPUT: ReadonlySet<string> = new Set(["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]);
 
@@ -84,8 +84,8 @@ async function withTarget(path: string, write: () => Promise<number>): Promise<n
 }
 
 /**
- * Passes the chunks through, and throws at the end if they did not form a complete database. This can happen
- * if the server at the URL is not a walraft node.
+ * Passes the chunks through unchanged. Throws at the end if they do not form a complete database, for example
+ * because the server is not a walraft node.
  */
 async function* checked(
   chunks: AsyncIterable<Uint8Array>,
@@ -111,8 +111,8 @@ async function writeToOutput(chunks: AsyncIterable<Uint8Array>, output: Output):
 }
 
 /**
- * Writes to a temporary file and renames it after syncing, so the path holds either the complete file or its
- * previous content.
+ * Writes a file atomically: it writes a temporary file, syncs it and renames it. The path always holds either
+ * the complete new content or the previous content.
  */
 async function writeFile(chunks: AsyncIterable<Uint8Array>, path: string): Promise<number> {
   // The name is unique so that concurrent backups do not write to the same file.

@@ -17,7 +17,7 @@ export interface ScriptPart {
 
 export interface ScriptBatch {
   readonly parts: readonly ScriptPart[];
-  /** The parts, preceded by a PRAGMA if foreign keys are on. */
+  /** The statements to send. They are the batch's `parts`, preceded by a PRAGMA if foreign keys are on. */
   readonly statements: readonly SqlStatement[];
   readonly options: BatchOptions;
 }
@@ -52,12 +52,12 @@ export class ScriptBatches {
   readonly #statementsMax: number;
   #parts: ScriptPart[] = [];
   #bytes = 0;
-  /** Whether the most recently added part is followed by more parts of the same statement. */
+  /** Whether the most recently added part belongs to a split statement that has more parts to come. */
   #isDivided = false;
   /**
-   * Whether the most recently added part is the last part of a split statement. If so, the batch ends after
-   * that part. Otherwise a failure in the next statement would roll it back and leave the split statement
-   * incomplete.
+   * Whether the most recently added part completes a split statement. The batch must end at such a part. If
+   * the batch continued, a later failure would roll that part back and leave the split statement half
+   * applied.
    */
   #endsDivided = false;
 
@@ -66,8 +66,8 @@ export class ScriptBatches {
   }
 
   /**
-   * Adds a part. If the current batch is full or has a different foreign key setting, returns that batch and
-   * starts a new one.
+   * Adds a part. If the current batch is full or has a different foreign key setting, this method returns
+   * that batch and starts a new one.
    */
   add(part: ScriptPart): ScriptBatch | undefined {
     const bytes = requestBytesOf(part.statement);

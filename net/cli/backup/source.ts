@@ -7,9 +7,9 @@ import { HEADER_BYTES } from "./sqlite_file.ts";
 export interface Source {
   /** The name used in messages. */
   readonly name: string;
-  /** Undefined for a pipe, which can be read only once. */
+  /** The file's path. It is undefined for a pipe, which can be read only once. */
   readonly path: string | undefined;
-  /** Undefined for a pipe, whose size is not known in advance. */
+  /** The file's size. It is undefined for a pipe, whose size is not known in advance. */
   readonly bytes: number | undefined;
   /** The first bytes, which identify the format. */
   readonly header: Uint8Array;
@@ -20,8 +20,8 @@ export interface Source {
 }
 
 /**
- * The paths that mean standard input. Device paths are recognized instead of opened, because Deno can open
- * them only if it has all permissions.
+ * The paths that mean standard input. The device paths in this set are never opened, because Deno needs all
+ * permissions to open them.
  */
 const STANDARD_INPUT: ReadonlySet<string> = new Set(["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"]);
 

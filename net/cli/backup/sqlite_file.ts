@@ -35,7 +35,8 @@ export function checkSqliteHeader(
     );
   }
   const pages = fileBytes / pageSize;
-  // The header's page count is valid only if the change counter matches the version-valid-for number.
+  // SQLite trusts the page count at offset 28 only if the change counter (offset 24) equals the
+  // "version-valid-for" number (offset 92).
   if (fields.getUint32(24) === fields.getUint32(92) && fields.getUint32(28) > pages) {
     throw new Error(`it is truncated: it has ${pages} of its ${fields.getUint32(28)} pages`);
   }

@@ -1,11 +1,14 @@
-/** Preserves the "kept by a rollback" mark across a backup and a restore. */
+/**
+ * A rollback keeps the previous state as a separate database, and marks that database as a copy. This module
+ * preserves the mark across a backup and a restore.
+ */
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { statOf } from "./file_stream.ts";
 
 /**
- * Returns the path of the marker, an empty file next to the backup. The backup itself stays an unmodified
- * SQLite file.
+ * Returns the path of the marker file, an empty file next to the backup. Using a separate file leaves the
+ * backup as an unmodified SQLite file.
  */
 function markerOf(file: string): string {
   return `${file}.undone`;
@@ -21,8 +24,9 @@ export async function setUndoneMarker(file: string, isUndone: boolean): Promise<
 }
 
 /**
- * Uploads a database, preserving its "kept by a rollback" mark if it has one. Older nodes cannot set the
- * mark, so for those nodes this function uploads the database without it and prints a warning.
+ * Uploads a database. If the database is marked as a copy that a rollback kept, the mark is preserved. Older
+ * nodes cannot set the mark. For those nodes, this function uploads the database without the mark and prints
+ * a warning.
  * @param send uploads the database with the given additional options; it may be called twice
  */
 export async function uploadWithMark<Result>(

@@ -3,10 +3,10 @@ import { withMessage } from "../../client/tabular/rejected_row.ts";
 import { shellQuote } from "./shell_word.ts";
 
 /**
- * If an error leaves it unknown whether the database was created or replaced, returns an error that explains
- * this. Returns other errors unchanged.
- * @param isSent whether the whole request was sent; if not, nothing changed, because a node never applies
- * part of a file
+ * After some errors, it is unknown whether the database was created or replaced. This function adds that
+ * explanation to such errors, and returns other errors unchanged.
+ * @param isSent whether the whole request was sent. An incomplete request changes nothing, because a node
+ * never applies part of a file.
  */
 export function explainUnknownOutcome(error: unknown, database: string, isSent = true): unknown {
   if (!isWalraftError(error) || !error.mayHaveCommitted) return error;

@@ -1,7 +1,4 @@
-/**
- * Uploads a SQLite file. It first checks that the file is complete and whether the upload would overwrite
- * existing data.
- */
+/** Uploads a SQLite file, with checks against uploading an incomplete file or overwriting existing data. */
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { messageOf } from "../terminal/describe_error.ts";
@@ -14,8 +11,8 @@ import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 
 /**
- * The timeout for inspecting a database. Without it, the command would wait for the much longer upload
- * timeout if the cluster has no leader.
+ * The timeout for inspecting a database. It is much shorter than the upload timeout, so that the command
+ * fails sooner if the cluster has no leader.
  */
 const LOOK_MS_MAX = 30_000;
 
@@ -52,9 +49,9 @@ export async function findContent(
 }
 
 /**
- * Throws if the database now has tables. This repeats the initial check, because preparing the upload may
- * have taken a long time.
- * @returns the index for `ifUnchangedSince`
+ * Checks again that the database has no tables, because preparing the upload may have taken a long time.
+ * Throws if it has any.
+ * @returns the log index to pass as `ifUnchangedSince`
  */
 export async function checkStillEmpty(
   client: Client,
@@ -97,11 +94,11 @@ function checkHeader({ name, header }: Source, bytes: number): void {
 export interface UploadOptions {
   readonly timeoutMs: number;
   /**
-   * The upload fails if the database changed after this log index. If undefined, the database is replaced
-   * unconditionally.
+   * The upload fails if the database changed after this log index. If this field is undefined, the upload
+   * replaces the database unconditionally.
    */
   readonly ifUnchangedSince: number | undefined;
-  /** Sets the database's "kept by a rollback" mark. */
+  /** Marks the database as a copy that a rollback kept. */
   readonly undone?: true;
 }
 

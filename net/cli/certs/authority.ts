@@ -9,8 +9,8 @@ const CA_VALIDITY_DAYS = 3_650;
 /** Certificates are backdated by this much to allow for clock skew. */
 const CLOCK_SKEW_MS = DAY_MS;
 /**
- * These host names are listed first in every certificate, including client certificates. A go-dqlite client
- * takes the first name in its own certificate and requires the node's certificate to match that name.
+ * These host names come first in every certificate, including client certificates. A go-dqlite client expects
+ * the node's certificate to match the first name in the client's own certificate.
  */
 const OWN_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
@@ -26,7 +26,7 @@ export class CertificateAuthority implements SignedCertificate {
   readonly #parsed: x509.X509Certificate;
   readonly #signingKey: CryptoKey;
 
-  /** Use `create` or `open`. */
+  /** Do not call this directly. Use `create` or `open`. */
   constructor(parsed: x509.X509Certificate, signingKey: CryptoKey, key: string) {
     this.#parsed = parsed;
     this.#signingKey = signingKey;
@@ -51,7 +51,7 @@ export class CertificateAuthority implements SignedCertificate {
     return new CertificateAuthority(parsed, keys.privateKey, await keyText(keys.privateKey));
   }
 
-  /** Loads a CA that `create` made. Throws if the certificate or key is invalid. */
+  /** Loads a CA from the certificate and key that `create` produced. Throws if either is invalid. */
   static async open(certificate: string, key: string): Promise<CertificateAuthority> {
     const pkcs8 = x509.PemConverter.decodeFirst(key);
     const signingKey = await crypto.subtle.importKey("pkcs8", pkcs8, ALGORITHM, true, ["sign"]);
@@ -59,8 +59,9 @@ export class CertificateAuthority implements SignedCertificate {
   }
 
   /**
-   * Issues a certificate. If `hosts` is not empty, the result is a node certificate, valid for both incoming
-   * and outgoing connections. Otherwise it is a client certificate, which a node cannot use.
+   * Issues a certificate. With one or more `hosts`, the result is a node certificate, which is valid for both
+   * incoming and outgoing connections. With no hosts, the result is a client certificate, which a node cannot
+   * use.
    */
   async sign(name: string, hosts: readonly string[], days: number): Promise<SignedCertificate> {
     const keys = await newKeys();

@@ -7,7 +7,7 @@ import type { CertsOptions } from "./certs.ts";
 const PUBLIC = 0o644;
 const PRIVATE = 0o600;
 
-/** Creates one certificate, first creating the CA if there is none. */
+/** Creates one certificate. If the CA does not exist yet, it is created first. */
 export async function runCerts(
   { folder, name, hosts: named, days }: CertsOptions,
   { output, readFile }: CommandContext,
@@ -15,13 +15,13 @@ export async function runCerts(
   const authority = await openCertificateAuthority(folder, readFile);
   const own = await pathForName(folder, await entriesOf(folder), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
-  // If no hosts are given, reuse the previous certificate's hosts. Otherwise renewing a node certificate
-  // would produce a client certificate, which other nodes reject.
+  // If no hosts are given, reuse the previous certificate's hosts. Without hosts, a renewed node certificate
+  // would become a client certificate, which other nodes reject.
   const hosts = named.length > 0 || earlier === undefined ? named : hostsOf(earlier);
   const { certificate, key } = await authority.sign(name, hosts, days);
   await mkdir(own, { recursive: true });
-  // A node that reads the files between these writes sees a mismatched key, keeps its old certificate, and
-  // retries.
+  // A running node may read the files between these writes and find that the key does not match the
+  // certificate. That is harmless: the node keeps its old certificate and retries.
   await place(`${own}/key.pem`, key, PRIVATE);
   await place(`${own}/cert.pem`, certificate, PUBLIC);
   await place(`${own}/ca.pem`, authority.certificate, PUBLIC);

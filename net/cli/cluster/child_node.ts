@@ -5,8 +5,8 @@ import type { PlannedNode } from "./cluster_plan.ts";
 /** Longer lines of a node's output are split at this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
 /**
- * If an event was renamed, a node logs it under both its new and its former name. This pattern matches the
- * line with the former name, which is hidden on a terminal.
+ * A node logs a renamed event twice, under its new name and its former name. This pattern matches the line
+ * with the former name, so that the line can be hidden on a terminal.
  */
 const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 
@@ -14,8 +14,8 @@ export class ChildNode {
   readonly node: PlannedNode;
   readonly #process: Deno.ChildProcess;
   /**
-   * The node's standard input, which is kept open while the node runs. If this process exits, the pipe
-   * closes, which is how the node detects the exit.
+   * The node's standard input, which stays open while the node runs. The node watches for this pipe to close,
+   * to detect that its parent process has exited.
    */
   readonly #stdin: WritableStream<Uint8Array>;
   readonly #printed: Promise<unknown>;
@@ -60,7 +60,7 @@ export class ChildNode {
     return this.#exit !== undefined;
   }
 
-  /** For example `code 1` or `SIGKILL`. Undefined while the process is running. */
+  /** How the process ended, such as `code 1` or `SIGKILL`. Undefined while the process is running. */
   get exitReason(): string | undefined {
     if (this.#exit === undefined) return undefined;
     return this.#exit.signal ?? `code ${this.#exit.code}`;

@@ -93,8 +93,8 @@ code 0). The nodes also stop if this process dies.`,
       token,
       clusterSecrets,
       flags: tuningFlags(reader),
-      // Omit the warnings about legacy options that are still accepted, because each node logs these warnings
-      // itself.
+      // Pass on only the warnings about renamed options. Each node logs its own warnings about unsafe legacy
+      // options.
       warnings: reader.warnings,
     };
   },

@@ -42,9 +42,9 @@ export function planNodes(options: ClusterOptions): PlannedNode[] {
 }
 
 /**
- * Returns the environment for the nodes. Secrets are passed as variables because flags are visible in process
- * lists. Variables meant for this command are removed. For example, an inherited WALRAFT_BOOTSTRAP or
- * WALRAFT_JOIN would make every node bootstrap or every node join.
+ * Returns the environment for the nodes. Secrets are passed in the environment, because flags are visible in
+ * process lists. Variables that configure the `cluster` command itself are removed. For example, an inherited
+ * WALRAFT_BOOTSTRAP would make every node bootstrap, and WALRAFT_JOIN would make every node join.
  */
 export function nodeEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

@@ -6,7 +6,7 @@ import { type CommandContext, EXIT } from "../command.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import { parseHostPort } from "../../common/host_port.ts";
 
-/** A cluster that takes longer than this to become ready is unlikely to recover. */
+/** The startup timeout. A cluster that is not ready by then is unlikely to recover. */
 const READY_MS_MAX = 60_000;
 const POLL_MS = 50;
 /** A node that has not stopped after this long is killed. Nodes normally stop within a second. */
@@ -201,8 +201,8 @@ export class DevelopmentCluster {
 }
 
 /**
- * Throws if a node's ports are in use. If another cluster were listening on those ports, the remaining nodes
- * would mistake it for this cluster and join it.
+ * Throws if a node's ports are in use. Another cluster might be listening on those ports, and this cluster's
+ * other nodes would join it by mistake.
  */
 function checkPortsFree({ httpAddress, raftAddress }: PlannedNode): void {
   for (const [address, flag] of [[httpAddress, "--http-port"], [raftAddress, "--raft-port"]] as const) {

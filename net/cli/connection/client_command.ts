@@ -122,7 +122,8 @@ export function openClient(
   const trusted = authority === undefined ? fetch : trusting(authority);
   const client: Client = connect(urls, {
     ...tries,
-    // A client limited to one attempt is only checking whether a node is reachable, so it prints no notice.
+    // Print no notice for a client that is limited to one attempt. Such a client only checks whether a node
+    // is reachable.
     fetch: tries.attemptsMax === 1
       ? trusted
       : untilFirstResponse(trusted, () => client.nodes.urls, timeoutMs, output),

@@ -4,17 +4,13 @@ import type { Output } from "../terminal/output.ts";
 
 type Fetch = NonNullable<ClientOptions["fetch"]>;
 
-/**
- * If no node has responded after this long, the command prints what it is waiting for. Healthy nodes respond
- * in milliseconds.
- */
+/** The command prints a notice if no node has responded after this long. Healthy nodes respond in milliseconds. */
 const UNRESPONSIVE_MS_MAX = 1_000;
 
 /**
- * Wraps `fetch` to print a notice after a second without a response, and to fail immediately if every node
- * refuses the connection. Once any node has responded, a refused connection probably means a restart, so the
- * client retries as usual.
- *
+ * Wraps `fetch` for the period before any node has responded. The wrapper prints a notice after one second,
+ * and fails immediately if every node refuses the connection. After the first response, the client retries as
+ * usual, because a refused connection then probably means that a node is restarting.
  * @param urls returns the URLs that the client knows
  */
 export function untilFirstResponse(

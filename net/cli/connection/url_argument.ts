@@ -62,9 +62,9 @@ export function nameArguments(
 }
 
 /**
- * Returns the database name from the options, to be used in place of the positional argument. The default
- * database applies only if the argument is required and missing, because omitting an optional argument has
- * its own meaning, such as "all databases".
+ * Returns a database name from the options, which takes the place of the positional argument. The default
+ * database replaces only a required argument that is missing. An omitted optional argument has its own
+ * meaning, such as "all databases".
  */
 function databaseFromOptions(
   { args, prefersHost, needsNamedDatabase }: Command,
@@ -72,7 +72,7 @@ function databaseFromOptions(
   words: readonly string[],
   { databaseFlag, defaultDatabase }: ArgumentSettings,
 ): string | undefined {
-  // The shell has its own `--database` option, which the argument overrides.
+  // The `shell` command handles `--database` itself, and lets the positional argument override that flag.
   if (prefersHost) return undefined;
   if (databaseFlag !== undefined) return databaseFlag;
   const required = args.filter(({ name }) => name.startsWith("<")).length;
@@ -82,8 +82,8 @@ function databaseFromOptions(
 
 /**
  * Returns the index of the URL argument, or -1 if there is none.
- * @param mayBeHost whether a word without a scheme or port can be a host; numeric words are skipped because
- * they are member IDs
+ * @param mayBeHost whether a word without a scheme or port can be a host. A number is never a host, because
+ * it is a node ID.
  */
 function findUrl(words: readonly string[], place: number, mayBeHost: boolean): number {
   const at = words.findIndex((word) => URLS.test(word));
@@ -97,8 +97,8 @@ export function isBareHost(word: string | undefined): boolean {
 }
 
 /**
- * Splits a list of URLs. Later entries inherit the first one's scheme, as in `https://a:1,b:1`. Throws
- * UsageError.
+ * Splits a list of URLs. An entry without a scheme inherits the scheme of the first entry, as in
+ * `https://a:1,b:1`. Throws UsageError.
  */
 export function readUrls(text: string): string[] {
   const parts = text.split(",").map((part) => part.trim()).filter((part) => part !== "");

@@ -133,7 +133,7 @@ class Demo {
     this.#say(`${name} is back and has all writes: ${kept?.cities}`);
   }
 
-  /** Runs a light load until the user stops the demo. */
+  /** Generates a light load until the user stops the demo. */
   async stay(): Promise<void> {
     const { signal, input, output } = this.#context;
     using keyboard = input.isTerminal && output.isTerminal ? new Keyboard() : undefined;

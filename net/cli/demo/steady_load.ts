@@ -17,7 +17,7 @@ export async function runSteadyLoad(
 ): Promise<void> {
   const nodes = urls.map((url) => connect(url).database(database));
   while (!signal.aborted) {
-    // Errors are ignored, because the user may kill a majority to see what happens.
+    // Ignore errors, because the user may kill a majority of the nodes to see what happens.
     await Promise.all([write(nodes, signal), ...nodes.map((node) => read(node, signal))]).catch(() => {});
     await sleep(PAUSE_MS, signal);
   }

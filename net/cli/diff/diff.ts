@@ -17,7 +17,10 @@ import type { Output } from "../terminal/output.ts";
 import { AS_JSON } from "./diff_json.ts";
 import { AS_TEXT, type DiffFormat } from "./diff_text.ts";
 
-/** With `--exit-code`, the exit code if there are differences. diff(1) uses 1, but walraft uses 1 for failures. */
+/**
+ * The exit code that `--exit-code` uses to report differences. The Unix `diff` uses 1, but walraft reserves 1
+ * for failures.
+ */
 const EXIT_DIFFERENT = 3;
 /** Output is buffered up to this length, because one system call per row would take longer than the comparison. */
 const PRINTED_LENGTH_MAX = 64 * 1024;

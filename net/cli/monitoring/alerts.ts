@@ -31,7 +31,7 @@ interface Alert {
 const RULES: readonly Alert[] = [
   {
     name: "WalraftNoLeader",
-    // If all nodes are unreachable, there are no metrics and the first sum has no value. The `up` term
+    // If all nodes are unreachable, there are no metrics and the first sum has no value. The sum over `up`
     // supplies a zero in that case.
     when: '(sum by (job) (walraft_is_leader) or 0 * sum by (job) (up{job="walraft"})) == 0',
     lasts: "30s",
@@ -66,7 +66,8 @@ const RULES: readonly Alert[] = [
   },
   {
     name: "WalraftDataOld",
-    // Exclude 1e9, which a node reports if the age of its data is unknown, as on a spare node.
+    // Exclude the value 1e9, which means that the age of the node's data is unknown. Spare nodes report this
+    // value, for example.
     when: "walraft_data_age_seconds > 30 < 1e9",
     lasts: "1m",
     severity: "warning",

@@ -1,4 +1,7 @@
-/** The options for a node's role, weight and failure domain. `serve` sets them and `member` changes them. */
+/**
+ * The options for a node's role, weight and failure domain. The `serve` command sets these values, and the
+ * `member` command changes them.
+ */
 import type { OptionSpec } from "../options/option_spec.ts";
 
 const ROLES = ["voter", "stand_by", "spare"] as const;

@@ -249,8 +249,8 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
 
 /** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */
 export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, checks: SafetyChecks): void {
-  // Only the first secret is checked. The others are being rotated out and may date from version 0.1, which
-  // allowed short secrets.
+  // Check only the first secret. Any further secrets are being rotated out and may date from version 0.1,
+  // which allowed short secrets.
   if (first === undefined || first.length >= CLUSTER_SECRET_LENGTH_MIN) return;
   checks.reject(
     `Cannot use a cluster secret of ${first.length} characters: it could be guessed; use at least ` +
@@ -261,8 +261,8 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
 }
 
 /**
- * Converts the explicitly set options to flags that can be passed to each node of a cluster. Secrets are
- * excluded, because flags are visible in process lists.
+ * Converts the options that the user set to flags for each node of a cluster. Secrets are excluded, because
+ * flags are visible in process lists.
  */
 export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = TUNING;

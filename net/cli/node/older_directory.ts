@@ -1,7 +1,7 @@
 /**
- * Current versions require stricter security options than version 0.1 did. So that an upgrade never stops a
- * cluster, a node whose data directory was created by version 0.1 still accepts its old options, but logs a
- * warning at each start.
+ * Current versions require stricter security options than version 0.1 did, but an upgrade must never stop a
+ * cluster. If version 0.1 created a node's data directory, the node therefore still accepts its old options.
+ * It logs a warning at each start.
  */
 import { UsageError } from "../../common/usage_error.ts";
 import { OLDER_DIRECTORY_MARK, type StartWarning } from "../../server/serve_options.ts";

@@ -58,8 +58,8 @@ export interface ClientAccess {
   /** Undefined if client connections are unencrypted. */
   readonly tls?: TlsFiles | undefined;
   /**
-   * The protocols that may run without encryption. A listed protocol that does not support tokens may also
-   * run without authentication.
+   * The protocols that may run without encryption. Those that do not support tokens may also run without
+   * authentication.
    */
   readonly insecure: readonly string[];
 }
@@ -67,8 +67,8 @@ export interface ClientAccess {
 export function readServerTls(reader: OptionReader): TlsFiles | undefined {
   const { tlsCert: certificate, tlsKey: key, tlsCa: authority } = reader.valuesOf(SERVER_TLS);
   if (certificate !== undefined && key !== undefined) {
-    // Read the CA file now, so that a bad path produces a clear error. The path may come from WALRAFT_TLS_CA,
-    // which the user may have set for client commands that run in another directory.
+    // Read the CA file now, so that a bad path produces a clear error. For example, the user may have set
+    // WALRAFT_TLS_CA to a relative path for client commands in another directory.
     reader.fileText("tls-ca");
     return { certificate, key, authority };
   }
@@ -83,8 +83,8 @@ export function readServerTls(reader: OptionReader): TlsFiles | undefined {
 const KNOWS_TOKENS: ReadonlySet<string> = new Set(["http", "line", "mysql", "pages"]);
 
 /**
- * Enforces one rule for every client listener: remote traffic must be encrypted and authenticated by a token
- * or a certificate. `--insecure` exempts a listener that is protected some other way. Throws UsageError.
+ * Checks that every client listener encrypts remote traffic and authenticates it with a token or a
+ * certificate. `--insecure` exempts a listener that is protected in some other way. Throws UsageError.
  */
 export function checkListeners(
   listeners: ReadonlyMap<string, HostPort>,
@@ -96,7 +96,8 @@ export function checkListeners(
   }
   for (const [protocol, address] of listeners) {
     const knowsTokens = KNOWS_TOKENS.has(protocol);
-    // A loopback listener is exempt, unless it would let local programs bypass the token.
+    // A loopback listener is normally exempt. It is not exempt if a token is set and the protocol cannot
+    // check tokens, because local programs could then bypass the token.
     const isOwn = isLoopback(address.host) && (knowsTokens || token === undefined);
     if (isOwn || insecure.includes(protocol)) continue;
     const everybody = "anyone who can reach the port would have full access";

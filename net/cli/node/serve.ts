@@ -150,9 +150,9 @@ async function readToEnd(): Promise<void> {
 }
 
 /**
- * Parses `serve` options that a program passes as an object instead of a command line. Throws UsageError,
- * whose message refers to options by their flag names.
- * @param given must not include `…-file` options, because no files are read
+ * Parses `serve` options from an object instead of a command line. Throws UsageError, with a message that
+ * uses the options' flag names.
+ * @param given must not include `…-file` options, because this function reads no files
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
@@ -213,8 +213,8 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
 }
 
 /**
- * For a data directory created by version 0.1, keeps that version's behavior: HTTP may be unencrypted on any
- * address, and requests forwarded by a local proxy need no token.
+ * Returns the protocols that may run insecurely. A data directory from version 0.1 keeps that version's
+ * behavior: HTTP may be unencrypted on any address, and requests from a local proxy need no token.
  */
 function readInsecure(access: ClientAccess, { host }: HostPort, checks: SafetyChecks): readonly string[] {
   const { token, tls, insecure } = access;
@@ -230,7 +230,10 @@ function readInsecure(access: ClientAccess, { host }: HostPort, checks: SafetyCh
   return [...insecure, "http"];
 }
 
-/** Version 0.1 nodes do not encrypt, so the first node to be upgraded must accept unencrypted peers by default. */
+/**
+ * Returns whether to accept unencrypted peers. Version 0.1 nodes do not encrypt, so an upgraded node must
+ * accept them by default.
+ */
 function readAllowOldMembers(
   { allowOldMembers: isAllowed }: Given,
   reader: OptionReader,
@@ -276,8 +279,8 @@ function readAdvertised(text: string | undefined, origin: string): string | unde
 }
 
 /**
- * A node that may have peers never bootstraps by default. Otherwise, losing its disk would create a second
- * cluster.
+ * Decides whether the node bootstraps a cluster or joins one. A node that may have peers never bootstraps by
+ * default, because it would create a second cluster after losing its disk.
  */
 function readStart(
   { join, bootstrap: isAnnounced }: Given,

@@ -11,7 +11,7 @@ export async function withDataOf<T>(
   directory: string,
   action: (disk: Disk) => Promise<T>,
 ): Promise<T> {
-  // Check that the directory exists before taking the lock, which would create it.
+  // Check for the directory first, because taking the lock would create a missing directory.
   if (!existsSync(directory)) {
     throw new NodeError("not_found", `Cannot ${what} ${directory}: the directory does not exist`);
   }
@@ -24,8 +24,8 @@ export async function withDataOf<T>(
 }
 
 /**
- * Takes the lock. A lock error normally advises starting the node elsewhere. This function removes that
- * advice, because it applies only to `serve`.
+ * Locks the data directory. The usual lock error advises starting the node elsewhere. This function removes
+ * that advice, because it applies only to `serve`.
  */
 function takeLock(directory: string): DataDirLock {
   try {

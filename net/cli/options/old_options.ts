@@ -43,8 +43,8 @@ export function withPresentNames(given: ReadonlyMap<string, ResolvedOption>): Pr
   rename(wire, "listen", `dqlite=${formatHostPort({ host, port })}`);
   if (advertised !== undefined) rename(advertised, "advertise", `dqlite=${advertised.value}`);
   const insecure = given.get("wire-insecure");
-  // The old option let all local programs connect even if a token was set, so preserve that behavior. A
-  // configuration that uses certificates was written for a newer version and does not need this exemption.
+  // The old `--wire` option let all local programs connect, even if a token was set. Preserve that behavior
+  // unless the configuration uses certificates, which shows that it was written for a newer version.
   if (!given.has("tls-cert") && (insecure?.value === true || isLoopback(host) && hasToken(given))) {
     rename(insecure?.value === true ? insecure : wire, "insecure", "dqlite");
   }

@@ -96,8 +96,8 @@ export class OptionReader {
   }
 
   /**
-   * Returns a secret from `--NAME` or `--NAME-file`. If both are set, the one whose source has higher
-   * precedence is used.
+   * Returns a secret from `--NAME` or `--NAME-file`. If both are set, the usual precedence applies: flag,
+   * then environment variable, then config file.
    */
   secret(name: string): string | undefined {
     return this.#secretText(name, /^[\x21-\x7e]+$/);

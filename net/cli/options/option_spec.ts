@@ -6,7 +6,7 @@ interface BaseSpec {
   /** The flag without its leading dashes, such as `http-port`. It is also the key in the config file. */
   readonly name: string;
   readonly help: string;
-  /** The text that help shows as the default if the option has no `default` value. */
+  /** Describes the default in the help text, for an option that has no `default` value. */
   readonly defaultText?: string;
   /** Hides the option from help. See `old_options.ts`. */
   readonly isHidden?: boolean;
@@ -178,8 +178,8 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
 }
 
 /**
- * Converts a value to a string, because the config file may use a number where the command line would use a
- * string of digits.
+ * Converts a value to a string. A config file may contain the number 5 where a command line has the string
+ * "5".
  */
 function written(given: unknown): string {
   return typeof given === "string" || typeof given === "number" ? String(given) : "";

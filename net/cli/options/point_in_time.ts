@@ -13,8 +13,8 @@ const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000,
 
 const CLOCK = String.raw`(?<hour>\d\d?)(?<minutes>:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
 /**
- * Zone abbreviations such as CST are ambiguous, so they are accepted only after a numeric offset, which is
- * how Go prints them.
+ * Matches a time zone. Abbreviations such as CST are ambiguous, so they are accepted only after a numeric
+ * offset. Go prints times in that form.
  */
 const ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?<offset>[+-]\d\d(?::?\d\d)?)(?: [a-z]{1,5})?)`;
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
@@ -32,8 +32,9 @@ const FORMATS: readonly RegExp[] = [
 ].map((format) => new RegExp(`^${format}$`, "i"));
 
 /**
- * Parses a point in time: a log index, a time with a zone or in the local zone (`2026-11-21 10:00`, `10:00`,
- * `yesterday 10:00`), or an age (`10m`, `2 hours ago`). Returns undefined for anything else, including dates that do not exist.
+ * Parses a point in time. The text may be a log index, a time with a zone, a local time (`2026-11-21 10:00`,
+ * `10:00`, `yesterday 10:00`) or an age (`10m`, `2 hours ago`). Returns undefined for anything else,
+ * including dates that do not exist.
  */
 export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf | undefined {
   if (/^\d{1,15}$/.test(text)) return Number(text);
@@ -52,8 +53,8 @@ export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf 
 const AHEAD_MS_MAX = 5 * 60_000;
 
 /**
- * Throws UsageError for a future time. Nodes treat a future time as the present, so a rollback with the wrong
- * zone or year would appear to succeed.
+ * Throws UsageError for a future time. Nodes treat a future time as the present. Without this check, a
+ * rollback with the wrong zone or year would appear to succeed.
  */
 export function checkNotFuture(pointInTime: AsOf, nowMs: number = Date.now()): void {
   if (typeof pointInTime === "number" || new Date(pointInTime).getTime() <= nowMs + AHEAD_MS_MAX) return;

@@ -1,7 +1,7 @@
 /**
- * `deno task pack`: creates `dist/walraft-VERSION.tgz`, a dependency-free npm package with the `walraft`
- * command, the client and the embeddable node. With `--folder`, it creates only `dist/npm`, from which npm
- * packs the same content.
+ * `deno task pack` creates `dist/walraft-VERSION.tgz`. This npm package has no dependencies, and contains the
+ * `walraft` command, the client and the embeddable node. With `--folder`, the task creates only the directory
+ * `dist/npm`, from which npm can pack the same content.
  *
  * Usage: `deno run -A net/cli/packaging/build_package.ts [--output DIR | --folder [--if-missing]]`
  */
@@ -23,8 +23,8 @@ const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "ne
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
 /**
- * The TypeScript compiler has a separate lock file. The compiler is 30 MB, and every user would download it
- * if it were listed in `deno.json`.
+ * The TypeScript compiler has a separate lock file. Listing the compiler in `deno.json` would make every user
+ * download its 30 MB.
  */
 export const TSC: readonly string[] = [
   "run",

@@ -21,8 +21,8 @@ const ASSETS: readonly { readonly name: string; readonly source: string }[] = [
 ];
 
 /**
- * The web console's entry point and bundler outputs. Each output is paired with the file name that
- * `net/server/console_files.ts` expects.
+ * The web console's entry point and output files. Each pair holds the bundler's name for a file and the name
+ * that `net/server/console_files.ts` expects.
  */
 const CONSOLE = {
   entry: "net/console/main.tsx",

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * The npm package's `walraft` command. It downloads Deno from npm once and runs the program with it. This is
- * plain JavaScript without dependencies, because npm links the file as is.
+ * The npm package's `walraft` command. It downloads Deno from npm on the first run, and uses Deno to run the
+ * program. This file is plain JavaScript without dependencies, because npm links it as is.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -18,8 +18,8 @@ const BUILD_SCRIPT = path.join(ROOT, "net/cli/packaging/build_package.ts");
 const PROGRAM = path.join(ROOT, "dist/npm/program");
 const LAUNCH = path.join(PROGRAM, "launch.json");
 /**
- * The signals that terminals, service managers and users send. Any other signal kills the launcher, and the
- * program then detects that its parent has exited.
+ * The signals that the launcher forwards to the program. Terminals, service managers and users send these.
+ * Any other signal kills the launcher, and the program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
 
@@ -40,7 +40,7 @@ function fail(text) {
 
 function checkLibrary() {
   if (process.platform !== "linux" || process.report === undefined) return;
-  // Without this, the report does reverse DNS lookups for open connections.
+  // Without `excludeNetwork`, `getReport` does reverse DNS lookups for open connections.
   Object.assign(process.report, { excludeNetwork: true });
   const { header } = /** @type {{ header: Record<string, unknown> }} */ (process.report.getReport());
   if (header.glibcVersionRuntime !== undefined) return;
@@ -87,9 +87,8 @@ function cacheFolder() {
 }
 
 /**
- * Returns the path of Deno in the cache directory, and installs it there first if needed. Each first run installs into a temporary
- * directory of its own, so that concurrent first runs do not write to the same files.
- *
+ * Returns the path of Deno in the cache directory, installing Deno first if necessary. Each installation uses
+ * its own temporary directory, so that concurrent runs do not write to the same files.
  * @param {string} version
  * @param {string} folder
  */
@@ -111,9 +110,8 @@ function keepDeno(version, folder) {
     try {
       fs.linkSync(found, kept);
     } catch {
-      // If the link failed because a concurrent run already created the file, keep that file, because running
-      // nodes start executors from it. Otherwise this file system does not support hard links, so rename
-      // instead.
+      // If the file exists, a concurrent run created it. Keep that file, because running nodes start
+      // executors from it. If it does not exist, the file system lacks hard links, so rename instead.
       if (!fs.existsSync(kept)) fs.renameSync(found, kept);
     }
   } catch (error) {

@@ -39,7 +39,8 @@ export function selfExtracting(parts: ExecutableParts, compressionLevel: number)
     ...data.map((file) => ({ ...file, executable: false })),
   ]);
   const payload = gzipSync(archive, { level: compressionLevel });
-  // Hash the uncompressed archive, so that a build with another compression level reuses the unpacked files.
+  // Hash the uncompressed archive, so that builds that differ only in compression level share their unpacked
+  // files.
   const hash = createHash("sha256").update(archive).digest("hex").slice(0, 32);
   const stub = filledStub(parts.stub, [
     ["@TARGET@", parts.target],

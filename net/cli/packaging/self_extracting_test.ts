@@ -30,8 +30,8 @@ class Machine {
   }
 
   async install(program = "program", bytes = executable(program)): Promise<void> {
-    // Copy the file in another process. If this process had the file open for writing while another test
-    // forked, executing the file would fail.
+    // Let another process copy the file. If this process wrote the executable, a concurrent fork could
+    // inherit the open file, and executing it would fail.
     await Deno.writeFile(`${this.folder}/written`, bytes, { mode: 0o755 });
     const { success } = await new Deno.Command("cp", { args: [`${this.folder}/written`, this.#executable] })
       .output();

@@ -16,9 +16,9 @@ export function ownTarget(): string {
 }
 
 /**
- * Returns the binary of the current Deno version for a target. It is always downloaded from npm, because the
- * running binary may come from a Linux distribution and need libraries that other machines lack. Deno's npm
- * client verifies the download against the registry's hash.
+ * Returns the current version of Deno for a target. The binary is always downloaded from npm, whose hash Deno
+ * verifies. The running binary is not reused, because a Linux distribution's build may need libraries that
+ * other machines lack.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
   const denoPackage = DENO_PACKAGES[target];

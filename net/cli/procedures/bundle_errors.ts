@@ -35,8 +35,8 @@ export function explainBundling(message: string, joined: string | undefined): st
 }
 
 /**
- * Finds the source file that a line of Deno's bundle came from. The bundle precedes each file's code with a
- * comment that names the file.
+ * Returns the source file of a line in Deno's bundle. In the bundle, each file's code starts with a comment
+ * that names the file.
  */
 function sourceAt(joined: string, line: number): string {
   const above = joined.split("\n").slice(0, line).findLast((text) => text.startsWith("// "));

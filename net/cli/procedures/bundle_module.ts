@@ -9,8 +9,8 @@ import { storedMap } from "./source_map.ts";
 
 const OUTPUT = "module.js";
 /**
- * Matches code that accesses the global object and can therefore look up any global by name. The entry
- * point's own assignment to `globalThis.walraft` is excluded.
+ * Matches code that accesses the global object. Such code can look up any global by name. The pattern ignores
+ * the entry point's own assignment to `globalThis.walraft`.
  */
 const GLOBAL_OBJECT = /\bglobalThis\b(?!\.walraft=)|\bFunction\(|\beval\b|\breturn this\}\)?\(\)/;
 

@@ -19,8 +19,8 @@ export async function callModules<Result>(
 }
 
 /**
- * Returns a function that deploys a module to one database per call. If the code is large enough for the
- * cluster to share it between databases, later calls do not send it again.
+ * Returns a function that deploys a module to one database per call. The cluster stores large modules
+ * centrally and shares them between databases, so their code is sent only on the first call.
  */
 export function deploying<Result>(
   { code, ...module }: BundledModule & { readonly name: string },

@@ -10,8 +10,8 @@ import { denoDirectory, runDeno } from "./own_deno.ts";
 const VERSION = /^esbuild-[\d.]+-\d+$/;
 
 /**
- * Returns the path of esbuild. `deno bundle` downloads it from npm once and caches it. The single-file
- * executable instead copies its bundled esbuild into that cache.
+ * Returns the path of esbuild in Deno's cache. Normally, `deno bundle` downloads esbuild from npm on first
+ * use. The single-file executable includes esbuild and copies it into the cache instead.
  * @param directory the module's directory; if npm is unreachable, the project's own esbuild is used
  * @throws an error that explains how to install esbuild
  */

@@ -13,7 +13,10 @@ interface StoredModule {
   readonly hash: string;
   readonly deployed_ms: number;
   readonly length: number;
-  /** Missing in modules that were bundled before the library had a version. */
+  /**
+   * The version of the procedure library in the module. It is absent if the module was bundled before the
+   * library had a version.
+   */
   readonly library?: number;
   readonly procedures: readonly string[];
   readonly reads?: readonly string[];
@@ -75,8 +78,8 @@ const toRow = ({ name, procedures, length, deployed_ms }: StoredModule): string[
 ];
 
 /**
- * Each module embeds the procedure library of the walraft version that bundled it. Some fixes therefore
- * require redeploying the module; upgrading the nodes is not enough.
+ * Returns notes about modules that should be redeployed. Each module embeds its own copy of the procedure
+ * library, so upgrading the nodes does not fix bugs in that copy.
  */
 function redeployNotes(database: string, modules: readonly StoredModule[]): string {
   const notes = modules.filter(({ library = 1 }) => library < LIBRARY_VERSION).map(({ name }) =>

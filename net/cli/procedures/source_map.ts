@@ -13,9 +13,8 @@ type Segment = readonly [column: number, source?: number, line?: number, sourceC
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /**
- * Reduces a source map to the author's own files. Packages would take up nearly all the space, and generated
- * files are of no use to the author.
- *
+ * Reduces a source map to the files that the module's author wrote. Packages are omitted because they would
+ * take up nearly all the space. Generated files are omitted because the author has no use for them.
  * @param directory the directory that the map was written to
  * @param file the module's path
  */
@@ -47,8 +46,8 @@ function projectOf(file: string): string {
 }
 
 /**
- * Filters a line's segments, keeping those that map to the author's files. A segment without a source marks
- * where the previous segment ends.
+ * Keeps only the segments of a line that map to the module author's files. Where other code follows such a
+ * segment, a segment without a source is added to mark the boundary.
  */
 function ownOf(line: readonly Segment[], places: readonly number[]): Segment[] {
   const own: Segment[] = [];

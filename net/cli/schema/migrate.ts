@@ -60,8 +60,8 @@ export const MIGRATE = clientCommand({
 If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that
 another tool has migrated, run it once with --baseline. Programs can use db.migrate() and client.migrateAll().`,
   read({ database, databases, ...given }, reader) {
-    // A `--database` or `--databases` flag overrides the environment variables of both options. For example,
-    // WALRAFT_DATABASE never adds a database to those given with `--databases`.
+    // If either `--database` or `--databases` is given as a flag, the environment variables of both options
+    // are ignored. For example, WALRAFT_DATABASE never adds a database to a `--databases` list.
     const isFlag = (name: string): boolean => reader.source(name) === "flag";
     const usesSingle = database !== undefined && (isFlag("database") || databases.length === 0);
     if (usesSingle) {

@@ -38,10 +38,11 @@ export async function readMigrationFiles(
 }
 
 async function readScript(path: string): Promise<string> {
-  // Git may change a file's line endings on checkout, and the file must still count as the same migration.
+  // Normalize line endings. Git may change them on checkout, and the file must still count as the same
+  // migration.
   const text = (await Array.fromAsync(decodeScript(openStream(path)))).join("").replaceAll("\r\n", "\n");
-  // SQLite ends a `--` comment only at \n. In a file with \r line endings, it would treat the rest of the
-  // file as a comment.
+  // SQLite ends a `--` comment only at \n. In a file with \r line endings, the first comment would extend to
+  // the end of the file.
   return !text.includes("\n") && text.includes("--") ? text.replaceAll("\r", "\n") : text;
 }
 

@@ -14,9 +14,9 @@ export interface ColumnInfo {
 }
 
 /**
- * A column's TypeScript types come from the first pattern that matches its declared type. Type names that
- * SQLite does not recognize have numeric affinity, so a DATETIME or JSON column stores `'12'` as a number,
- * and a DECIMAL column stores `2.0` as an integer.
+ * Maps declared column types to TypeScript types, using the first pattern that matches. SQLite gives numeric
+ * affinity to type names that it does not recognize. For example, a DATETIME or JSON column stores `'12'` as
+ * a number, and a DECIMAL column stores `2.0` as an integer.
  */
 const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/INT|SERIAL/, ["integer"]],

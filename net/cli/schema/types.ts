@@ -15,8 +15,8 @@ const RELATIONS = `
   ORDER BY made.rowid`;
 
 /**
- * Lists the columns that `SELECT *` returns. A primary key column can be NULL unless it is an alias for the
- * rowid. The query detects such an alias by checking that the key has no index.
+ * Lists the columns that `SELECT *` returns. In SQLite, a primary key column can be NULL unless it is an
+ * alias for the rowid. A primary key without an index is such an alias.
  */
 const COLUMNS = `
   SELECT name, type, dflt_value AS defaultSql,

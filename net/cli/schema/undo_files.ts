@@ -1,4 +1,4 @@
-/** Uses the naming conventions of common migration tools to recognize files that undo a migration. */
+/** Recognizes the files that undo a migration. It relies on the naming conventions of common migration tools. */
 
 const UNDO_WORDS = ["down", "undo", "rollback", "revert", "reverse", "downgrade"];
 const FORWARD_WORDS = ["up", "do", "deploy", "apply", "migrate", "forward", "upgrade"];
@@ -12,9 +12,8 @@ const ALWAYS_UNDO: readonly RegExp[] = [
 ];
 
 /**
- * Returns the names of files that undo another migration. A name such as `12_drop_down.sql` or
- * `7_revert_prices.sql` may itself be a forward migration, so it counts as an undo file only if a matching
- * forward migration exists.
+ * Returns the names of files that undo another migration. Names such as `12_drop_down.sql` and
+ * `7_revert_prices.sql` are ambiguous. They count as undo files only if a matching forward migration exists.
  */
 export function undoFiles(names: readonly string[]): ReadonlySet<string> {
   const split = names.map(wordsOf);

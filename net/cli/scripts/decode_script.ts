@@ -41,7 +41,10 @@ export async function* decodeScript(bytes: AsyncIterable<Uint8Array>): AsyncGene
 class ScriptDecoder {
   readonly #encoding: Encoding;
   readonly #decoder: TextDecoder;
-  /** The start of the script, decoded leniently so that its origin can be identified even if decoding fails. */
+  /**
+   * The start of the script, which identifies the program that wrote it. It is decoded leniently, so it is
+   * available even if the script has invalid characters.
+   */
   readonly #beginning: string;
   #line = 1;
 

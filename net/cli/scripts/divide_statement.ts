@@ -99,8 +99,8 @@ interface Parts {
 }
 
 /**
- * Splits a statement into parts. Returns undefined if its rows cannot be separated, or if they contain a
- * subquery, which could read rows that an earlier part inserted.
+ * Splits a statement into parts. Returns undefined if the rows cannot be separated. It also returns undefined
+ * if a row contains a subquery, because the subquery could see rows from an earlier part.
  */
 function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   const builder = new PartBuilder(sql);

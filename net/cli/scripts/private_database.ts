@@ -9,8 +9,8 @@ import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 const GROUPED: ReadonlySet<string> = new Set(["INSERT", "UPDATE", "DELETE", "REPLACE", "CREATE", "WITH"]);
 
 /**
- * A temporary SQLite file in which a script runs before the file is uploaded. It is discarded on failure, so
- * it needs neither an on-disk journal nor fsync.
+ * A temporary SQLite file for running a script before the result is uploaded. The file is discarded on
+ * failure, so it needs neither an on-disk journal nor fsync.
  */
 export class PrivateDatabase implements Disposable {
   readonly #db: DatabaseSync;
@@ -22,7 +22,7 @@ export class PrivateDatabase implements Disposable {
   readonly #pythonDump = new PythonDump();
 
   constructor(path: string) {
-    // Use the sqlite3 shell's settings, because a dump may write to the schema table, insert child rows
+    // Use the same settings as the sqlite3 shell. A dump may write to the schema table, insert child rows
     // before their parents, and use double-quoted strings, as in CHECK (a <> "").
     const options = {
       defensive: false,
@@ -46,11 +46,12 @@ export class PrivateDatabase implements Disposable {
   }
 
   #run({ sql, params }: SqlStatement, keyword: string): void {
-    // Skip VACUUM, because it would not shrink a new file and because it uses ATTACH, which Deno forbids.
-    // Skip PRAGMA encoding, because nodes accept only UTF-8.
+    // Skip VACUUM: it would not shrink a new file, and Deno forbids the ATTACH that it uses. Skip PRAGMA
+    // encoding, because nodes accept only UTF-8.
     if (keyword === "VACUUM" || /^PRAGMA\s+(?:main\s*\.\s*)?encoding\b/i.test(sql)) return;
     if (CREATES_STATISTICS.test(sql)) return;
-    // sqlite_sequence cannot be created directly, but SQLite creates it for the first AUTOINCREMENT table.
+    // sqlite_sequence cannot be created directly. Creating and dropping an AUTOINCREMENT table makes SQLite
+    // create it.
     if (CREATES_SEQUENCE.test(sql)) {
       this.#db.exec(
         "CREATE TABLE walraft_counted (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE walraft_counted",

@@ -1,4 +1,7 @@
-/** Rewrites the virtual tables in a dump from Python's `iterdump()` to the form that sqlite3's `.dump` writes. */
+/**
+ * Rewrites a dump from Python's `iterdump()`, so that its virtual tables have the same form as in sqlite3's
+ * `.dump`.
+ */
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW } from "./virtual_tables.ts";
@@ -17,11 +20,12 @@ interface CreatedTable {
 }
 
 /**
- * Python dumps the rows of a virtual table twice: as inserts into the table, and as the content of its shadow
- * tables. This class keeps the shadow table rows, because only they include the rowids. Python 3.11.7 and
- * later insert the table's definition directly into the schema table; this class then drops the row inserts
- * that follow. Earlier versions use CREATE VIRTUAL TABLE; when the first shadow row arrives, this class drops
- * that table and inserts its definition into the schema table instead.
+ * Removes duplicate rows from a Python dump. Python dumps a virtual table's rows twice: once for the table
+ * itself, and once for its shadow tables. This class keeps the shadow table rows, because only they include
+ * the rowids. Python 3.11.7 and later insert the definition directly into the schema table, so this class
+ * only skips the inserts into the virtual table. Earlier versions use CREATE VIRTUAL TABLE. For those dumps,
+ * this class drops the virtual table at the first shadow row, and inserts the definition into the schema
+ * table.
  */
 export class PythonDump {
   /** The virtual table whose definition was just inserted into the schema table. */
@@ -62,8 +66,8 @@ export class PythonDump {
 
 /**
  * Whether `name` is a shadow table of the virtual table that `create` defines. The name alone is not enough.
- * For a full-text table `docs`, `docs_node` is an ordinary table, and so is `docs_content` if `docs` uses
- * external content.
+ * For example, if `docs` is a full-text table, `docs_node` is an ordinary table. If `docs` uses external
+ * content, `docs_content` is an ordinary table too.
  */
 function isShadowOf(create: string, name: string): boolean {
   if (/\bUSING\s+rtree/i.test(create)) return /_(?:node|parent|rowid)$/.test(name);

@@ -20,8 +20,8 @@ export function adviceFor(beginning: string): string | undefined {
 }
 
 /**
- * Matches the errors caused by a foreign key to a row or table that does not exist yet. In that case, SQLite
- * prefixes the table name with `main.`.
+ * Matches the errors that occur when a foreign key refers to a row or table that does not exist yet. For a
+ * missing parent table, SQLite's message prefixes the table name with `main.`.
  */
 const REFERS_AHEAD = /FOREIGN KEY constraint failed|no such table: main\./;
 

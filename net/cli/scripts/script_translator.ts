@@ -33,8 +33,8 @@ const COMMENTS = /--[^\n]*|\/\*[^]*?\*\//g;
 
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
 /**
- * Matches the creation of sqlite_sequence, which `.schema` and `.dump` output although SQLite creates the
- * table automatically.
+ * Matches a statement that creates sqlite_sequence. `.schema` and `.dump` include this statement, although
+ * SQLite creates the table automatically.
  */
 export const CREATES_SEQUENCE = new RegExp(
   String.raw`^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?${SEQUENCE}\s*\(`,
@@ -46,8 +46,8 @@ const FILLS_SEQUENCE = new RegExp(
   "i",
 );
 /**
- * `.dump --preserve-rowids` includes the rowids of sqlite_sequence, which may already be in use in the target
- * database.
+ * Matches an insert into sqlite_sequence that specifies a rowid, as written by `.dump --preserve-rowids`. The
+ * rowid must be removed, because the target database may already use it.
  */
 const NUMBERS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*\(rowid,\s*name,\s*seq\)\s*VALUES\s*\(\d+,\s*`,
@@ -65,8 +65,8 @@ const CREATES_VIRTUAL = /^CREATE\s+VIRTUAL\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?/i
 const CREATES_IF_MISSING = /^CREATE\s+TABLE\s+IF\s+NOT\s+EXISTS\s+/i;
 
 /**
- * Translates a script for a shared database that may already have tables. Scripts usually assume a database
- * and a connection of their own.
+ * Adapts a script to run in a shared database, which may already have tables. Most scripts assume that they
+ * have their own database and connection.
  */
 export class ScriptTranslator implements Disposable {
   /** The script's last `PRAGMA foreign_keys` setting, or undefined if it has none. */
@@ -76,8 +76,9 @@ export class ScriptTranslator implements Disposable {
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /**
-   * Whether a `DELETE FROM sqlite_sequence` has been deferred. Running it would make the database's existing
-   * tables reuse IDs, so it is discarded if it is followed by inserts into sqlite_sequence, as in a dump.
+   * Whether a `DELETE FROM sqlite_sequence` is being held back. In a dump, inserts into sqlite_sequence
+   * follow the DELETE. In that case the DELETE is discarded, because it would make the database's existing
+   * tables reuse IDs.
    */
   #emptiesSequence = false;
 
@@ -156,5 +157,8 @@ function settingOf(pragma: string): { setting: string; value: string | undefined
   return { setting: name.toLowerCase(), value };
 }
 
-/** Half the statement size limit, which leaves space for the SQL before and after a part's rows. */
+/**
+ * The maximum size of one part of a split statement. It is half the statement size limit, which leaves space
+ * for the SQL before and after the rows.
+ */
 const PART_BYTES_MAX = LIMITS.statementBytesMax / 2;

@@ -3,7 +3,10 @@ import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 
-/** Matches the INSERT into the schema table that sqlite3's `.dump` writes instead of CREATE VIRTUAL TABLE. */
+/**
+ * Matches an INSERT into the schema table. sqlite3's `.dump` uses such an INSERT instead of CREATE VIRTUAL
+ * TABLE.
+ */
 export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
 /** Matches the names of FTS5 and R-Tree shadow tables. */
 export const SHADOW = /^(.+)_(?:data|idx|content|docsize|config|node|parent|rowid)$/s;
@@ -67,7 +70,8 @@ export class VirtualTables implements Disposable {
   *rows(): Generator<SqlStatement> {
     this.#db.exec("COMMIT; PRAGMA writable_schema = OFF");
     this.#db.close();
-    // Tables written directly into the schema are visible only to a new connection.
+    // Reopen the database, because only a new connection sees tables that were inserted directly into the
+    // schema table.
     this.#db = this.#open();
     for (const { name, sql } of this.#tables.values()) {
       const isSearch = /\bUSING\s+fts5\b/i.test(sql);

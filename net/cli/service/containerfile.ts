@@ -29,8 +29,8 @@ CMD ${JSON.stringify(["serve", ...flags.map(({ name, value }) => `--${name}=${va
 }
 
 /**
- * Returns the `docker run` arguments for an archive. A directory is mounted at the same path as on the host,
- * because all nodes must use the same archive path.
+ * Returns the `docker run` arguments for an archive. An archive directory has the same path in the container
+ * as on the host, because all nodes must use the same archive path.
  */
 function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: string } {
   if (archive === undefined) return { words: "", note: "" };

@@ -47,8 +47,8 @@ export interface ServiceOptions {
   /** The `walraft certs` directory, which has one subdirectory per pod. */
   readonly memberCertificates: string | undefined;
   /**
-   * The archive location. A directory must be writable, and a bucket needs access keys from an environment
-   * file or a secret.
+   * The archive location. If it is a directory, it must be writable. If it is a bucket, its access keys come
+   * from an environment file or a secret.
    */
   readonly archive: ArchivePlace | undefined;
 }
@@ -95,8 +95,9 @@ export interface ServiceFlag {
 }
 
 /**
- * The flags that are omitted from the generated file. A service has no parent process for
- * `--exit-with-parent` to watch, and `--bootstrap` would create a second cluster after a disk is lost.
+ * The flags that are omitted from the generated file. `--exit-with-parent` is omitted because a service has
+ * no parent process to watch. `--bootstrap` is omitted because it would create a second cluster after a disk
+ * is lost.
  */
 const NOT_WRITTEN: ReadonlySet<string> = new Set([
   "bootstrap",
@@ -121,7 +122,10 @@ export const PODS = [0, 1, 2].map((i) => `walraft-${i}`);
 const DOMAIN = "walraft.$(NAMESPACE).svc";
 const POD = "$(POD_NAME)";
 
-/** Throws UsageError for options that `serve` would reject, and for a secret that is not in a file. */
+/**
+ * Parses the options of `service`. Throws UsageError if `serve` would reject them, or if a secret is given
+ * directly instead of in a file.
+ */
 function readServiceOptions(
   { container: isContainer, kubernetes: isKubernetes, image }: OptionValues<typeof SERVICE_OPTIONS>,
   reader: OptionReader,
@@ -186,8 +190,8 @@ function addressesOfPod(reader: OptionReader): Record<string, OptionValue> {
 }
 
 /**
- * Returns a pod's TLS options. Each pod has its own certificate, which is also used for client connections
- * unless `--tls-cert` is set.
+ * Returns a pod's TLS options. Each pod has its own certificate. The pod also presents that certificate to
+ * clients, unless `--tls-cert` is set.
  */
 function certificatesOfPod(reader: OptionReader): Record<string, OptionValue> {
   const { raftTls, tlsCert, insecure } = reader.valuesOf(SERVE_OPTIONS);

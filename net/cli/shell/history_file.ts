@@ -24,8 +24,8 @@ export async function readHistory(path: string | undefined): Promise<string[]> {
 }
 
 /**
- * Replaces the history with these lines, given newest first. Only the owner can read the file, because
- * statements may contain sensitive data.
+ * Replaces the history with `lines`, which must be ordered newest first. Only the owner can read the file,
+ * because statements may contain sensitive data.
  */
 export async function writeHistory(path: string | undefined, lines: readonly string[]): Promise<void> {
   if (path === undefined) return;

@@ -14,9 +14,8 @@ const NOT_TAKEN: Readonly<Record<string, string>> = {
 };
 
 /**
- * Imports a file as sqlite3 does. If the table does not exist, it is created with column names from the first
- * row. Otherwise all rows are appended, with columns matched by position, and `--skip 1` is needed to skip a
- * header.
+ * Imports a file as sqlite3 does. A new table takes its column names from the first row. An existing table
+ * receives all rows, with columns matched by position, so skipping a header requires `--skip 1`.
  */
 export async function importFile(
   session: ShellSession,

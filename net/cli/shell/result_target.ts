@@ -45,7 +45,10 @@ export class ResultTarget implements Disposable {
     this.#hasWritten = false;
   }
 
-  /** Closes a `.once` file after a statement, or after a dot command that wrote a result. */
+  /**
+   * Ends a `.once` redirection by closing its file. A statement always ends the redirection, but a dot
+   * command ends it only if the command wrote a result.
+   */
   endResult(isStatement: boolean): void {
     if (this.#isOnce && (isStatement || this.#hasWritten)) this[Symbol.dispose]();
   }

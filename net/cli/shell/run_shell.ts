@@ -69,8 +69,8 @@ async function greet(session: ShellSession): Promise<void> {
 }
 
 /**
- * Reads and runs lines until the user exits. Ctrl-C cancels the running statement or, if there is none,
- * discards the input.
+ * Reads and runs lines until the user exits. Ctrl-C cancels the running statement. If no statement is
+ * running, Ctrl-C discards the input.
  */
 export async function converse(
   session: ShellSession,

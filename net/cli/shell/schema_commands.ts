@@ -6,8 +6,9 @@ import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";
 
 /**
- * Creates a command that lists `column` from `sqlite_schema`, at the session's read level and point in time.
- * The command's argument is a LIKE pattern, which is matched against the `named` column.
+ * Creates a dot command that prints one column of `sqlite_schema`. The command uses the session's read level
+ * and point in time. Its argument is a LIKE pattern, and `named` selects the column that must match the
+ * pattern.
  */
 const list =
   (column: "name" | "sql", where: string, named: "name" | "tbl_name"): DotCommand["run"] =>

@@ -35,7 +35,10 @@ export class ShellSession implements Disposable {
   echo = false;
   /** Whether a script stops at its first error. */
   bail = true;
-  /** Whether to reject an UPDATE or DELETE without a WHERE clause before it is sent or buffered. */
+  /**
+   * Whether to reject UPDATE and DELETE statements that have no WHERE clause. They are rejected before they
+   * are sent or buffered.
+   */
   guard = false;
   /** Overrides for the output mode's defaults. */
   style: { -readonly [K in "separator" | "nullText" | "widths" | "table"]?: ResultStyle[K] } = {};
@@ -98,7 +101,8 @@ export class ShellSession implements Disposable {
    */
   async line(line: string, signal: AbortSignal): Promise<void> {
     if (this.#scanner.open === "nothing" && isDotCommand(line)) {
-      // Pass the newline to the scanner anyway, because it counts lines for error messages.
+      // The SQL scanner does not need the dot command, but it needs the newline to count lines for error
+      // messages.
       this.#scanner.push("\n");
       if (this.echo) this.results.write(`${line}\n`);
       await this.#guard(undefined, () => runDotCommand(this, line.replace(/\r$/, ""), signal));
@@ -148,7 +152,10 @@ export class ShellSession implements Disposable {
     }
   }
 
-  /** Runs a nested script, such as a file. Its failure ends the session only if the session is not interactive. */
+  /**
+   * Runs a nested script, such as a file. If the script fails, an interactive session continues, and any
+   * other session ends.
+   */
   async nestedScript(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     await this.script(chunks, signal);
     if (this.isInteractive && this.#state === "failed") this.#state = "running";
@@ -192,8 +199,8 @@ export class ShellSession implements Disposable {
   }
 
   /**
-   * Runs a statement. Statements that the user types run unchanged, while a script's statements are
-   * translated for a shared database.
+   * Runs a statement. A statement that the user typed runs unchanged. A statement from a script first goes
+   * through `ScriptTranslator`.
    */
   async #run(statement: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
     const { runner } = this;

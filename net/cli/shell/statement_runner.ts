@@ -143,16 +143,16 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
-    // Foreign keys can be turned off only for a batch, so a statement is normally sent as a batch while they
-    // are off. The exceptions are VACUUM, which cannot run in a batch, and queries, which cannot violate a
-    // foreign key.
+    // Only a batch can turn foreign keys off. While they are off, each statement is therefore sent as a
+    // batch. VACUUM is an exception, because it cannot run in a batch. Queries are another, because they
+    // cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
     }
     return await this.runTogether([{ sql: statement.text }], signal);
   }
 
-  /** Runs statements in the open transaction, or else in a new one. */
+  /** Runs statements in the open transaction. If no transaction is open, they run in a new one. */
   async runTogether(statements: readonly SqlStatement[], signal: AbortSignal): Promise<StatementOutcome[]> {
     if (this.#transaction !== undefined) {
       const outcomes: StatementOutcome[] = [];
@@ -160,8 +160,8 @@ export class StatementRunner implements Disposable {
       return outcomes;
     }
     this.#checkWritable();
-    // If foreign keys are off, skip the foreign key check, because these statements may be one step of a
-    // larger change, such as dropping a table to rebuild it.
+    // If foreign keys are off, also allow dangling references. These statements may be one step of a larger
+    // change, such as dropping a table to rebuild it.
     return await this.#send(statements, this.#foreignKeys === "on" ? "on" : "unchecked", signal);
   }
 
@@ -282,8 +282,8 @@ export class StatementRunner implements Disposable {
     const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
     try {
       const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {
-        // A PRAGMA that sets a value is a write. If the database does not exist yet, resend the PRAGMA as a
-        // write, which creates it.
+        // A PRAGMA may set a value, so it may be a write. If the database does not exist yet, resend the
+        // PRAGMA as a write, which creates the database.
         const isFirst = keyword === "PRAGMA" && isWalraftError(error, "database_not_found");
         if (isFirst) return this.#database.execute<SqlRowArray>(text, [], options);
         throw error;

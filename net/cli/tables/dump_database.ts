@@ -31,7 +31,7 @@ export function* dumpDatabase(db: CopiedDatabase, patterns: readonly string[] = 
   const tables = entries.filter(({ type }) => type === "table");
   for (const { name, sql } of tables) {
     if (isVirtual(sql)) {
-      // A virtual table's rows are in the shadow tables that follow.
+      // Dump only the definition of a virtual table. Its rows are dumped later, as part of its shadow tables.
       const entry = `'table',${sqlLiteral(name)},${sqlLiteral(name)},0,${sqlLiteral(sql)}`;
       yield "PRAGMA writable_schema=ON;\n";
       yield `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES(${entry});\n`;
@@ -93,8 +93,8 @@ function toLiterals(row: SqlRowArray, width: number): string {
 }
 
 /**
- * Returns a column name that refers to the rowid, if the dump must include rowids. It must include them if
- * loading the dump would otherwise renumber the rows, because full-text tables refer to rows by rowid.
+ * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Full-text tables
+ * refer to rows by rowid, so the dump includes rowids whenever loading it would renumber the rows.
  */
 function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
   const keys = info.filter(([, , position]) => position !== 0n);

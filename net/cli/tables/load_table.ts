@@ -21,8 +21,8 @@ export interface TableLoad {
   readonly replace: boolean;
   readonly timeoutMs: number;
   /**
-   * Whether to behave like sqlite3's `.import`: if the table exists, a CSV file is assumed to have no header
-   * unless `read` specifies one.
+   * Whether to behave like sqlite3's `.import`, which assumes that a CSV file for an existing table has no
+   * header. The `read` options can override that assumption.
    */
   readonly isPositional?: boolean;
   /** Returns an alternative writer for a file of this size, or undefined to use the default. */
@@ -37,8 +37,8 @@ export type RowWriter = (
 ) => Promise<ImportResult>;
 
 /**
- * Workbook extensions are included, because such files often contain CSV. Real workbooks are rejected later,
- * with advice.
+ * Matches the extensions of files that contain rows. It includes spreadsheet extensions such as `.xls`,
+ * because such files often contain CSV. A real spreadsheet file is rejected later, with advice.
  */
 const EXTENSION = /\.(?:csv|tsv|tab|json|ndjson|jsonl|xlsx?|xlsm|ods)(?:\.gz)?$/i;
 /** A `.txt` file may hold either a spreadsheet export or SQL. */

@@ -167,7 +167,10 @@ function readType(text: string): [string, ColumnType] {
   );
 }
 
-/** Formats a question's choices as flags, for when there is no terminal to prompt on. */
+/**
+ * Formats a question's choices as command-line flags. They are shown instead of a prompt if there is no
+ * terminal.
+ */
 export const optionFor = (
   option: string,
   choices: readonly { readonly value: string; readonly meaning: string }[],

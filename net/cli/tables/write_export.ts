@@ -48,8 +48,8 @@ async function readDefinition(
 }
 
 /**
- * To export one table from a database larger than this, the rows are fetched in pages, for up to ten minutes,
- * instead of copying the whole database.
+ * The largest database that is copied in full to export one table. For a larger database, the export fetches
+ * the table's rows in pages, which may take at most ten minutes.
  */
 const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 

@@ -9,8 +9,8 @@ export const JSON_OPTION = {
 } as const satisfies OptionSpec;
 
 /**
- * The fields that contain user-defined keys, which must not be converted to snake_case: a job's data and a
- * module's timers.
+ * The fields for a job's data and a module's timers. Their keys are user-defined and must not be converted to
+ * snake_case.
  */
 const USER_FIELDS: ReadonlySet<string> = new Set(["data", "timers"]);
 

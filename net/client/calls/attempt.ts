@@ -11,8 +11,8 @@ export interface Call {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   readonly path: string;
   /**
-   * Builds the body for one attempt. `remainingMs` is the call's remaining time, for bodies that include a
-   * timeout.
+   * Builds the body for one attempt. `remainingMs` is the call's remaining time, which some bodies include as
+   * a timeout.
    */
   readonly body?: (remainingMs: number) => string | Uint8Array | Blob | ReadableStream<Uint8Array>;
   readonly contentType?: string;
@@ -34,7 +34,7 @@ export interface Call {
   /** The timeout for the whole call, including retries and backoff. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** See `ProbeOptions`. */
+  /** The delay before the client checks whether the node is still alive. See `ProbeOptions`. */
   readonly patienceMs?: number;
 }
 
@@ -172,8 +172,8 @@ function toFailure({ url, call, signal: callSignal }: Attempt, signal: AbortSign
 }
 
 /**
- * Diagnoses a failed fetch in a browser. A no-cors request distinguishes a CORS rejection from an unreachable
- * node.
+ * Diagnoses a failed fetch in a browser. It sends a `no-cors` request to find out whether CORS blocked the
+ * fetch or the node is unreachable.
  */
 async function asBrowserFailure(
   runtime: Runtime,

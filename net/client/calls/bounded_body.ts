@@ -37,8 +37,8 @@ export interface DownloadOptions {
 }
 
 /**
- * Streams a response body. The request is sent when the stream is first read, and ends if the signal aborts,
- * the stream is canceled or the idle timeout expires. The stream fails only with a WalraftError.
+ * Streams a response body. The request is sent when the stream is first read. It ends if the signal aborts,
+ * the stream is canceled or the idle timeout expires. Every error from the stream is a WalraftError.
  */
 export function downloadStream(
   open: (signal: AbortSignal) => Promise<Response>,

@@ -23,8 +23,8 @@ export interface CallRunnerOptions {
 /** The minimum interval between discovery requests while no leader is known. */
 const DISCOVERY_PAUSE_MS = 1_000;
 /**
- * How often the client checks that the known leader is still the leader. A former leader forwards requests,
- * so the client would not otherwise notice a leadership transfer.
+ * How often the client checks that the known leader is still the leader. Without this check, the client would
+ * miss a leadership transfer, because the former leader silently forwards its requests.
  */
 const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
@@ -185,7 +185,10 @@ export class CallRunner {
       .length;
   }
 
-  /** Returns the best node not yet tried in this round, or the best node overall if all have been tried. */
+  /**
+   * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
+   * returns the best of them.
+   */
   #nextNode({ call, tried }: Progress): string {
     const order = this.#topology.order(call.purpose, this.runtime.nowMs());
     return (order.find((url) => !tried.has(url)) ?? order[0]) as string;

@@ -3,8 +3,8 @@ import { WalraftError } from "../walraft_error.ts";
 const HEADER = "walraft-cluster";
 
 /**
- * Pins a client to the first cluster that responds, so that a client given URLs from two clusters cannot mix
- * their data.
+ * Pins a client to the first cluster that responds. This prevents the client from mixing data if its URLs
+ * belong to two clusters.
  */
 export class KnownCluster {
   #id: string | undefined;
@@ -14,16 +14,16 @@ export class KnownCluster {
   }
 
   /**
-   * The header sent with every request. A node rejects the request if the header names another cluster. The
-   * value `?` asks for the cluster ID.
+   * The header that carries the cluster ID in every request. A node rejects a request that names another
+   * cluster. Until the client knows the ID, it sends `?` to ask for it.
    */
   get header(): { readonly [HEADER]: string } {
     return { [HEADER]: this.#id ?? "?" };
   }
 
   /**
-   * Throws a WalraftError if a response is from another cluster. The client must check this too, because
-   * requests sent before the cluster ID was known could not include it.
+   * Throws a WalraftError if a response is from another cluster. Nodes cannot always detect this themselves,
+   * because the client's first requests carry no cluster ID.
    */
   check(url: string, response: Response): void {
     const id = response.headers.get(HEADER) ?? this.#id;

@@ -11,7 +11,7 @@ const PROBE_AFTER_MS = 1_000;
  * two.
  */
 const PROBE_MS_MAX = 3_000;
-/** How often other nodes are asked for the current leader during a probe. */
+/** During a probe, how often the client asks the other nodes which node is the leader. */
 const ASK_OTHERS_MS = 250;
 
 export interface ProbeOptions {
@@ -30,9 +30,10 @@ interface Probe {
 }
 
 /**
- * Polls `/livez` while requests are in flight. A node is considered dead if it responds to neither the probe
- * nor any other request, or as soon as another node reports a new leader. All requests to a node share one
- * probe, because a busy node that received a thousand probes might not respond to any of them in time.
+ * Polls a node's `/livez` endpoint while requests to that node are in flight. The node counts as dead if it
+ * responds to neither the probe nor any other request. A leader also counts as dead as soon as another node
+ * reports a new leader. All requests to a node share one probe, because a busy node might not respond to a
+ * thousand probes in time.
  */
 export class Probes {
   readonly #runtime: Runtime;

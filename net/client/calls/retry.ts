@@ -10,7 +10,7 @@ export interface FailedAttempt {
   readonly retry: Retry;
   /** Whether the response named a leader other than the known one. */
   readonly namedNewLeader: boolean;
-  /** See `isOfOlderNode`. */
+  /** Whether the node is too old to recognize the request. See `isOfOlderNode`. */
   readonly isOlder?: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface RetryState {
   /** The number of attempts so far, including the failed one. */
   readonly attempts: number;
   readonly attemptsMax: number;
-  /** The number of nodes that this call has not tried and that are not known to be down. */
+  /** The number of nodes that this call has not tried yet, excluding nodes known to be down. */
   readonly freshNodes: number;
   readonly elapsedMs: number;
   readonly timeoutMs: number;
@@ -55,7 +55,10 @@ export function isNodeSpecific(code: string): boolean {
   return NODE_SPECIFIC_CODES.has(code);
 }
 
-/** Whether a node that returned this error is still healthy, so that other requests can keep using it. */
+/**
+ * Whether a node is still healthy after returning this error code. Other requests can keep using a healthy
+ * node.
+ */
 export function isHealthy(code: string): boolean {
   return code === "not_leader" || code === "view_expired";
 }
@@ -67,9 +70,9 @@ interface NodeFailure {
 }
 
 /**
- * Whether the error shows that the node does not recognize a route or field. The client sends only valid
- * routes and fields, so such a node must be running an older version. During an upgrade, another node may
- * accept the request.
+ * Whether the error comes from a node that runs an older version. The client sends only valid routes and
+ * fields, so only an older node can fail to recognize them. During an upgrade, another node may accept the
+ * request.
  */
 export function isOfOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";

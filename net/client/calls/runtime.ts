@@ -8,8 +8,8 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 export interface Runtime {
   readonly fetch: Fetch;
   /**
-   * The page's origin when running in a browser. If it is set, the client checks whether a failed request was
-   * rejected by CORS, because browsers do not report the reason.
+   * The page's origin, which is set only in a browser. Browsers do not report why a request failed, so the
+   * client then checks whether CORS was the cause.
    */
   readonly pageOrigin?: string | undefined;
   /** Returns monotonic time in milliseconds. */

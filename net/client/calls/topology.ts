@@ -44,8 +44,8 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
 }
 
 /**
- * Converts an address reported by a node to a URL. Returns undefined if the address is invalid, or if using
- * it would switch from HTTPS to HTTP and so expose the token.
+ * Converts an address reported by a node to a URL. Returns undefined if the address is invalid. It also
+ * returns undefined for a switch from HTTPS to HTTP, which would expose the token.
  */
 function toHintedUrl(address: string, from: string): string | undefined {
   try {
@@ -120,8 +120,9 @@ export class Topology {
   }
 
   /**
-   * Records that the node `from` reported `address` as the leader. If the address is missing or unusable,
-   * records only that `from` is not the leader. Returns whether the report names a new leader.
+   * Records that the node at `from` named `address` as the leader. If the address is missing or unusable,
+   * this method records only that the reporting node is not the leader. Returns whether the report names a
+   * new leader.
    */
   onLeaderHint(from: string, address: string | undefined): boolean {
     const url = address === undefined ? undefined : toHintedUrl(address, from);
@@ -138,7 +139,10 @@ export class Topology {
     return isNews;
   }
 
-  /** Replaces the discovered nodes with those in a `/v1/cluster` response from `from`. Seed nodes are kept. */
+  /**
+   * Replaces the discovered nodes with the nodes in a `/v1/cluster` response. `from` is the URL of the
+   * responding node. The URLs passed to `connect` are always kept.
+   */
   onMembers(from: string, addresses: readonly string[], leaderAddress: string | undefined): void {
     const known = new Map(this.#nodes.map((node) => [node.url, node]));
     const next = this.#nodes.filter((node) => node.seed);

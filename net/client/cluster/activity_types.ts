@@ -7,7 +7,7 @@ export interface ActivityEntry {
   readonly kind: "query" | "write" | "transaction";
   /** `idle` means that a transaction holds the write lock and is waiting for its client. */
   readonly state: "running" | "idle" | "waits_for_executor" | "waits_for_writer" | "waits_for_majority";
-  /** If this entry is waiting for the write lock, the ID of the entry that holds the lock. */
+  /** The ID of the entry that holds the write lock. It is set only while this entry is waiting for that lock. */
   readonly waitsFor: string | undefined;
   /** The ID of the client's token. Undefined for the initial admin token and when authentication is off. */
   readonly tokenId: string | undefined;

@@ -10,13 +10,13 @@ export interface DatabaseInfo {
   readonly index: number;
   /** The last log index appended for this database, whether committed or not. */
   readonly tip: number;
-  /** The log index up to which the responding node has checkpointed changes into its `.db` file. */
+  /** The responding node's `.db` file contains all changes up to this log index. */
   readonly checkpointIndex: number;
   /** The log index at which the database was uploaded or restored. Absent if it was created empty. */
   readonly uploadedIndex?: number | undefined;
   /**
-   * True if the database is a copy that a rollback kept. Its timers are paused, and wildcard patterns do not
-   * match it.
+   * True if a rollback created this database to keep the previous state. Such a database has paused timers,
+   * and wildcard patterns do not match it.
    */
   readonly undone?: true | undefined;
   /** The oldest log index that the responding node can read with `asOf`. Absent if the node does not report it. */
@@ -39,8 +39,9 @@ export interface MemberInfo {
   readonly weight: number | bigint;
   readonly failureDomain: number | bigint;
   /**
-   * Why the node is not participating, if known: its secret or certificate was rejected (`other_secret`), its
-   * log conflicts with the majority's (`other_log`), or its version is too old (`too_old`).
+   * Why the node is not participating, if known. `other_secret` means that its secret or certificate was
+   * rejected. `other_log` means that its Raft log conflicts with the majority's. `too_old` means that its
+   * version is too old.
    */
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
@@ -78,7 +79,10 @@ export interface ClusterInfo {
   readonly retainMs?: number | undefined;
   /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
   readonly refusedStatements?: readonly RefusedStatement[];
-  /** Absent if the cluster has no archive or the token is limited to specific databases. */
+  /**
+   * The state of the archive. It is absent if the cluster has no archive or if the token is limited to
+   * specific databases.
+   */
   readonly archive?: ArchiveInfo;
   readonly members: readonly MemberInfo[];
 }

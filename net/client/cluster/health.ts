@@ -81,8 +81,8 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
 }
 
 /**
- * Returns the archive's problems. It checks every node's view of the cluster, because a leader that has no
- * archive configured reports nothing about the archive.
+ * Returns the archive's problems. It checks the reports of all nodes, because the leader may have no archive
+ * configured and would then report nothing.
  */
 function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");
@@ -127,7 +127,8 @@ function troubleOf(
   if (ageMs > AGE_MS_MAX || (lag ?? 0) > LAG_MAX) {
     return "is lagging; it will catch up automatically unless its disk or network is too slow for the write load";
   }
-  // Without a leader, an unreachable node is part of a larger problem that is reported separately.
+  // Report an unreachable node only if there is a leader. A missing leader is the larger problem, and it is
+  // reported separately.
   if (typeof response === "string" && hasLeader) {
     return `cannot be reached from here; check that it is running and that its HTTP address is accessible (${response})`;
   }

@@ -24,7 +24,10 @@ export interface NewToken {
 export interface Me {
   /** False if authentication is off, in which case any client that can reach a node has full access. */
   readonly needsToken: boolean;
-  /** Undefined for the initial admin token and for signed tokens, which nodes do not store. */
+  /**
+   * The token's ID. It is undefined for the initial admin token and for signed tokens, because nodes do not
+   * store those tokens.
+   */
   readonly tokenId: string | undefined;
   readonly role: "client" | "monitor" | "admin";
   /** The token's database permissions. Empty unless the role is `client`. */

@@ -38,7 +38,7 @@ export interface DatabaseTraffic {
 
 export interface Traffic {
   readonly stepMs: number;
-  /** Empty for tokens with the role `client`. */
+  /** The traffic of each node. The list is empty if the token has the role `client`. */
   readonly members: readonly MemberTraffic[];
   /** Databases with recent traffic, busiest first. */
   readonly databases: readonly DatabaseTraffic[];

@@ -3,7 +3,7 @@ import type { Database } from "../database.ts";
 import { callBuiltIn } from "./built_in_call.ts";
 import { toCacheInput } from "./call_inputs.ts";
 
-/** A key-value cache shared by a database's clients. Each database has its own. */
+/** A key-value cache that all clients of a database share. Each database has a separate cache. */
 export interface Cache {
   /**
    * Returns the value, or undefined if it is missing or expired. Any node may serve the read, but a client
@@ -20,8 +20,8 @@ export interface Cache {
 }
 
 /**
- * How often the client reports which keys it has read. The keys are sent in batches, because each report is a
- * write, and one write costs more than hundreds of reads.
+ * How often the client reports the keys that it has read, which guides eviction. Each report is a write, and
+ * one write costs more than hundreds of reads, so the keys are sent in batches.
  */
 const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;

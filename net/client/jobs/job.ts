@@ -55,7 +55,7 @@ export class Job<Data = unknown> {
     return this.#lost.signal;
   }
 
-  /** Whether `done`, `fail` or `retry` has been called and has not failed. */
+  /** Whether the worker has called `done`, `fail` or `retry`. A call that failed does not count. */
   get isEnded(): boolean {
     return this.#isEnded;
   }
@@ -118,8 +118,8 @@ export class Job<Data = unknown> {
 }
 
 /**
- * Converts a thrown value to text. This function never throws, even if a handler threw job data that `String`
- * cannot convert, such as `{ "toString": 1 }`.
+ * Converts a thrown value to text. This function never throws, even for a value that `String` cannot convert.
+ * For example, a handler might throw job data such as `{ "toString": 1 }`.
  */
 function errorText(error: unknown): string | undefined {
   if (error === undefined) return undefined;

@@ -8,8 +8,8 @@ import type { HeldJob, JobCalls, TakenJob } from "./job.ts";
 const TIMEOUT_MS = 30_000;
 
 /**
- * Implements the calls that workers make. These calls use no idempotency keys, because keys would double the
- * number of writes per job, and the lease is enough to recognize a retry.
+ * Implements the calls that workers make. These calls use no idempotency keys, because the job's lease is
+ * enough to recognize a retry. Keys would double the number of writes per job.
  * @param path the database's URL path
  */
 export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, "transaction">): JobCalls {
@@ -48,8 +48,8 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
     doneWith: (work, job: HeldJob) =>
       db.transaction(async (tx) => {
         await work(tx);
-        // `jobs.done` succeeds even if the job is gone, because the call may be a retry. To detect a lost
-        // lease, call `jobs.extend` first, which reports it on every node version.
+        // `jobs.done` does not always detect a lost lease: it succeeds if the job is gone, because the call
+        // may be a retry. Call `jobs.extend` first, which reports a lost lease on every node version.
         const calls = [callStatement("jobs.extend", job), callStatement("jobs.done", job)];
         const { results: [extended] } = await tx.batch<{ result: string }>(calls);
         const { lost } = readResult(extended!.rows[0]!.result) as { lost: number[] };

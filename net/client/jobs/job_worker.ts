@@ -24,12 +24,12 @@ const LEASE_MS = 30_000;
 /** The timeout for one `jobs.take` call. The worker keeps retrying while there is no leader. */
 const TAKE_MS_MAX = 10_000;
 /**
- * The timeout for the call that completes a job. It is long because a failure of that call makes the job run
- * again.
+ * The timeout for the call that completes a job. The timeout is long, because the job runs again if that call
+ * fails.
  */
 const TIMEOUT_MS = 30_000;
 const TROUBLE_PAUSE_MS = 1_000;
-/** The initial backoff after this worker finds that other workers have already taken the available jobs. */
+/** The initial backoff for a worker that lost the available jobs to other workers. */
 const LOST_PAUSE_MS = 10;
 const LOST_PAUSE_MS_MAX = 200;
 
@@ -173,8 +173,8 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Starts renewing the leases of newly taken jobs. If the signal has aborted, returns them to the queue
-   * instead.
+   * Starts renewing the leases of newly taken jobs. If the signal has aborted, this method returns the jobs
+   * to the queue instead.
    */
   async #accept(taken: readonly TakenJob[], sinceMs: number, leases: Leases): Promise<Job<Data>[]> {
     const jobs = taken.map((job) => new Job<Data>(job, this.#calls));

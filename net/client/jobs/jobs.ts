@@ -29,8 +29,8 @@ export interface JobInfo {
   readonly state: JobState;
   readonly priority: number;
   /**
-   * The time at which the job is due or, for a running job, the time at which its lease expires. Undefined if
-   * the job has failed permanently.
+   * The time at which the job is due. For a running job, this is the time at which its lease expires. It is
+   * undefined if the job has failed permanently.
    */
   readonly due: Date | undefined;
   /** The number of times that the job has been taken. */
@@ -54,8 +54,8 @@ export interface JobAdder {
 export interface Jobs extends JobAdder {
   /**
    * Returns a worker that takes matching jobs and waits for new ones.
-   * @param names a job name, a pattern that matches the first word of a name (such as `mail.*`), or `*` for
-   * all jobs. It can also be an array of these, in order of priority.
+   * @param names a job name, a pattern such as `mail.*`, or `*` for all jobs. A pattern matches the first
+   * word of a name. To give several names or patterns, pass an array in order of priority.
    */
   <Data = unknown>(names: string | readonly string[], options?: JobWorkerOptions): JobWorker<Data>;
   /** Lists up to 1,000 jobs in ID order, without their data. */

@@ -1,6 +1,6 @@
 /**
- * The version of `walraft/procedures` that is bundled into a deployed module. It also contains the module's
- * interface to the node. `more_facts.ts` is bundled separately.
+ * The variant of `walraft/procedures` that is bundled into a deployed module. It also contains the code
+ * through which the node calls the module. `more_facts.ts` is bundled separately.
  */
 export { procedures, reads } from "./procedures.ts";
 export { sql } from "../values/sql_tag.ts";

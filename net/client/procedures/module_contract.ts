@@ -1,6 +1,6 @@
 /**
- * The version of the interface between a stored module and a node. This file is bundled with user code, so
- * later node versions must keep supporting it. Any change to the interface needs a new number.
+ * Implements the interface between a stored module and a node. This file is bundled with user code, so later
+ * node versions must keep supporting it. Any change to the interface needs a new `CONTRACT` number.
  */
 import { pack, unpack } from "../../common/packed_json.ts";
 import { describe } from "./globals/describe.ts";
@@ -18,8 +18,8 @@ const CONTRACT = 1;
 export type ModuleCall = (name: string, input: string) => string;
 
 /**
- * Computes optional module metadata. It is bundled only when needed, because its code is larger than most
- * modules.
+ * Computes optional module metadata. The implementation is larger than most modules, so it is bundled only
+ * when a module needs it.
  */
 export type MoreFacts = (options: ModuleOptions) => object;
 

@@ -12,8 +12,8 @@ const UNITS: { readonly [unit: string]: number } = {
 };
 
 /**
- * Encodes a module's migrations and timers for the node. `walraft deploy` bundles this only with modules that
- * mention them.
+ * Encodes a module's migrations and timers for the node. `walraft deploy` bundles this function only if the
+ * module's code mentions migrations or timers.
  */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
   const every = Object.entries(timers).map(([name, timer]) => {

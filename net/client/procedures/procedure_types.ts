@@ -55,8 +55,9 @@ export interface JobOptions {
   readonly runAt?: Date;
   readonly retries?: number;
   /**
-   * A deduplication key. If a job with the same name and key exists, it takes on the new job's data, due time
-   * and options. If that job is running, it runs again at the new due time.
+   * A deduplication key. If a job with the same name and key exists, no job is added. Instead, the existing
+   * job gets the new data, due time and options. If the existing job is running, it runs again at the new due
+   * time.
    */
   readonly unique?: string;
 }

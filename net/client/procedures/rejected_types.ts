@@ -5,8 +5,8 @@
 import type { Procedures } from "./procedure_types.ts";
 
 /**
- * Maps each unsupported procedure to an error message, and the others to `unknown`, which imposes no
- * constraint.
+ * Maps each unsupported procedure to an error message. Supported procedures map to `unknown`, which imposes
+ * no constraint.
  */
 export type Checked<Own extends Procedures> = {
   readonly [
@@ -19,8 +19,8 @@ export type Checked<Own extends Procedures> = {
 };
 
 /**
- * Evaluates to `never` if `Value` can be represented as JSON, extended with bigints and bytes. Otherwise it
- * evaluates to an error message.
+ * Evaluates to an error message if `Value` cannot be encoded, and to `never` if it can. The encoding supports
+ * JSON values, bigints and bytes.
  */
 type Rejection<Value, Depth extends readonly 0[] = []> = IsAny<Value> extends true ? never
   : Depth["length"] extends 8 ? never

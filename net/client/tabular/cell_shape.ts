@@ -1,10 +1,10 @@
 /**
- * Bit flags for what a cell looks like. A cell can have several, and a column accumulates the flags of all
- * its cells.
+ * Bit flags that describe what a cell looks like. A cell can have several flags, and a column accumulates the
+ * flags of all its cells.
  */
 
 export const SHAPE = {
-  /** An integer without leading zeros that a JavaScript number holds exactly, such as `12` or `-7`. */
+  /** An integer such as `12` or `-7`. It has no leading zeros and fits exactly in a JavaScript number. */
   integer: 1,
   /** An integer that fits in 64 bits but that a REAL cannot hold exactly. */
   long: 1 << 1,
@@ -122,7 +122,8 @@ export function fitsReal(literal: string): boolean {
   const value = Number(literal);
   if (!Number.isFinite(value) || value === 0) return false;
   if (!/[1-9]/.test(digits.slice(REAL_DIGITS_MAX))) return true;
-  // NumPy and C can print more digits than a REAL needs. Accept them if they match the REAL's exact value.
+  // NumPy and C can print more digits than a REAL needs. Accept the extra digits if they match the REAL's
+  // exact value.
   return digits.length <= LENGTH_MAX &&
     value.toExponential(digits.length - 1).replace(/e.*|\D/g, "") === digits;
 }

@@ -30,7 +30,10 @@ export interface ColumnSurvey {
   conclude(names: readonly string[], rowCount: number): ColumnsResult;
 }
 
-/** Returns the table column that receives the values of the named file column, if the table exists. */
+/**
+ * Returns the table column that corresponds to the file's column `name`. Returns undefined if the table does
+ * not exist.
+ */
 function targetOf(name: string, { target, renamed }: ReadOptions): TargetColumn | undefined {
   return target === undefined ? undefined : findColumn(target, renamed?.get(name) ?? name);
 }
@@ -255,7 +258,8 @@ export class JsonColumns implements ColumnSurvey {
 
   conclude(found: readonly string[], rowCount: number): ColumnsResult {
     const { target: table, key } = this.#options;
-    // An empty array has no keys, but is a valid export of an empty table.
+    // An empty JSON array is a valid export of an empty table. It has no keys, so use the table's column
+    // names.
     const isEmpty = rowCount === 0 && key === undefined;
     const keys = isEmpty ? table?.columns.map(({ name }) => name) ?? [] : found;
     const names = nameColumns(keys, keys.length);

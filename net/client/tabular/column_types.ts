@@ -63,8 +63,8 @@ export class ColumnProfile {
   }
 
   /**
-   * Tracks trailing zeros after the decimal separator. A trailing zero suggests a version number, unless all
-   * values have the same number of decimal places or some have thousands separators.
+   * Tracks trailing zeros after the decimal separator. A value such as 1.10 may be a version number. That is
+   * unlikely if all values have the same number of decimal places, or if any value has thousands separators.
    */
   #noteFraction(text: string, line: number): void {
     if (text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
@@ -127,20 +127,20 @@ export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
   /** For each column, the type that the user or the table requires. */
   readonly given: readonly (ColumnType | undefined)[];
   /**
-   * Whether the table already exists. If so, column names are not used as hints, and integers can be mixed
-   * with fractions.
+   * Whether the table already exists. For an existing table, column names do not influence the inferred
+   * types, and a column may mix very large integers with fractions.
    */
   readonly isExisting: boolean;
   /**
-   * Whether to read the point in `1.234` as a decimal point in this column, if nothing else in the file
-   * resolves the ambiguity.
+   * Whether to assume that `1.234` has a decimal point in the column at `position`. The assumption applies
+   * only if the rest of the file leaves the question open.
    */
   readonly assumesPoint?: (position: number) => boolean;
 }
 
 /**
- * Determines a column's formatting convention, such as its decimal separator. Evidence from the column's own
- * values comes first, then the user's option, then evidence from the file's other columns.
+ * Determines a column's formatting convention, such as its decimal separator. The column's own values take
+ * precedence, followed by the user's option and then the file's other columns.
  */
 class Convention<T> {
   readonly #one: number;
@@ -187,8 +187,8 @@ export function decideTypes(
   );
   const numbers = profiles.filter((_, i) => ["number", "integer", "real"].includes(kinds[i] as string));
   const dated = profiles.filter((_, i) => kinds[i] === "date");
-  // In a comma-separated file, a value such as 12.345.678 is not enough evidence to read 1.250 in another
-  // column as 1250.
+  // Select the columns that can reveal the file's decimal separator. In a comma-separated file, a value such
+  // as 12.345.678 is too weak a reason to read another column's 1.250 as 1250.
   const witnesses = numbers.filter((each) =>
     options.delimiter !== "," || each.has(SHAPE.comma) || !each.has(SHAPE.pointGroups)
   );
@@ -201,8 +201,8 @@ export function decideTypes(
   );
   const questions: Question[] = [];
   const mayGroup = SHAPE.pointOrGroup | SHAPE.commaOrGroup;
-  // In a column with 3 and 12, 1,000 is probably one thousand, even if other columns contain values like
-  // 3,99.
+  // If a column also contains integers such as `12`, then `1,000` probably means one thousand. That holds
+  // even if other columns use a decimal comma, as in `3,99`.
   const isWhole = (each: ColumnProfile) => each.has(SHAPE.integer) && each.has(SHAPE.commaOrGroup);
   const isAssumed = (each: ColumnProfile) =>
     each.has(SHAPE.pointOrGroup) && decimals.of(each) === undefined &&
@@ -271,8 +271,8 @@ function kindOf(profile: ColumnProfile, options: TypeOptions): ColumnType | "num
   if (!(shapes & ~NUMBERS)) {
     const isMixed = profile.has(POINTS) && profile.has(COMMAS);
     const hasFraction = profile.has(SHAPE.point | SHAPE.comma);
-    // Treat 1e5 as a number if the column also has fractions, but as an identifier if the other values look
-    // like 77 and 12e3.
+    // A value such as `1e5` is a number only if the column also has fractions. Among values such as `77` and
+    // `12e3`, it is an identifier.
     const isCode = profile.has(SHAPE.code) && !hasFraction;
     // Digits separated by ordinary spaces may be a phone number.
     const isSpaced = profile.has(SHAPE.spaced) && !hasFraction;

@@ -30,8 +30,8 @@ export interface CsvLayout extends CsvDialect {
   readonly tracksQuotes: boolean;
   readonly blank: FileLayout["blank"];
   /**
-   * Whether the file looks like an `export` of the target table: it starts with all of the table's column
-   * names, followed by a line feed.
+   * Whether the file looks as if `export` wrote it from the target table. Such a file starts with all of the
+   * table's column names, followed by a line feed.
    */
   readonly looksExported: boolean;
   readonly questions: readonly Question[];
@@ -95,8 +95,8 @@ function namesColumns(row: readonly Cell[] | undefined, target: TargetTable | un
 }
 
 /**
- * Decides whether blank rows are loaded. Spreadsheets add them as padding, but in a single-column file or a
- * file written by `export`, they represent NULLs.
+ * Decides whether blank rows are loaded. Blank rows are usually just spreadsheet padding. They represent
+ * NULLs in a single-column file and in a file that `export` wrote.
  */
 function blankRule(
   names: readonly string[],
@@ -110,8 +110,8 @@ function blankRule(
 }
 
 /**
- * Whether cells are consistently preceded by a space, which then counts as part of the delimiter. The scanner
- * has already removed the space before quoted cells.
+ * Whether a space consistently follows the delimiter. If so, the space counts as part of the delimiter. The
+ * scanner has already removed the space before quoted cells.
  */
 function isSpaced(rows: readonly (readonly Cell[])[]): boolean {
   const cells = rows.flatMap((row) => row.slice(1)).filter((cell) => cell !== null && cell !== "");
@@ -130,8 +130,8 @@ interface Trial {
 }
 
 /**
- * Scores a delimiter by the fraction of rows that have the most common number of cells. A delimiter that
- * splits no row scores 0.
+ * Scores a candidate delimiter by how evenly it splits the rows. The score is the fraction of rows that have
+ * the most common length. A delimiter that splits no row scores 0.
  */
 function tryDelimiter(sample: string, isWhole: boolean, dialect: CsvDialect): Trial {
   const scanner = new CsvScanner(dialect);
@@ -281,8 +281,8 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
 }
 
 /**
- * Whether a row is above the table rather than part of it. Such a row is either a title, which has few
- * values, or a row that labels groups of columns and so has fewer values than the header below it.
+ * Whether a row comes before the start of the table. A title row is recognized by having few values. A row of
+ * labels for column groups is recognized by having fewer values than the header below it.
  */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);
@@ -298,7 +298,7 @@ const firstOf = (row: readonly Cell[]): string => (row.find((cell) => cell !== n
 const shapeOfCell = (cell: Cell | undefined): number => {
   const text = cell?.trim() ?? "";
   const shape = text === "" ? 0 : shapeOf(text);
-  // `Inf` is also a plausible column name.
+  // Treat `Inf` as text here, because it is also a plausible column name.
   return shape === SHAPE.infinity ? SHAPE.text : shape;
 };
 
@@ -351,7 +351,7 @@ export function nameColumns(cells: readonly Cell[], width: number): string[] {
   });
 }
 
-/** Reports the columns that `nameColumns` renamed with a number because their names were duplicates. */
+/** Returns notes about duplicate column names, which `nameColumns` made unique by adding a number. */
 export function renamingNotes(cells: readonly Cell[], names: readonly string[]): string[] {
   return cells.flatMap((cell, i) => {
     const own = plainName(cell ?? "");

@@ -35,8 +35,8 @@ const LF = 10;
 const CR = 13;
 
 /**
- * The scanner's position: `start` is before a cell's first character, `closed` is after a closing quote or
- * the first quote of a doubled pair, and `escaped` is after the escape character.
+ * The scanner's state. `start` is before a cell's first character. `closed` is after a quote that either
+ * closes the cell or begins a doubled quote. `escaped` is after the escape character.
  */
 type State = "start" | "plain" | "quoted" | "closed" | "escaped";
 

@@ -1,4 +1,4 @@
-/** Finds exported values that `load` would not read back unchanged. */
+/** Finds exported values that would change if `load` read them back. */
 import type { SqlRowArray, SqlValue } from "../mod.ts";
 import { DATES, ISO_DATE, SHAPE, shapeOf } from "./cell_shape.ts";
 import { cut, quoted, typeOption } from "./column_types.ts";
@@ -15,8 +15,8 @@ export class ExportNotes {
   readonly #names: readonly string[];
   readonly #options: WriterOptions;
   /**
-   * The table column for each exported column. The entries are undefined when exporting a query, because the
-   * table that will receive its rows is unknown.
+   * The table column for each exported column. For a query, the entries are undefined, because it is unknown
+   * which table the rows will later be loaded into.
    */
   readonly #columns: readonly (TargetColumn | undefined)[];
   /** The first note of each kind. */

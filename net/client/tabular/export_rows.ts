@@ -43,10 +43,10 @@ type Run = (
 ) => Promise<{ columns: string[]; rows: SqlRowArray[] }>;
 
 /**
- * Exports rows as chunks of text. A table of any size is read in one read-only transaction, so the export
- * must finish within ten minutes, and each `take` call must finish within ten seconds.
+ * Exports rows as chunks of text. A table of any size is read in one read-only transaction. The export must
+ * therefore finish within ten minutes, and each `take` call within ten seconds.
  * @param take receives each chunk in order
- * @throws WalraftError on failure, including the loss of the snapshot, in which case the output is incomplete
+ * @throws WalraftError on any failure, including the loss of the snapshot. The output is then incomplete.
  */
 export async function exportRows(
   database: Pick<Database, "query" | "transaction">,

@@ -86,8 +86,8 @@ export function requireText(bytes: Uint8Array): void {
 }
 
 /**
- * Detects the encoding from the first bytes. Returns undefined if they are inconclusive, in which case UTF-8
- * is tried first.
+ * Detects the encoding from the first bytes. Returns undefined if those bytes are inconclusive; the caller
+ * then tries UTF-8 first.
  */
 export function encodingOf(bytes: Uint8Array): string | undefined {
   const [a, b, c, d] = bytes;
@@ -135,9 +135,10 @@ export async function* fileText(
 }
 
 /**
- * Detects text that was decoded as Windows-1252 but is really in another encoding. It matches a symbol
- * between two letters, a word that starts with an unlikely symbol, or four accented letters in a row. It does
- * not match `\u00b4`, which is often typed as an apostrophe, or `£m`, a common heading for millions.
+ * Detects text that was decoded as Windows-1252 but is really in another encoding. The pattern matches a
+ * symbol between two letters, an unlikely symbol at the start of a word, or four accented letters in a row.
+ * It ignores `\u00b4`, which is often typed as an apostrophe. It also ignores `£m`, a common heading for
+ * millions.
  */
 const FOREIGN =
   /\p{L}[^\p{L}\p{M}\s\u0020-\u007e\u2019\u2018\u2013\u2014\u00ad\u00b4\u00b7]\p{L}|[¤¥¦¨¬¯¸ˆ˜‰]\p{L}|£[\u00c0-\u00ff]|[\u00c0-\u00ff]{4}|[\u0080-\u009f]/u;

@@ -18,15 +18,15 @@ import {
 } from "./tabular_types.ts";
 
 /**
- * The maximum characters of row data per statement, and the maximum statements per request. A request may
- * hold 16 MiB, but batches larger than these limits were measured to be slower.
+ * Limits on the characters of row data in a statement, and on the statements in a request. A request may hold
+ * 16 MiB, but larger batches were slower in measurements.
  */
 const STATEMENT_CHARACTERS = 1024 * 1024;
 const STATEMENTS_PER_REQUEST = 5;
 
 /**
- * Staged rows are copied into the table in slices. A slice holds the rows from this many insert statements,
- * so that copying it takes much less time than the statement timeout.
+ * Rows are copied from the staging table to the target table in slices. Each slice holds the rows from this
+ * many INSERT statements, which keeps its copy time well below the statement timeout.
  */
 const SLICE_STATEMENTS = 16;
 /** The maximum duration that nodes allow for a transaction. */
@@ -60,7 +60,7 @@ export interface ImportResult {
 /** The database methods that an import needs. */
 export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | "lastIndex">;
 
-/** The only method needed to import into a database that has no tables. */
+/** The one database method that is needed for an import into a database without tables. */
 export interface BatchTarget {
   batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
 }
@@ -83,9 +83,8 @@ interface Destination extends TargetTable {
 }
 
 /**
- * Imports all rows into a new table, or into an existing one with matching column names. Readers never see a
- * partial import, because the rows go into a staging table that is renamed or copied at the end.
- *
+ * Imports all rows into a new table, or into an existing table with matching column names. The rows first go
+ * into a staging table, which is renamed or copied at the end. Readers therefore never see a partial import.
  * @throws TabularError if the file or a value is invalid, or WalraftError if the database rejects the rows.
  * Nothing is imported in either case.
  */
@@ -101,8 +100,8 @@ export async function importRows(
   const isPlanned = JSON.stringify(target) === JSON.stringify(inspection.options.target);
   const plan = isPlanned ? inspection : await inspectAgain(source, inspection, target, options);
   const { rows, index, ignored } = await writeRows(database, table, destination, source, plan, options);
-  // The rows are committed, so ignore cleanup errors. Reporting a failure now would make the user import them
-  // twice.
+  // The rows are committed, so ignore cleanup errors. Reporting a failure now would lead the user to import
+  // the rows a second time.
   const leftovers = await clearLeftovers(database).catch(() => []);
   const notes = plan.notes.filter((note) => !inspection.notes.includes(note)).concat(leftovers);
   if (ignored > 0) {
@@ -186,7 +185,7 @@ async function writeRows(
 const isTooLarge = (error: unknown): boolean => isWalraftError(error, "transaction_too_large");
 
 class ImportJob {
-  /** Whether the step that makes the rows visible has begun. */
+  /** Whether the import has begun its final step, which makes the rows visible. */
   isCommitting = false;
   readonly #database: BatchTarget;
   readonly #table: string;
@@ -206,8 +205,8 @@ class ImportJob {
   #insertCount = 0;
   #rowCount = 0;
   /**
-   * The statements that fill the staging table, if they were sent in the same request as the copy. A failed
-   * copy rolls them back too, so `findLine` must run them again.
+   * The statements that `findLine` must run again to refill the staging table. A small import sends these
+   * statements in the same request as the copy, so a failed copy rolls them back too.
    */
   #rolledBack: readonly SqlStatement[] = [];
 
@@ -236,8 +235,8 @@ class ImportJob {
 
   async run(source: FileSource): Promise<Written> {
     const { signal, onProgress } = this.#options;
-    // When importing into an existing table, the staging columns are untyped so that values are converted
-    // only once. They have generic names so that none of them shadows `rowid`.
+    // For an import into an existing table, the staging columns are untyped, so that SQLite converts each
+    // value only once. The columns have generic names, so that none of them shadows `rowid`.
     const definitions = this.#target === undefined
       ? this.#columns.map(({ name, type }) => columnDefinition(name, type))
       : [...this.#columns.map((_, i) => `c${i}`), "line"];
@@ -393,8 +392,8 @@ class ImportJob {
   }
 
   /**
-   * Tries to drop the staging table. If that fails, later imports report the leftover table, and drop it once
-   * it is a day old.
+   * Tries to drop the staging table. If the table remains, later imports report it, and they drop it once it
+   * is a day old.
    */
   async cleanUp(): Promise<void> {
     if (!this.#hasSent) return;

@@ -47,7 +47,7 @@ export interface InspectCall {
 
 /**
  * Detects a file's encoding, delimiter, header and column types. The types are inferred from all rows. If the
- * file is ambiguous, the result contains questions; answer them by calling this function again with the
+ * file is ambiguous, the result contains questions. To answer them, call this function again with the
  * corresponding options.
  * @throws TabularError if the file cannot be read. The message gives the line.
  */
@@ -186,8 +186,8 @@ class Survey {
       ...this.#askUneven(names.length, options),
     ];
     const { columns, questions, notes, problem } = this.#columns.conclude(names, this.#rows);
-    // Do not report a column problem while layout questions remain, since the answers may change the columns
-    // and resolve the problem.
+    // Report a column problem only after all layout questions are answered. The answers may change the
+    // columns and resolve the problem.
     if (problem !== undefined && layoutQuestions.length === 0) throw new TabularError(problem);
     // Questions about rows and values make sense only once the start of the table is known.
     const first = found.questions.filter(({ option }) => option === "delimiter" || option === "skip");

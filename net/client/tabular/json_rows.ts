@@ -57,7 +57,7 @@ const ROW_SIGNS = /["{}[\]\n]/g;
 export class JsonScanner {
   /** The column names. Each new key is appended. */
   readonly names: string[];
-  /** The outermost object's keys whose values contain rows. */
+  /** The keys of the outermost object under which rows were found. */
   readonly keys = new Set<string>();
   readonly #positions = new Map<string, number>();
   readonly #rowDepth: RowDepth;
@@ -75,8 +75,8 @@ export class JsonScanner {
   #line = 1;
   #startLine = 1;
   /**
-   * The most recent string at the top level of the outermost object, and the key of the member that is being
-   * scanned.
+   * `#lastString` is the most recent string at the top level of the outermost object. `#key` is the key of
+   * that object's current member.
    */
   #lastString = "";
   #key = "";

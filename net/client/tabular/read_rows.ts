@@ -64,7 +64,7 @@ class RowFilter {
   readonly #leftOut: LeftOut;
   #above: number;
   #header: readonly Cell[] | undefined;
-  /** The number of consecutive blank rows that will be kept only if a row with values follows. */
+  /** The number of consecutive blank rows just read. They are kept only if a nonblank row follows. */
   #pending = 0;
 
   constructor(layout: FileLayout, leftOut: LeftOut) {

@@ -1,4 +1,7 @@
-/** Finds the line in the file whose row the table rejected, since SQLite's error names only the constraint. */
+/**
+ * Finds the line of the file that caused a constraint error. SQLite's error names only the constraint, not
+ * the row.
+ */
 import { type CallOptions, type Database, isWalraftError, type SqlStatement, WalraftError } from "../mod.ts";
 
 /** The steps that copy staged rows into the table. */
@@ -33,9 +36,9 @@ export function rejectedRowError(error: WalraftError, file: string, line: number
 }
 
 /**
- * Runs the copy again in a transaction that is always rolled back, and does a binary search in the slice that
- * fails. Because a failed statement changes nothing, the search can continue from the last success, so it
- * copies each row only about twice.
+ * Finds the line of the rejected row. It repeats the copy in a transaction that is always rolled back, and
+ * does a binary search within the failing slice of rows. A failed statement changes nothing, so the search
+ * continues from the last success and copies each row only about twice.
  * @returns undefined if the failure does not recur in the same way
  */
 export async function findRejectedLine(

@@ -73,8 +73,9 @@ function csvWriter(
 ): RowWriter {
   const kinds = names.map((name) => definition && findColumn(definition, name)?.kind);
   /**
-   * A value is quoted if it is text that an untyped column would otherwise load as another type. In a
-   * single-column file, it is also quoted if it contains a possible delimiter.
+   * Whether text needs quotes in order to load back unchanged. In an untyped column, unquoted text could be
+   * loaded as another type. In a single-column file, a character in unquoted text could be mistaken for the
+   * delimiter.
    */
   const needsQuotes = (text: string, kind: typeof kinds[number]): boolean =>
     (kind !== undefined && convertsNothing(kind) && looksTyped(text, kind)) ||

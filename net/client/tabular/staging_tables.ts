@@ -1,4 +1,4 @@
-/** Names the staging tables for imports, and cleans up tables left behind by imports that were killed. */
+/** Names the staging tables for imports, and removes the staging tables of interrupted imports. */
 import type { ImportDatabase } from "./import_rows.ts";
 import { quoteName } from "../../common/value_text.ts";
 

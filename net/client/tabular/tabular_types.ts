@@ -85,7 +85,7 @@ export interface TargetColumn {
   readonly isGenerated: boolean;
   /** False for NOT NULL columns and for the rowid. */
   readonly isNullable: boolean;
-  /** The default expression of a NOT NULL column, which replaces missing values. */
+  /** The default expression of a NOT NULL column. An import uses it in place of missing values. */
   readonly fallback: string | undefined;
 }
 
@@ -122,7 +122,7 @@ export interface Place {
   readonly value: string;
 }
 
-/** The `why` of a column whose type the user chose. */
+/** The text of `ColumnPlan.why` when the user chose the column's type. */
 export const CHOSEN = "you chose this type";
 
 /** An ambiguity in the file. To resolve it, inspect the file again with `option` set to one of the choices. */
@@ -148,7 +148,7 @@ export interface FileLayout {
   /** The number of rows above the header, such as a title or `sep=;`. */
   readonly skip: number;
   readonly header: boolean;
-  /** Which blank rows are loaded. `inner` loads all of them except those at the end of the file. */
+  /** Which blank rows are loaded. With `inner`, all blank rows are loaded except those at the end of the file. */
   readonly blank: "keep" | "inner" | "skip";
   /** Whether rows record which cells were quoted. Quoted cells are stored as text in an untyped column. */
   readonly tracksQuotes: boolean;

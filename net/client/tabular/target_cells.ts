@@ -31,7 +31,7 @@ export function classifyCell(
   return kind === "boolean" && booleanOf(cell) !== undefined ? "boolean" : "other";
 }
 
-/** Whether text could be mistaken for a number or a blob in a column of this kind, unless it is quoted. */
+/** Whether unquoted text could be mistaken for a number or a blob in a column of this kind. */
 export function looksTyped(text: string, kind: TargetKind): boolean {
   const trimmed = text.trim();
   return trimmed === "" || classifyCell(text, kind, false) !== "other" ||
@@ -48,9 +48,9 @@ const isPlainReal = (text: string): boolean =>
  */
 export class TargetCells {
   /**
-   * The first cell of each class. A `coerced` cell is text, such as `0049`, that SQLite would convert to a
-   * number. A `respelled` cell is a number, such as `1.10`, that would be printed differently once stored;
-   * this class applies only to columns that are not meant for numbers.
+   * The first cell of each class. A `coerced` cell is text that SQLite would convert to a number, such as
+   * `0049`. A `respelled` cell is a number that would look different once stored, such as `1.10`. Cells count
+   * as `respelled` only in columns that are not meant for numbers.
    */
   readonly first: Partial<Record<"text" | "blob" | "boolean" | "coerced" | "respelled", Place>> = {};
   /** The number of cells that are not stored as NULL. */

@@ -103,9 +103,8 @@ export function findColumn({ columns }: TargetTable, name: string): TargetColumn
 }
 
 /**
- * Returns column names for a file without a header, or undefined if its columns cannot be matched by
- * position.
- *
+ * Names the columns of a headerless file by matching them to the table's columns by position. Returns
+ * undefined if they cannot be matched.
  * @param allowsFewer whether the file may have a different number of columns than the table
  */
 export function namesByPosition(
@@ -114,8 +113,8 @@ export function namesByPosition(
   allowsFewer: boolean,
 ): string[] | undefined {
   if (target === undefined) return undefined;
-  // A table whose columns are all named `column_N` was created from a file without a header, so keep the
-  // file's column numbering.
+  // If all of the table's columns are named `column_N`, the table came from a file without a header. Keep the
+  // file's column numbering in that case.
   if (target.columns.every(({ name }) => /^column_\d+$/.test(name))) return undefined;
   const columns = target.columns.filter(({ isGenerated }) => !isGenerated || width === target.columns.length);
   return allowsFewer || columns.length === width

@@ -29,7 +29,10 @@ const ok = (step: number) => ({ type: "ok", step });
  */
 export class TransactionStream {
   readonly #options: StreamOptions;
-  /** The baton for the next request. It is kept after a failure, in case the node never consumed it. */
+  /**
+   * The token that identifies the transaction in the next request. It is kept after a failed request, because
+   * the node may never have consumed it.
+   */
   #baton: string | undefined;
   #failure: WalraftError | undefined;
   #isLost = false;
@@ -39,8 +42,8 @@ export class TransactionStream {
   }
 
   /**
-   * Whether the cluster rolled the transaction back for a reason unrelated to its statements, so that a retry
-   * may succeed.
+   * Whether the cluster rolled the transaction back through no fault of its statements. If so, a retry may
+   * succeed.
    */
   get isLost(): boolean {
     return this.#isLost;
@@ -55,8 +58,8 @@ export class TransactionStream {
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
     const all = isList ? [...before, ...statements, { sql: "RELEASE batch" }] : [...before, ...statements];
-    // Each step runs only if the previous one succeeded. Otherwise a statement after a failed BEGIN would
-    // autocommit.
+    // Run each step only if the previous step succeeded. Without this condition, a statement after a failed
+    // BEGIN would autocommit.
     const steps: Json[] = all.map((stmt, i) => i === 0 ? { stmt } : { stmt, condition: ok(i - 1) });
     if (isList) {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];

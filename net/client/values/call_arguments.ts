@@ -50,14 +50,14 @@ const READS = /(?:SELECT|VALUES|WITH|EXPLAIN|PRAGMA|CALL)\b/iy;
 const CONTROLS = /(?:BEGIN|COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+)?TO\b))\b/iy;
 
 /**
- * A VACUUM is sent without an idempotency key, because a key must be stored in the statement's transaction
- * and VACUUM cannot run in one. Running VACUUM twice is harmless.
+ * Matches VACUUM, which is sent without an idempotency key. A key must be stored in the statement's
+ * transaction, but VACUUM cannot run in a transaction. Running VACUUM twice is harmless.
  */
 const VACUUMS = /VACUUM\b/iy;
 
 /**
  * Whether the statement begins with `pattern`, ignoring leading whitespace and comments. Comments are skipped
- * one at a time, because a regular expression that matched them all could overflow the stack.
+ * one at a time, because matching them all with one regular expression could overflow the stack.
  */
 function beginsWith(pattern: RegExp, sql: string): boolean {
   pattern.lastIndex = BLANK.lastIndex = 0;

@@ -58,8 +58,8 @@ export interface TableDiff {
    */
   readonly columns: readonly string[];
   /**
-   * The positions of the columns used to match rows. If empty, the sides share no key and rows are matched on
-   * all values.
+   * The positions of the columns that are used to match rows. If the two sides have no key in common, this
+   * list is empty and rows are matched on all values.
    */
   readonly key: readonly number[];
   readonly added: number;

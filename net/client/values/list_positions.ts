@@ -9,8 +9,8 @@ const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
 /**
- * The remaining keywords that are followed by a single expression. After any word that matches neither this
- * pattern nor `COMPARISON`, such as a function name or VALUES, parentheses enclose a list.
+ * Keywords that are followed by a single expression, apart from the keywords in `COMPARISON`. After any other
+ * word, such as VALUES or a function name, parentheses enclose a list.
  */
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
@@ -36,7 +36,7 @@ interface Group {
 
 /**
  * Returns the first array that is certainly misplaced. In a SQL fragment, an array's meaning may depend on
- * the SQL that will precede the fragment. Such an array is checked later, when the fragment is embedded.
+ * the SQL before the fragment. Such an array is checked later, when the fragment is embedded.
  */
 export function misplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
   const byOffset = new Map(lists.map((list) => [list.offset, list]));
@@ -68,7 +68,7 @@ function takesList(token: string | undefined): boolean {
   return token === "IN" || !(COMPARISON.test(token) || BEFORE_VALUE.test(token));
 }
 
-/** @param following the tokens after the array. They are meaningful only if the array has one element. */
+/** @param following the tokens after the array, which matter only if the array has one element */
 function isMisplaced(
   { length }: ListPosition,
   { tokens, hasRows }: Group,
@@ -82,8 +82,8 @@ function isMisplaced(
     const left = tokens.findLast((token) => !COMPARISON.test(token));
     if (left === undefined || left === "()") return false;
   }
-  // SQLite itself rejects a misplaced list that is empty or has several elements, but its message is
-  // unhelpful. Report such a list only for the most common mistake, which is an array after `=`.
+  // SQLite rejects a misplaced list unless it has exactly one element. Its message is unhelpful, though, so
+  // still report the most common mistake, which is an array after `=`.
   if (length !== 1) return last === "=";
   const right = following.findIndex((token) => !COMPARISON.test(token));
   const isLeftRow = right > 0 && following[right] === "(" && !/^(?:AND|FROM|WHEN)$/.test(following[0]!);

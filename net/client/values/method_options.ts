@@ -1,6 +1,7 @@
 /**
- * The options of `Client`, `Database` and `Transaction` that change a call's result. Other options, such as
- * `timeoutMs`, are not checked, because misspelling them does not produce wrong results.
+ * Checks for misspelled options in calls to `Client`, `Database` and `Transaction`. Only options that change
+ * a call's result are checked. Misspelling another option, such as `timeoutMs`, cannot produce a wrong
+ * result.
  */
 import { rejectMisspelled } from "./option_checks.ts";
 

@@ -1,10 +1,13 @@
-/** Rejects options that would otherwise be silently ignored. TypeScript catches them only in object literals. */
+/**
+ * Rejects options that a call would otherwise ignore silently. TypeScript catches such options only in object
+ * literals.
+ */
 import { closestName, FIELD_LENGTH_MAX, suggestName } from "../../../core/base/unknown_fields.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /**
- * Options that are on by default. For these, even a value of `false` must not be ignored, because that would
- * change the result.
+ * Options that are on by default. A misspelled option is normally tolerated if its value is `false`. For
+ * these options it is rejected, because `false` changes the result.
  */
 const ON_BY_DEFAULT = /^(?:idempotencyKeys?|discover|foreignKeys)$/;
 
@@ -33,10 +36,10 @@ export function rejectUnknown(
 }
 
 /**
- * Rejects misspelled options but allows unrelated properties, because programs share one options object among
- * several calls.
- *
- * @param unsupported options of other methods that this one must not ignore, such as `dryRun`
+ * Rejects misspelled options. Unrelated properties are allowed, because programs share one options object
+ * among several calls.
+ * @param unsupported options that this method must reject because only other methods support them, such as
+ * `dryRun`
  * @throws WalraftError invalid_argument
  */
 export function rejectMisspelled(
@@ -60,8 +63,8 @@ export function rejectMisspelled(
 }
 
 /**
- * Returns the maximum number of typos that a name may have and still count as a misspelled option. The limit
- * is zero for short names, because they can be one letter away from an unrelated word (`rows`, `row`).
+ * Returns how many typos a name may contain and still count as a misspelled option. Short names allow none,
+ * because one letter can turn them into an unrelated word, as with `rows` and `row`.
  */
 function typosMax(length: number): number {
   return length < 5 ? 0 : length < 12 ? 1 : 2;

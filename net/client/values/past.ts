@@ -6,7 +6,7 @@ export type PastSource = "log" | "archive";
 
 /** A point in a database's history. */
 export interface PastMoment {
-  /** Undefined if the responding node does not know the time. */
+  /** The time of the change, or undefined if the responding node does not know it. */
   readonly time: Date | undefined;
   /** The log index. Undefined if another program archived this state. */
   readonly index: number | undefined;
@@ -14,9 +14,15 @@ export interface PastMoment {
 }
 
 export interface RestoreAsOfOptions extends CallOptions {
-  /** The database whose history to restore from, even if it has been dropped. Defaults to this database. */
+  /**
+   * The database whose history is the source of the restore. It may have been dropped. Defaults to this
+   * database.
+   */
   readonly from?: string;
-  /** Whether to replace an existing database. Otherwise the call fails with `database_exists`. */
+  /**
+   * Whether to replace an existing database. Without this option, the call fails with `database_exists` if
+   * the database exists.
+   */
   readonly replace?: boolean;
 }
 
@@ -29,7 +35,7 @@ export interface RestoreAsOfResult {
   /** The log index at which the resulting database became available. */
   readonly index: number;
   readonly pages: number;
-  /** The last change included, which is at or before the requested point in time. */
+  /** The last change that the result includes. That change was made at or before the requested point in time. */
   readonly shows: PastMoment;
   /** Archive files that were corrupt or missing. They may have contained later changes. */
   readonly damagedFiles: readonly string[];
@@ -55,7 +61,7 @@ export type RollbackOptions = RollbackTarget & CallOptions & {
 export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damagedFiles"> {
   /** The name of the database that holds the previous state. `rollback({ to: keptAs })` restores it. */
   readonly keptAs: string;
-  /** The last change that the database now includes. Undefined after a rollback `to` another database. */
+  /** The last change that the database now includes. It is undefined if the rollback used the `to` option. */
   readonly shows: RestoreAsOfResult["shows"] | undefined;
 }
 

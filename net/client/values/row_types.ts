@@ -105,15 +105,15 @@ export interface ListOptions extends Omit<BackupOptions, "asOf"> {
 
 export interface CheckpointOptions extends CallOptions {
   /**
-   * `passive`, the default, skips changes that must stay in the Raft log because of an open query or the
-   * retention window. `full` waits for older queries to finish, copies all committed changes and discards the
+   * `passive` is the default. It skips changes that an open query or the retention window requires to stay in
+   * the Raft log. `full` waits for older queries to finish, copies all committed changes and discards the
    * earlier history.
    */
   readonly mode?: "passive" | "full";
 }
 
 export interface CheckpointResult {
-  /** The log index up to which the responding node's `.db` file is current. */
+  /** The responding node's `.db` file contains all changes up to this log index. */
   readonly checkpointIndex: number;
   /** Whether the checkpoint includes every change that the node had applied when the call arrived. */
   readonly complete: boolean;
@@ -217,8 +217,8 @@ export interface TableChanges {
 /** Fields common to all write results. */
 export interface WriteFacts {
   /**
-   * Set by `dryRun`. Absent for UTF-16 databases and on nodes with `--engine wa-sqlite`, where changes cannot
-   * be counted.
+   * The changes that a dry run would make. Changes cannot be counted in UTF-16 databases or on nodes with
+   * `--engine wa-sqlite`, so the field is absent there.
    */
   readonly wouldChange?: readonly TableChanges[];
 }

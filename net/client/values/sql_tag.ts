@@ -27,8 +27,8 @@ export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
 }
 
 /**
- * Maps a fragment to the positions of arrays in it that could be misplaced. The arrays are checked again in
- * each template that embeds the fragment.
+ * Maps each fragment to the positions of its arrays that may turn out to be misplaced. Each template that
+ * embeds the fragment checks those arrays again.
  */
 const LISTS = new WeakMap<object, readonly ListPosition[]>();
 
@@ -83,8 +83,8 @@ function tag<Row extends object = SqlRow>(
   const params: SqlParameter[] = [];
   const lists: ListPosition[] = [];
   values.forEach((value, i) => {
-    // Check an array only if it has one element or follows `=`. This avoids scanning statements such as bulk
-    // inserts.
+    // Check an array's position only if the array has one element or follows `=`. As a result, statements
+    // such as bulk inserts need no scan.
     if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
       lists.push({ offset: text.length, length: value.length });
     }

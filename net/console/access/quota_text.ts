@@ -37,8 +37,8 @@ export const LIMITS: Readonly<Record<Limit, LimitText>> = {
 export const LIMIT_NAMES = Object.keys(LIMITS) as readonly Limit[];
 
 /**
- * A limit as entered in the form. For the kind `own`, the limit is the number in `text`. For the kind `all`,
- * the limit is inherited from the default for all databases.
+ * A limit as entered in the form. If `kind` is `own`, the limit is the number in `text`. If `kind` is `all`,
+ * the default for all databases applies.
  */
 export interface LimitField {
   readonly kind: "own" | "none" | "all";

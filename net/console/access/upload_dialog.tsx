@@ -93,8 +93,8 @@ function useExists(client: ViewProps["client"], name: string): boolean {
   useEffect(() => {
     client.databases({ level: "stale" }).then(
       (found) => setNames(new Set(found.map((database) => database.name))),
-      // If this check fails, assume that the database does not exist. This is safe: if it does exist, the
-      // upload fails instead of replacing it.
+      // If this check fails, assume that the database does not exist. A wrong assumption is safe, because the
+      // upload then fails instead of replacing the database.
       () => {},
     );
   }, [client]);

@@ -88,7 +88,7 @@ interface RunningRowProps {
   readonly running: Running;
   /** Whether the table covers several databases. */
   readonly isWide: boolean;
-  /** Undefined if the token is not allowed to cancel the statement. */
+  /** Cancels the statement. Undefined if the token lacks permission to do so. */
   readonly onEnd: (() => void) | undefined;
 }
 

@@ -11,7 +11,7 @@ const PAUSE_MS = 400;
  * milliseconds.
  */
 const LATE_MS = 700;
-/** The time span shown in each node's lane. */
+/** The time span of each node's history chart. */
 export const HISTORY_MS = 60_000;
 
 /** The state of one node at one point in time. */
@@ -125,7 +125,8 @@ export class ClusterWatch {
     const replies = new Map<number, Reply>();
     for (const { id: expectedId, info, life } of nodes) {
       const id = infoOf(info.answer)?.nodeId ?? expectedId;
-      // A proxy may forward the request to a node that is also polled directly.
+      // Skip duplicate replies. Behind a proxy, the page's own URL may lead to a node that is also polled
+      // directly.
       if (id === undefined || typeof replies.get(id) === "object") continue;
       replies.set(id, this.#toReply(id, info.answer, life.answer === true));
     }
@@ -144,8 +145,8 @@ export class ClusterWatch {
       return info;
     }
     if (before === undefined) return "hidden";
-    // A follower contacts the leader before reporting its status, so a dead leader can delay a live
-    // follower's response. Keep the follower's previous status in that case.
+    // The node is alive but has not reported its status, so keep its previous status. A follower contacts the
+    // leader before it responds, so a dead leader can delay a healthy follower.
     if (isAlive) return before;
     return isWalraftError(response, "network_error") ? "gone" : "late";
   }
@@ -187,8 +188,8 @@ function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look):
 }
 
 /**
- * Finds problems to report. A node that this page cannot reach may just be restarting, so it counts as a
- * problem only after the leader also reports it as unreachable.
+ * Finds problems to report. A node that this page cannot reach may just be restarting. It counts as a problem
+ * only when the leader cannot reach it either.
  */
 function troubleOf(
   { info, members }: ClusterPicture,

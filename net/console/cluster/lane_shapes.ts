@@ -1,6 +1,6 @@
 /**
- * Computes the shapes in a node's lane. A lane is a chart over time of the node's state and the rate at which
- * it receives log entries.
+ * Computes the shapes in a node's lane. A lane is a time chart that shows the node's state and how many log
+ * entries it receives per second.
  */
 import type { Sample } from "./cluster_watch.ts";
 
@@ -29,8 +29,8 @@ function rateBetween(a: Sample, b: Sample): number {
 }
 
 /**
- * Returns the peak rate, which sets the scale of all lanes. Nodes that are catching up are excluded because
- * they would dwarf the rest.
+ * Returns the peak rate, which sets the scale of all lanes. Nodes that are catching up are excluded, because
+ * their rates would dwarf the normal ones.
  */
 export function topRate(lanes: Iterable<readonly Sample[]>): number {
   let top = 0;

@@ -10,7 +10,7 @@ import { useWatched } from "./use_watched.ts";
 import "./members.css";
 
 interface MembersTableProps {
-  /** Undefined if the token is not allowed to change the membership. */
+  /** The client for membership changes. Undefined if the token lacks permission to make them. */
   readonly client: Client | undefined;
   readonly traffic: Traffic | undefined;
   /** Whether the token is allowed to view disk usage. */
@@ -83,7 +83,7 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
 interface MemberRowProps {
   readonly member: MemberPicture;
   readonly downSince: number | undefined;
-  /** Undefined while the node is unreachable. */
+  /** The node's traffic, or undefined while the node is unreachable. */
   readonly traffic: MemberTraffic | undefined;
   readonly hasDisks: boolean;
   readonly lane: LaneProps;

@@ -40,8 +40,8 @@ export interface ClusterPicture {
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
   /**
-   * The leader's ID, set only if other nodes report a leader that does not respond to this page. That leader
-   * may still be working.
+   * The ID of a leader that other nodes report but this page cannot reach. That leader may still be working.
+   * In all other cases, this field is undefined.
    */
   readonly unreachableLeaderId: number | undefined;
   readonly members: readonly MemberPicture[];
@@ -60,8 +60,9 @@ const UNRESPONSIVE_MS = 900;
 const BEHIND_MAX = 500;
 
 /**
- * @param before the previous node states, needed because a new leader does not yet know which nodes are down
- * or lagging
+ * Combines the nodes' replies into one view of the cluster.
+ * @param before the previous node states. They are needed because a new leader does not yet know which nodes
+ * are down or lagging.
  * @returns undefined if no node responded
  */
 export function toPicture(

@@ -1,6 +1,6 @@
 /** A pending or completed request. */
 export interface Question<T> {
-  /** Undefined while the request is pending. */
+  /** The response, or undefined while the request is pending. */
   answer: T | undefined;
   /** Whether the caller has stopped waiting for the response. */
   isLate: boolean;
@@ -29,8 +29,8 @@ export class Questions<T> {
 }
 
 /**
- * Waits up to `ms` for all responses. Requests that were already late in an earlier call are not awaited
- * again.
+ * Waits up to `ms` for all responses. It does not wait for requests that already missed the deadline of an
+ * earlier call.
  */
 export async function waitForResponses(questions: readonly Question<unknown>[], ms: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();

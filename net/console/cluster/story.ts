@@ -13,7 +13,10 @@ export interface Story {
   readonly lines: readonly StoryLine[];
   /** The leader of the newest term seen so far. */
   readonly leader: { readonly id: number; readonly term: number } | undefined;
-  /** When this page stopped seeing a leader. The cluster may still have one. */
+  /**
+   * The time since which this page has seen no leader. The cluster may still have a leader that the page
+   * cannot reach.
+   */
   readonly leaderlessSince: number | undefined;
   /** Maps each unreachable node to the time when it became unreachable. */
   readonly downSince: ReadonlyMap<number, number>;
@@ -48,8 +51,8 @@ export function extendStory(
   const id = now.leaderId ?? now.unreachableLeaderId;
   const { term } = now.info;
   const leader = id !== undefined && term > (story.leader?.term ?? -1) ? { id, term } : story.leader;
-  // Do not record a new leader while it is unreachable. That way, its election is announced when it first
-  // responds.
+  // Record a new leader only once it is reachable, so that its first response triggers the announcement of
+  // its election.
   const known = now.leaderId === undefined ? story.leader ?? leader : leader;
   if (before === undefined) return { ...story, leader: known, downSince };
   const lines = [...story.lines];
@@ -131,9 +134,9 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
 };
 
 /**
- * Reports an election only if the term has increased. If the same node leads in the same term before and
- * after a gap in the responses, it never lost leadership.
- * @returns the time when this page stopped seeing a leader
+ * Reports an election if the term has increased. A leader that reappears in the same term never lost
+ * leadership, even if its responses stopped for a while.
+ * @returns the time since which this page has seen no leader
  */
 function describeLeader(
   { leader, leaderlessSince: since }: Story,

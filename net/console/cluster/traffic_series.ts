@@ -11,12 +11,12 @@ interface Point {
 type Kind = "reads" | "writes";
 
 /**
- * Points by step number, then by node ID and kind. The page keeps its own copy because a node's history is
- * lost when it fails.
+ * The traffic history, keyed by time step and then by node ID and kind of call. The page keeps its own copy,
+ * because a node loses its history when it fails.
  */
 export type TrafficMemory = ReadonlyMap<number, ReadonlyMap<string, Point>>;
 
-/** Matches how long nodes keep their traffic history. */
+/** How long the page keeps traffic history. Nodes keep theirs for the same time. */
 export const MEMORY_MS = 900_000;
 
 /** Merges the latest response into `memory` and removes expired time steps. */

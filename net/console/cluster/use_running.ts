@@ -3,7 +3,10 @@ import type { ActivityEntry, Client } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 
 const PAUSE_MS = 1_000;
-/** Statements that have run for less than this long are hidden, because they would only flicker in the list. */
+/**
+ * A statement appears in the list only after running this long. Faster statements would only make the list
+ * flicker.
+ */
 export const SHOWN_FROM_MS = 200;
 /** Limits the number of databases polled, because each needs its own request. */
 const ASKED_MAX = 30;

@@ -3,7 +3,7 @@ import type { Client, Traffic } from "../../client/mod.ts";
 import { messageOf } from "../parts/messages.ts";
 import { remember, type TrafficMemory } from "./traffic_series.ts";
 
-/** Nodes record a new sample every 5 seconds. */
+/** The pause between polls. Nodes record a new sample every 5 seconds. */
 const PAUSE_MS = 2_500;
 
 export interface TrafficResponse {

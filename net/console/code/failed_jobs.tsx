@@ -81,7 +81,7 @@ export function FailedJobs(props: FailedJobsProps) {
 interface FailedRowProps {
   readonly job: FailedJob;
   readonly onOpen: () => void;
-  /** Undefined if the token is not allowed to retry jobs. */
+  /** Retries the job. Undefined if the token lacks permission to do so. */
   readonly onRetry: (() => void) | undefined;
 }
 

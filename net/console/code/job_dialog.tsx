@@ -12,7 +12,7 @@ interface JobDialogProps {
   readonly database: Database;
   readonly moment: AsOf | undefined;
   readonly job: FailedJob;
-  /** Undefined if the token is not allowed to remove jobs. */
+  /** Removes the job. Undefined if the token lacks permission to do so. */
   readonly onRemove: (() => Promise<void>) | undefined;
   readonly onClose: () => void;
 }

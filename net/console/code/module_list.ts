@@ -18,7 +18,7 @@ export interface ProcedureInfo {
 export interface TimerInfo {
   readonly everyMs: number;
   readonly next: Date;
-  /** Undefined if the timer has not run yet. */
+  /** The time of the last run, or undefined if the timer has not run yet. */
   readonly last: Date | undefined;
   /** The error message if the last run failed. */
   readonly error: string | undefined;

@@ -58,7 +58,7 @@ interface ModuleTableProps {
   readonly module: ModuleInfo;
   readonly mayCall: boolean;
   readonly onCall: (procedure: ProcedureInfo) => void;
-  /** Undefined if the token is not allowed to remove modules. */
+  /** Removes the module. Undefined if the token lacks permission to do so. */
   readonly onRemove: (() => void) | undefined;
 }
 

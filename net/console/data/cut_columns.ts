@@ -1,14 +1,14 @@
 /**
- * Truncates long values in SQL, because a page of rows could otherwise hold hundreds of megabytes. A
- * truncated value is returned as a blob that contains a header followed by the start of the value. In the
- * query result, every blob longer than `WHOLE_BYTES_MAX` is such a truncated value.
+ * Truncates long values within the SQL query, because a page of rows could otherwise hold hundreds of
+ * megabytes. The query returns a truncated value as a blob, which holds a header and the start of the value.
+ * Any returned blob longer than `WHOLE_BYTES_MAX` is a truncated value.
  */
 import { type Cell, CutValue } from "../grid/cell.ts";
 import type { SqlValue } from "../../client/mod.ts";
 
 /**
- * Longer blobs are truncated. This must be less than `HEADER_LENGTH`, so that truncated values are
- * recognizable by their length.
+ * Blobs longer than this are truncated. The limit must be less than `HEADER_LENGTH`, so that a truncated
+ * value is always longer than an intact blob.
  */
 const WHOLE_BYTES_MAX = 64;
 const TEXT_CHARACTERS_MAX = 400;

@@ -3,8 +3,8 @@
 const LINE_ENDING = /\r\n|\r|\n/g;
 
 /**
- * Applies the original line endings to the edited text. Returns undefined if that is not possible, because
- * the original has mixed line endings and the edit added, removed or moved lines.
+ * Applies the original line endings to the edited text. Returns undefined if the original has mixed line
+ * endings and the edit added, removed or moved lines.
  */
 export function restoreLineEndings(edited: string, original: string): string | undefined {
   const endings = original.match(LINE_ENDING) ?? [];
@@ -15,6 +15,7 @@ export function restoreLineEndings(edited: string, original: string): string | u
   const hasMoved = lines.some((line, i) => line !== originalLines[i] && known.has(line));
   if (lines.length !== originalLines.length || hasMoved) return undefined;
   const restored = lines.map((line, i) => line + (endings[i] ?? "")).join("");
-  // If the edit emptied a line between a CR and an LF, the two would merge into a single CRLF line ending.
+  // Check that no line was lost. If the edit emptied a line between a CR and an LF, those characters now form
+  // a single CRLF.
   return restored.split(LINE_ENDING).length === lines.length ? restored : undefined;
 }

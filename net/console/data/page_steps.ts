@@ -2,7 +2,10 @@
 import { FIRST_PAGE, type PagePosition, type RowCount, type RowPage } from "./table_reader.ts";
 import { formatCount } from "../parts/format.ts";
 
-/** Tables without a key are paged with OFFSET, which is capped because it scans all preceding rows. */
+/**
+ * The maximum OFFSET for paging through a table that has no key. OFFSET is limited because SQLite must scan
+ * all the skipped rows.
+ */
 const OFFSET_MAX = 10_000;
 
 export interface PageSteps {

@@ -18,7 +18,7 @@ interface RowCellBoxProps {
   readonly row: Row;
   readonly column: TableColumn;
   readonly anchor: Element;
-  /** Undefined if rows are editable. */
+  /** Why the rows cannot be edited, or undefined if they are editable. */
   readonly readOnlyReason: string | undefined;
   /** Receives the current row after a save or a conflicting change. */
   readonly onRow: (now: Row) => void;

@@ -26,8 +26,8 @@ export function isLossyText(cell: Cell | undefined): boolean {
 }
 
 /**
- * Returns the result columns that `toRow` reads: the key, all table columns and, for a table without a rowid,
- * the key's bytes in hexadecimal.
+ * Returns the result columns that `toRow` reads. They are the key followed by all table columns. For a table
+ * without a rowid, the key's bytes follow in hexadecimal.
  */
 export function rowColumns(table: Table): string[] {
   const key = rowKeyOf(table) ?? [];
@@ -42,19 +42,20 @@ export function toParameter(cell: Cell): SqlParameter {
 
 export interface CellUpdate {
   readonly column: string;
-  /** The full previous value. It is set only if the row holds a truncated version. */
+  /** The full previous value. It is set only if the displayed row holds a truncated version of the value. */
   readonly before: SqlValue | undefined;
   readonly after: SqlParameter;
 }
 
 /**
- * Builds an UPDATE that returns the updated row. It returns nothing if the row was changed or deleted in the
- * meantime.
+ * Builds an UPDATE that returns the updated row. The statement returns no row if another client changed or
+ * deleted the row in the meantime.
  */
 export function updateRow(table: Table, row: Row, { column, before, after }: CellUpdate): SqlStatement {
   const same = asSeen(table, row);
   const name = quoteName(column);
-  // Text that did not decode losslessly never equals the stored value, so compare only its size and prefix.
+  // If decoding replaced invalid bytes, the text cannot equal the stored value. In that case, compare only
+  // the size and prefix.
   const whole = before === undefined || isLossyText(before) ? [] : [toParameter(before)];
   const isWhole = whole.length === 0 ? "" : ` AND ${name} IS ?`;
   return {

@@ -73,8 +73,8 @@ function toCondition({ column, operator, text }: RowFilter, affinity: Affinity):
 
 /**
  * Returns the values that the input could stand for, starting with the text itself. SQLite normally converts
- * text to the column's type, but in a column without affinity, `5` could be stored as either text or a
- * number.
+ * text to the column's type. A column without affinity does no conversion, so it may hold `5` as either text
+ * or a number.
  */
 function toOperands(text: string, affinity: Affinity): SqlParameter[] {
   const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text)?.[1];

@@ -36,9 +36,9 @@ export interface PageRequest {
 }
 
 /**
- * Returns statements that the caller runs in order until it has `limit` rows. So that each statement scans a
- * single index range, there are separate statements for rows with the same sort value as the anchor, rows
- * with a later sort value, and rows whose sort value is NULL.
+ * Returns the statements that read one page. The caller runs them in order until it has `limit` rows. Each
+ * statement scans a single index range: the rows that tie with the anchor's sort value, the rows that sort
+ * after it, or the rows whose sort value is NULL.
  */
 export function pageStatements(request: PageRequest): SqlStatement[] {
   const { order, anchor } = request;

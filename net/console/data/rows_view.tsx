@@ -13,7 +13,7 @@ import type { TableViewProps } from "./table_view.tsx";
 import { PAGE_ROWS, useRows } from "./use_rows.ts";
 
 export interface RowsViewProps extends TableViewProps {
-  /** Undefined if rows are editable. */
+  /** Why the rows cannot be edited, or undefined if they are editable. */
   readonly readOnlyReason: string | undefined;
 }
 

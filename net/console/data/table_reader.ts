@@ -112,7 +112,7 @@ export interface RowChoice {
 
 export interface PagePosition {
   readonly direction: PageRequest["direction"];
-  /** The page starts after this row, or ends before it when paging backward. */
+  /** The row at the page boundary. Paging forward starts after this row, and paging backward ends before it. */
   readonly row: Row | undefined;
   /** The number of rows before the page, if known. For a table without a key, this is used as the OFFSET. */
   readonly offset: number | undefined;
@@ -243,7 +243,10 @@ export interface RowCount {
 
 /** Counting filtered rows requires reading them, so the count stops at this limit. */
 const FITTING_MAX = 100_000;
-/** An unfiltered count is much faster, so it is exact up to this limit and estimated above it. */
+/**
+ * Rows are counted exactly up to this limit if there is no filter, which makes counting much faster. Above
+ * the limit, the count is estimated.
+ */
 const COUNTED_MAX = 2_000_000;
 const PROBES = 1_000;
 

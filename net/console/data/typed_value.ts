@@ -22,8 +22,8 @@ export function holdsText({ type }: Pick<TableColumn, "type">, { isStrict, befor
 
 /**
  * Converts user input to the value to store. For most columns, the text is passed unchanged and SQLite
- * converts it. SQLite does no conversion in a column without affinity. For such a column, this function
- * converts text that looks like a number or a blob, unless the previous value was text.
+ * converts it. SQLite does no conversion in a column without affinity, so this function converts numbers and
+ * blobs there itself. If the previous value was text, the input stays text.
  */
 export function fromTypedText(
   text: string,
@@ -77,7 +77,7 @@ export function checkTypedText(
   return warnings.length === 0 ? undefined : { text: warnings.join(" "), canOverride: true };
 }
 
-/** Describes what would be lost from the old value by editing it in a text field. */
+/** Describes what the old value would lose if it were edited in a text field. */
 function lossesOf(text: string, before: SqlValue): string[] {
   if (typeof before !== "string") return [];
   const losses: string[] = [];

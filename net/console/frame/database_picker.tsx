@@ -11,7 +11,7 @@ interface DatabasePickerProps {
   readonly chosen: string | undefined;
   readonly onOpen: () => void;
   readonly onChoose: (name: string) => void;
-  /** Undefined if the token is not allowed to create databases. */
+  /** Starts creating a database. Undefined if the token lacks permission to do so. */
   readonly onCreate: (() => void) | undefined;
 }
 

@@ -1,18 +1,18 @@
 /**
- * The storage key for the list of blocked origins that have already caused a reload. The list prevents a
- * reload loop if an origin is still blocked after the reload.
+ * The storage key for a list of node origins that the Content Security Policy has blocked. Each origin causes
+ * only one reload, which prevents a reload loop if the origin stays blocked.
  */
 const KEY = "walraft-blocked";
 /**
- * A page loaded less than this long ago was probably opened during cluster bootstrap and has no state worth
- * keeping.
+ * A page younger than this can be reloaded immediately. It was probably opened during cluster bootstrap and
+ * has no state worth keeping.
  */
 const YOUNG_MS = 60_000;
 
 /**
- * Reloads the page when a new node joins, because the Content Security Policy allows connections only to the
- * nodes that existed when the page was loaded. If the page is idle and was loaded recently, it reloads
- * immediately. Otherwise it reloads on the next navigation.
+ * Reloads the page when a new node joins. The Content Security Policy allows connections only to the nodes
+ * that existed when the page was loaded. An idle, recently loaded page reloads immediately. Any other page
+ * reloads on the next navigation.
  */
 export function followNewMembers(): void {
   let isOutdated = false;

@@ -20,7 +20,10 @@ export function proposePointInTime(
   return toLocalInput(oldest !== undefined && oldest > minuteAgo ? secondAfter(oldest) : minuteAgo);
 }
 
-/** Adds one second, so that the result is not earlier than `time` after an input field drops the milliseconds. */
+/**
+ * Adds one second to `time`. An input field drops milliseconds, and the extra second keeps the field's value
+ * from falling before `time`.
+ */
 export function secondAfter(time: Date): Date {
   return new Date(time.getTime() + 1_000);
 }

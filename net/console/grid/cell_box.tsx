@@ -12,8 +12,8 @@ import { imageType } from "./image_type.ts";
 import "./cell_box.css";
 
 /**
- * Either text that the user typed, which is converted according to the column's type, or an exact value from
- * a button or a file.
+ * The new value for a cell. `typed` is text from the user, which is converted according to the column's type.
+ * `value` is an exact value from a button or a file.
  */
 export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
 
@@ -242,7 +242,7 @@ function FileButton({ onFile }: { readonly onFile: (bytes: Uint8Array) => void }
 function CopyButton({ text }: { readonly text: string }) {
   const [isCopied, setIsCopied] = useState(false);
   const copy = () => {
-    // `navigator.clipboard` is unavailable on pages served without TLS.
+    // Use a copy event, because `navigator.clipboard` is unavailable on pages served without TLS.
     const give = (event: ClipboardEvent) => {
       event.clipboardData?.setData("text/plain", text);
       event.preventDefault();

@@ -230,7 +230,10 @@ interface GridRowProps {
   readonly onChoose: ((row: number) => void) | undefined;
 }
 
-/** Rerenders only when its props change. Otherwise, each arrow key would rerender thousands of cells. */
+/**
+ * A row that rerenders only when its props change. Without this optimization, each arrow key would rerender
+ * thousands of cells.
+ */
 class GridRow extends Component<GridRowProps> {
   override shouldComponentUpdate(next: GridRowProps): boolean {
     const names = Object.keys(next) as (keyof GridRowProps)[];

@@ -21,8 +21,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
     dialog?.addEventListener("close", close);
     dialog?.showModal();
     return () => {
-      // Remove the listener before closing. The close event is asynchronous, so the listener could otherwise
-      // close the next dialog.
+      // Remove the listener before closing this dialog. The close event is asynchronous, so a remaining
+      // listener could close the next dialog.
       dialog?.removeEventListener("close", close);
       dialog?.close();
     };

@@ -11,8 +11,8 @@ interface TextFieldProps extends
 }
 
 /**
- * A labeled text input. Autocomplete is off so that the browser does not suggest the user's personal details
- * in fields labeled as names.
+ * A labeled text input. Autocomplete is off, because the browser would suggest the user's personal details in
+ * a field labeled "Name".
  */
 export function TextField({ label, value, onChange, ...rest }: TextFieldProps) {
   return (

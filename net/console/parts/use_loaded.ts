@@ -27,8 +27,8 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
     return () => abort.abort();
   }, wanted);
   const reload = useCallback(() => setTurn((before) => before + 1), []);
-  // Computed during rendering, so that stale rows never appear as current and buttons are disabled without
-  // delay.
+  // Compute this flag during rendering rather than in an effect. Stale rows then never appear current, and
+  // buttons are disabled without delay.
   const isLoading = state.inputs === undefined || wanted.some((input, at) => input !== state.inputs?.[at]);
   return { value: state.value, error: state.error, isLoading, reload };
 }

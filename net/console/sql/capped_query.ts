@@ -6,8 +6,8 @@ export const RESULT_ROWS_MAX = 1_000;
 const SELECTS: ReadonlySet<string> = new Set(["SELECT", "VALUES", "WITH"]);
 
 /**
- * Limits a query to the display limit plus one row, so that truncation can be detected. Returns undefined if
- * the statement is not a query.
+ * Wraps a query so that it returns at most `RESULT_ROWS_MAX` + 1 rows. The extra row reveals whether the
+ * result was truncated. Returns undefined if the statement is not a query.
  */
 export function cappedQuery({ text, kind, keyword }: StatementText): string | undefined {
   if (kind !== "read" || !SELECTS.has(keyword)) return undefined;

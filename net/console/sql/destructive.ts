@@ -26,8 +26,9 @@ export interface DryRunResult {
 }
 
 /**
- * Sends a request, first asking for confirmation if it drops something or changes every row of a table. The
- * node's `guard` option detects a missing WHERE clause, so a harmless write needs only one round trip.
+ * Sends a request. If the request drops something or changes every row of a table, the user must confirm it
+ * first. The node's `guard` option detects a missing WHERE clause, so a harmless write needs only one round
+ * trip.
  */
 export async function sendConfirmed<Result extends DryRunResult>(
   statements: readonly ScriptStatement[],
@@ -40,8 +41,8 @@ export async function sendConfirmed<Result extends DryRunResult>(
       return await send({ guard: true });
     } catch (error) {
       if (!isWalraftError(error, "statement_refused")) throw error;
-      // Assume that the guard rejected the statement. If the cause was something else, the dry run below
-      // fails with the same error.
+      // Assume that the `guard` option caused the rejection. If the cause was something else, the dry run
+      // below fails with the same error.
       const index = error.details.statement_index ?? 0;
       destructive = statements.slice(index, index + 1);
     }

@@ -6,7 +6,7 @@ export interface PendingConfirmation extends DestructiveRequest {
   readonly respond: (isConfirmed: boolean) => void;
 }
 
-/** These limits keep the buttons in view. */
+/** Limits on the SQL shown in the dialog, so that its buttons stay in view. */
 const STATEMENTS_MAX = 5;
 const CHARACTERS_MAX = 200;
 

@@ -77,8 +77,8 @@ export function completeNames(view: EditorView, names: SqlNames): void {
 }
 
 /**
- * In scripts longer than this, the current statement is not highlighted, because splitting the script on
- * every keystroke would cause lag.
+ * The maximum script length for highlighting the current statement. Highlighting splits the script on every
+ * keystroke, which would cause lag in a longer script.
  */
 const MARKED_MAX = 100_000;
 const mark = Decoration.line({ class: "cm-at-cursor" });

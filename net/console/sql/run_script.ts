@@ -108,14 +108,15 @@ async function runAlone(
       const result = await database.query(capped, [], options);
       return toOutcome(statement, { ...result, changes: 0 }, result.timeMs);
     } catch (error) {
-      // After a SQL error, rerun the statement without the wrapper query that limits its rows, so that the
-      // error offset matches the user's text.
+      // The statement was wrapped in a query that limits its rows. After a SQL error, rerun it without the
+      // wrapper, so that the error offset matches the user's text.
       if (!isWalraftError(error, "sql_error")) throw toScriptError(error, statement);
     }
   }
   try {
     if (foreignKeys === "off" && statement.kind !== "read" && statement.keyword !== "VACUUM") {
-      // Skip the foreign key check, because this may be one step of a larger change, such as a table rebuild.
+      // Allow dangling foreign key references, because this batch may be one step of a larger change, such as
+      // a table rebuild.
       const batch = await sendConfirmed(
         [statement],
         (checks) => database.batch<SqlRowArray>([text], { ...options, ...checks, foreignKeys: "unchecked" }),

@@ -15,8 +15,8 @@ export function statementsIn(text: string): ScriptStatement[] {
 }
 
 /**
- * Whether the script has more than one statement. The scan stops at the second, because the script may be
- * long and this function runs on every keystroke.
+ * Whether the script has more than one statement. The scan stops at the second statement, because the script
+ * may be long and this function runs on every keystroke.
  */
 export function hasSeveral(text: string): boolean {
   const statements = statementsOf(text);
@@ -32,7 +32,7 @@ export function statementAt(
   return statements.findLast(({ start }) => start <= position) ?? statements[0];
 }
 
-/** Returns the statements in the selection, or the statement at the cursor if the selection has none. */
+/** Returns the selected statements. If no statement is selected, returns the statement at the cursor. */
 export function selectedStatements(
   text: string,
   { from, to }: { readonly from: number; readonly to: number },

@@ -1,8 +1,8 @@
 import { SQLDialect } from "@codemirror/lang-sql";
 
 /**
- * The keywords from https://www.sqlite.org/lang_keywords.html, except for keywords that belong to statements
- * that walraft rejects.
+ * The keywords from https://www.sqlite.org/lang_keywords.html. Keywords are omitted if walraft rejects the
+ * statements that use them.
  */
 const KEYWORDS =
   `abort action add after all alter always analyze and as asc autoincrement before begin between by

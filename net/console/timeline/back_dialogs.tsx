@@ -6,7 +6,7 @@ import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 
-/** The dialog text that describes a rollback or restore relative to the selected change. */
+/** The text of a rollback or restore dialog, worded to refer to the selected change. */
 export interface DialogWording {
   readonly title?: string;
   /** The label of the confirmation button. */

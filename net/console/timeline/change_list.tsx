@@ -15,7 +15,7 @@ interface ChangeListProps {
   readonly isSearching: boolean;
   readonly exists: boolean;
   readonly onChoose: (moment: PointInTime | undefined) => void;
-  /** Reloads the list. Undefined if it already has the newest changes. */
+  /** Reloads the list. Undefined if the list already has the newest changes. */
   readonly onNewest: (() => void) | undefined;
 }
 
@@ -26,8 +26,8 @@ export function ChangeList(
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
   const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, moment);
-  // While summaries are being computed, stop at the first pending entry. The list then grows only at its end,
-  // so entries do not move under the pointer.
+  // While summaries are being computed, end the list before the first entry that has no summary yet. The list
+  // then grows only at its end, so entries do not move under the pointer.
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
   const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
     .filter((entry) => !isIdle(entry, summaries) || isSelected(entry));

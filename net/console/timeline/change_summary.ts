@@ -3,12 +3,15 @@ import type { AsOf, Diff, PastChange } from "../../client/mod.ts";
 import { formatCount } from "../parts/format.ts";
 import { toAsOf } from "./selected_time.ts";
 
-/** A comparison reads both sides in full, so larger databases are compared only on request. */
+/**
+ * The largest database that is compared automatically. A comparison reads both states in full, so larger
+ * databases are compared only on request.
+ */
 export const AUTOMATIC_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * A list of descriptions such as `task −6`. It is empty if neither rows nor the schema changed, as when a
- * timer had nothing to do. It is null if the comparison failed.
+ * Descriptions of what an entry changed, such as `task −6`. The list is empty if no rows or schema objects
+ * changed, for example when a timer had nothing to do. The summary is null if the comparison failed.
  */
 export type Summary = readonly string[] | null;
 
@@ -17,8 +20,8 @@ export interface TimelineEntry {
   /** The preceding change. It is undefined for the oldest entry, which has nothing to be compared with. */
   readonly before: PastChange | undefined;
   /**
-   * A key that identifies both the state before and the state after the change. Both are needed because the
-   * history merges entries as they age.
+   * Identifies the entry by the states before and after it. One state is not enough, because the history
+   * merges entries as they age.
    */
   readonly key: string;
 }
@@ -80,7 +83,8 @@ export function openingChange(
 ): PastChange | undefined {
   const entry = entries.find((each) => !isIdle(each, summaries));
   if (entry?.before === undefined) return undefined;
-  // If all newer entries changed nothing and this entry has no summary, it probably changed nothing either.
+  // Select an entry without a summary only if it is the newest. An older entry probably changed nothing,
+  // since none of the newer entries changed anything.
   return entry === entries[0] || Array.isArray(summaries.get(entry.key)) ? entry.change : undefined;
 }
 
@@ -102,8 +106,8 @@ export interface SummaryPass {
 }
 
 /**
- * Compares entries that have no summary yet, newest first and one at a time, until a limit is reached. Each entry is compared
- * separately, because comparing a range would hide a row that was inserted and then deleted.
+ * Computes the missing summaries, newest entry first, until a limit is reached. Each entry is compared
+ * separately, because comparing a range of entries would hide a row that was inserted and then deleted.
  */
 export async function* summarizeEntries(
   { entries, known, databaseBytes, compare, signal }: SummaryPass,

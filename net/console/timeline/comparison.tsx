@@ -17,7 +17,7 @@ type Way = keyof typeof TITLES;
 
 interface ComparisonProps {
   readonly database: Database;
-  /** Undefined if the database was dropped. */
+  /** The database's details, or undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
   /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;

@@ -14,7 +14,7 @@ import { RollbackEffects } from "./rollback_effects.tsx";
 interface PointInTimePanelProps
   extends Pick<ViewProps, "me" | "onDatabasesChanged" | "onPointInTimeChanged"> {
   readonly database: Database;
-  /** Undefined if the database was dropped. */
+  /** The database's details, or undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
   /** The selected change, or undefined for the present. */
   readonly moment: PointInTime | undefined;
@@ -100,8 +100,8 @@ interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "in
   /** The state to return to: `moment` itself, or the state before it. */
   readonly target: PointInTime;
   /**
-   * The database name under which a rollback keeps the current state. It is undefined if that state cannot be
-   * kept, in which case a restore is needed instead of a rollback.
+   * The name of the database in which a rollback will keep the current state. If the state cannot be kept,
+   * this is undefined and the dialog offers a restore instead of a rollback.
    */
   readonly keepAs: string | undefined;
   readonly onRolledBack: (keptAs: string) => void;

@@ -13,7 +13,7 @@ interface RollbackEffectsProps {
 }
 
 /**
- * Shows the later changes that a rollback would undo. They are found by comparing with the current state,
+ * Shows the later changes that a rollback would undo. It compares the target state with the current state,
  * because the timeline's list of changes may be out of date.
  */
 export function RollbackEffects({ database, info, moment, isUndo }: RollbackEffectsProps) {

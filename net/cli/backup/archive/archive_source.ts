@@ -19,12 +19,12 @@ import type { CommandContext } from "../../command.ts";
 
 /** The tables that Litestream adds to a database for its own use. */
 const LITESTREAM_TABLES = ["_litestream_seq", "_litestream_lock"];
-/** Matches the subdirectories of one database: `000N` in S3, and `ltx` on disk. */
-const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
 /**
- * How long unpacking may block the event loop before it yields, so that other transfers and Ctrl-C can be
- * handled.
+ * Matches the level directories inside one database's directory. They are named `000N` in S3 and `ltx` on
+ * disk.
  */
+const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
+/** Unpacking yields to the event loop after this long, so that other transfers and Ctrl-C are not blocked. */
 const TURN_MS = 20;
 
 type Context = Pick<CommandContext, "environment" | "readFile" | "signal">;
@@ -71,7 +71,10 @@ export class ArchiveSource implements Disposable {
     return new ArchiveSource(storeAt(above, context), [directory], true, context.signal);
   }
 
-  /** Throws the same error as `fetch` if the archive lacks the requested state, but downloads nothing. */
+  /**
+   * Checks that the archive has the requested state, without downloading it. If the state is missing, throws
+   * the same error as `fetch`.
+   */
   async checkHasState(database: string, asOf: AsOf | undefined): Promise<void> {
     await new StateSearch(new StoredFiles(this.store, database), undefined).find(asOf);
   }
@@ -100,8 +103,8 @@ export class ArchiveSource implements Disposable {
   }
 
   /**
-   * Explains why no database can be restored from a directory. Returns undefined if the directory holds no
-   * files, in which case it is not part of the archive.
+   * Explains why a directory contains no restorable database. Returns undefined for a directory without
+   * files, which does not count as part of the archive.
    */
   async explainDirectory(directory: string): Promise<string | undefined> {
     const place = `${this.store.name}/${directory}`;
@@ -140,8 +143,8 @@ function storeAt(url: string, { environment, readFile, signal }: Context): Objec
 }
 
 /**
- * Whether the store holds a single database rather than a whole archive. Directory names alone cannot
- * determine this, because a database named `0001` looks like a level directory.
+ * Whether the store holds a single database rather than a whole archive. The check examines a file's path,
+ * because a database named `0001` has the same name as a subdirectory of a database.
  */
 async function isOneDatabase(store: ObjectStore, directories: readonly string[]): Promise<boolean> {
   const level = directories.find((name) => LEVEL_DIRECTORY.test(name));

@@ -1,7 +1,7 @@
 /**
- * Copies an archived cluster's settings into a new cluster. The settings are copied row by row rather than as
- * a file, so that the new cluster keeps its existing rows, including the caller's token. Settings tables that
- * refer to the old cluster's log indexes are not copied.
+ * Copies an archived cluster's settings into a new cluster. The settings are copied row by row, so that the
+ * new cluster keeps its existing rows, including the caller's token. Tables that refer to the old cluster's
+ * log indexes are skipped.
  */
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
@@ -9,7 +9,10 @@ import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 
-/** Rows per request. A module row can be several MiB; the other rows are a few hundred bytes. */
+/**
+ * The number of rows sent per request, by table. A row of module code can be several MiB. Other rows are a
+ * few hundred bytes.
+ */
 const ROWS_PER_BATCH = { module_code: 1, tokens: 500, quotas: 500 } as const;
 
 interface CopyOptions {
@@ -55,8 +58,8 @@ export async function copySettings(
 }
 
 /**
- * Returns the hashes of this database's modules, for those modules that store their code in the settings
- * database.
+ * Returns the hashes of the shared modules that a database file uses. A shared module stores its code in the
+ * settings database.
  */
 export function sharedCodeOf(path: string): string[] {
   using file = new DatabaseSync(path);

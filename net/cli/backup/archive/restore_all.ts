@@ -25,18 +25,17 @@ export interface RestoreAllOptions extends RestoreOptions {
 }
 
 /**
- * After this many consecutive failures, the remaining databases are skipped, because the object store or the
- * cluster probably has a problem.
+ * The restore gives up after this many consecutive failures, because the object store or the cluster probably
+ * has a problem.
  */
 const FAILURES_IN_A_ROW_MAX = 20;
 /** The maximum number of database names in one message. */
 const NAMES_MAX = 10;
 
 /**
- * Restores module code first, because a database may need that code as soon as the database exists. Restores
- * tokens last, so that no application can connect and create an empty database in place of one that is still
- * being restored. Quotas also come last, so that they cannot reject a database that was created before they
- * were set.
+ * Restores module code, then the databases, and finally tokens and quotas. A database may need its module
+ * code as soon as it exists. With a token, an application could connect too early and create an empty
+ * database in place of the archived one. A quota could reject a database that is older than the quota.
  */
 export async function runRestoreAll(
   source: ArchiveSource,

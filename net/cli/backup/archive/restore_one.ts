@@ -28,14 +28,17 @@ export interface RestoredState {
   /** A description of the result for the user. */
   readonly summary: string;
   /**
-   * A warning for the user, set if the restored state is older than requested because archive files were
-   * corrupt or missing.
+   * A warning for the user. It is set if corrupt or missing archive files made the restored state older than
+   * requested.
    */
   readonly loss: string | undefined;
 }
 
 export interface OneDatabase {
-  /** The database's directory in the archive, which may differ from `name`, its name in the cluster. */
+  /**
+   * The database's directory in the archive. It may differ from `name`, which is the database's name in the
+   * cluster.
+   */
   readonly folder: string;
   readonly name: string;
   /** Receives the size of each chunk that is downloaded or uploaded. */
@@ -54,7 +57,7 @@ export async function restoreOne(
   const { client, signal } = context;
   const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
-    // If the archive records the database as dropped, report that instead of a name conflict.
+    // If the archive shows that the database was dropped, report that error rather than the name conflict.
     await source.checkHasState(folder, asOf);
     throw new DatabaseExists(
       `Cannot restore ${name}: it already exists (${formatBytes(old)}); use --replace to overwrite it`,
@@ -70,8 +73,8 @@ export async function restoreOne(
     });
   };
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
-  // Preserve the "kept by a rollback" mark only if the name is unchanged. A copy restored under another name
-  // is an ordinary database, like a branch.
+  // The archive records whether a database is a copy that a rollback kept. Preserve that mark only if the
+  // name is unchanged. Under another name, the copy becomes an ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === folder;
   await uploadWithMark(
     name,

@@ -1,7 +1,7 @@
 /**
- * Lets an interrupted restore resume. One row in the cluster records the log index at which the restore
- * began, and any database uploaded after that index counts as restored. Progress is not recorded per
- * database, because a crash could occur between uploading a database and recording the upload.
+ * Allows an interrupted restore to resume. The cluster stores the log index at which the restore began. Any
+ * database uploaded after that index counts as restored. A separate record for each database would be
+ * unreliable, because a crash could occur between the upload and its record.
  */
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -12,14 +12,15 @@ const CREATE = `CREATE TABLE IF NOT EXISTS unfinished_restores (
 const ADD = "INSERT OR IGNORE INTO unfinished_restores VALUES (?, ?, ?)";
 const SELECT = "SELECT since_index FROM unfinished_restores WHERE archive = ?";
 /**
- * Deletes the records of restores from another archive or point in time, so that the databases they uploaded
- * do not count as restored.
+ * Deletes the records of earlier restores that used another archive or point in time. The databases from
+ * those restores must not count as restored.
  */
 const REMOVE_OTHERS = "DELETE FROM unfinished_restores WHERE archive <> ? OR as_of <> ?";
 
 /**
- * @param asOf empty for the latest state
- * @returns the log index at which this restore began, in this run or an earlier one
+ * Records the start of a restore, unless an earlier run already recorded it.
+ * @param asOf the point in time, or an empty string for the latest state
+ * @returns the log index at which the restore first began
  */
 export async function beginRestore(
   archive: string,

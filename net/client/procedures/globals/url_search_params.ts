@@ -93,7 +93,7 @@ function decode(text: string): string {
   try {
     return decodeURIComponent(spaced.replace(/%(?![\da-f]{2})/gi, "%25"));
   } catch {
-    return spaced; // The escapes are not valid UTF-8.
+    return spaced; // The percent-encoded bytes are not valid UTF-8.
   }
 }
 

@@ -15,11 +15,11 @@ interface V8 {
 }
 
 /**
- * Tracks the promises that one procedure call creates, so that the call has the same outcome as it would on a
- * node.
+ * Tracks the promises that one procedure call creates. This lets a local call detect unhandled rejections and
+ * unfinished work, as a node does.
  */
 export class LocalAsyncWork {
-  /** Maps each of the call's promises to the promise that it was derived from by `then` or `await`. */
+  /** Maps each promise of this call to its parent, which is the promise that `then` or `await` derived it from. */
   readonly #parents = new Map<AnyPromise, AnyPromise | undefined>();
   readonly #settled = new Set<AnyPromise | undefined>();
   readonly #handled = new Set<AnyPromise | undefined>();
@@ -45,8 +45,8 @@ export class LocalAsyncWork {
       } finally {
         this.#isRunning = false;
       }
-      // Keep yielding until a whole pass runs none of this call's microtasks. Microtasks run in order, so at
-      // that point none can still be queued.
+      // Wait until this call has no more queued microtasks. Microtasks run in order, so the queue is empty
+      // once an `await` passes without any of them running.
       for (let count = -1; count !== this.#jobCount; await undefined) count = this.#jobCount;
     } finally {
       stopWatching?.();
@@ -65,9 +65,9 @@ export class LocalAsyncWork {
         this.#isRunning = this.#parents.has(promise);
         if (!this.#isRunning) return;
         this.#jobCount++;
-        // A child promise counts as handling its parent only if it runs after the parent has settled. V8 also
-        // reports the values that an async function awaits as children of the function's promise, but those
-        // run earlier.
+        // Mark the parent promise as handled only if it has already settled. That excludes a special case: V8
+        // reports a value that an async function awaits as a child of the function's own promise. Such a
+        // child runs before its parent settles.
         const parent = this.#parents.get(promise);
         if (this.#settled.has(parent)) this.#handled.add(parent);
       },
@@ -77,8 +77,9 @@ export class LocalAsyncWork {
   }
 
   /**
-   * Returns an error for the first unhandled rejection, or else for unfinished work. Also attaches a handler
-   * to every promise, so that no rejection reaches the test runner.
+   * Returns an error for the first unhandled rejection. If there is no such rejection, returns an error for
+   * any unfinished work. This method also attaches a handler to every promise, so that no rejection reaches
+   * the test runner.
    */
   async #findFailure(): Promise<object | undefined> {
     let failure: object | undefined;

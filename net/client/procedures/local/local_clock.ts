@@ -18,8 +18,8 @@ const RUNS_MAX = 100_000;
 export class LocalClock {
   #aheadMs = 0;
   /**
-   * The current time while `advance` is running. It is frozen so that the number of timer runs does not
-   * depend on the machine's speed.
+   * The current time while `advance` is running. The clock is frozen during that call, so that the machine's
+   * speed does not affect how often timers run.
    */
   #heldMs: number | undefined;
 

@@ -54,8 +54,8 @@ export class LocalModules {
   }
 
   /**
-   * Runs `work` after all earlier work has finished, because a procedure keeps its transaction open across
-   * microtasks.
+   * Runs `work` after all earlier work has finished. Requests must not overlap, because a procedure keeps its
+   * transaction open across microtasks.
    */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.#lastWork.then(work);

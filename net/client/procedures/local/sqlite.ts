@@ -2,7 +2,10 @@ import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 
-/** The part of `node:sqlite` used here, declared so that the package's types do not depend on that module. */
+/**
+ * The part of `node:sqlite` that this file uses. Declaring it here keeps the package's types independent of
+ * that module.
+ */
 interface Sqlite {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;
@@ -60,7 +63,7 @@ export class LocalSqlite {
         "Cannot open a local database: it requires node:sqlite; use Deno, or Node.js 24 or later",
       );
     }
-    // System tables use the reserved `sqlite_` prefix, which defensive mode does not allow.
+    // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.
     this.#db = new module.DatabaseSync(path, { defensive: false });
   }
 

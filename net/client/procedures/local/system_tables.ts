@@ -41,8 +41,8 @@ export class LocalTables implements SystemTables {
 
   open({ name, definition }: SystemTable): void {
     if (this.#has(name)) return;
-    // SQLite does not allow creating a table with the `sqlite_` prefix, but can use one that exists. Create
-    // the table without the prefix and then rename it.
+    // SQLite can use a table whose name starts with `sqlite_`, but it refuses to create one. Create the table
+    // without the prefix, and then rename it.
     const plain = name.slice("sqlite_".length);
     this.#sqlite.exec(`CREATE TABLE ${plain}${definition}`);
     this.#rename(plain, name);

@@ -31,10 +31,18 @@ export interface Column {
   readonly flags: number;
 }
 
+interface Failure {
+  readonly error: number;
+  readonly message: string;
+}
+
 export type Result =
   | { readonly changes: number; readonly insertId: number }
   | { readonly columns: readonly Column[]; readonly rows: readonly (readonly (string | null)[])[] }
-  | { readonly error: number; readonly message: string };
+  | Failure;
+
+/** A bigint is sent as a BIGINT, and a number as a DOUBLE. */
+export type Parameter = string | bigint | number | null;
 
 /** A packet-level MySQL client that can send both valid and malformed packets. */
 export class PacketClient {
@@ -46,6 +54,7 @@ export class PacketClient {
 
   constructor(socket: Deno.TcpConn) {
     this.#socket = socket;
+    socket.setNoDelay(true);
   }
 
   static async connect(port: number): Promise<PacketClient> {
@@ -118,43 +127,67 @@ export class PacketClient {
     }
   }
 
-  /** @returns a function that executes the statement, sending all values as strings */
+  /** @returns a function that executes the statement */
   async prepare(
     sql: string,
-  ): Promise<
-    ((...values: readonly (string | null)[]) => Promise<Result>) & { readonly columnCount: number }
-  > {
+  ): Promise<((...values: readonly Parameter[]) => Promise<Result>) & { readonly columnCount: number }> {
+    const prepared = await this.#prepare(sql);
+    if ("error" in prepared) throw new Error(`${sql}: ${prepared.message}`);
+    const run = (...values: readonly Parameter[]): Promise<Result> => this.#execute(prepared.id, values);
+    return Object.assign(run, { columnCount: prepared.columnCount });
+  }
+
+  /** Prepares, executes and closes a statement. */
+  async execute(sql: string, values: readonly Parameter[]): Promise<Result> {
+    const prepared = await this.#prepare(sql);
+    if ("error" in prepared) return prepared;
+    const result = await this.#execute(prepared.id, values);
+    const close = Buffer.of(Command.closeStatement, 0, 0, 0, 0);
+    close.writeUInt32LE(prepared.id, 1);
+    await this.send(packet(close, 0));
+    return result;
+  }
+
+  async #prepare(sql: string): Promise<{ id: number; columnCount: number } | Failure> {
     await this.send(packet(Buffer.concat([Uint8Array.of(Command.prepare), Buffer.from(sql)]), 0));
     const reader = new PayloadReader((await this.next())!.payload);
-    if (reader.u8() !== 0) throw new Error(`${sql}: ${reader.rest()}`);
+    if (reader.u8() !== 0) return readFailure(reader);
     const id = reader.u32();
     const columnCount = reader.u16();
     const parameterCount = reader.u16();
     for (const count of [parameterCount, columnCount]) {
       for (let left = count === 0 ? 0 : count + 1; left > 0; left -= 1) await this.next();
     }
-    const run = async (...values: readonly (string | null)[]): Promise<Result> => {
-      const writer = new PacketWriter();
-      const start = writer.begin();
-      writer.byte(Command.execute);
-      writer.u32(id);
-      writer.byte(0);
-      writer.u32(1);
-      if (parameterCount > 0) {
-        const nulls = new Uint8Array((parameterCount + 7) >> 3);
-        values.forEach((value, at) => {
-          if (value === null) nulls[at >> 3]! |= 1 << (at & 7);
-        });
-        writer.append(nulls);
-        writer.byte(1);
-        for (const _ of values) writer.u16(ColumnType.text);
-        for (const value of values) if (value !== null) writer.text(value);
+    return { id, columnCount };
+  }
+
+  async #execute(id: number, values: readonly Parameter[]): Promise<Result> {
+    const writer = new PacketWriter();
+    const start = writer.begin();
+    writer.byte(Command.execute);
+    writer.u32(id);
+    writer.byte(0);
+    writer.u32(1);
+    if (values.length > 0) {
+      const nulls = new Uint8Array((values.length + 7) >> 3);
+      values.forEach((value, at) => {
+        if (value === null) nulls[at >> 3]! |= 1 << (at & 7);
+      });
+      writer.append(nulls);
+      writer.byte(1);
+      for (const value of values) {
+        if (typeof value === "bigint") writer.u16(ColumnType.longLong);
+        else writer.u16(typeof value === "number" ? ColumnType.double : ColumnType.text);
       }
-      writer.end(start, 0);
-      await this.send(writer.take());
-      return await this.#respond(readBinaryRow);
-    };
-    return Object.assign(run, { columnCount });
+      for (const value of values) {
+        if (typeof value === "bigint") writer.i64(value);
+        else if (typeof value === "number") writer.f64(value);
+        else if (value !== null) writer.text(value);
+      }
+    }
+    writer.end(start, 0);
+    await this.send(writer.take());
+    return await this.#respond(readBinaryRow);
   }
 
   async #respond(readRow: (reader: PayloadReader, columns: readonly Column[]) => (string | null)[]) {
@@ -162,20 +195,19 @@ export class PacketClient {
     const reader = new PayloadReader(payload);
     const first = reader.u8();
     if (first === 0) return { changes: reader.count(), insertId: reader.count() };
-    if (first === 0xff) {
-      const error = reader.u16();
-      return { error, message: TEXT.decode(reader.rest()).slice(6) };
-    }
+    if (first === 0xff) return readFailure(reader);
     reader.back(1);
     const columns: Column[] = [];
     for (let left = reader.count(); left > 0; left -= 1) {
       columns.push(readColumn((await this.next())!.payload));
     }
-    await this.next();
+    const end = (await this.next())!.payload;
+    if (end[0] === 0xff) return readFailure(new PayloadReader(end.subarray(1)));
     const rows: (string | null)[][] = [];
     for (;;) {
       const row = (await this.next())!.payload;
       if (row[0] === 0xfe && row.length < 9) return { columns, rows };
+      if (row[0] === 0xff) return readFailure(new PayloadReader(row.subarray(1)));
       rows.push(readRow(new PayloadReader(row), columns));
     }
   }
@@ -205,6 +237,21 @@ export class PacketClient {
 }
 
 const TEXT = new TextDecoder();
+const UNSIGNED_FLAG = 0x20;
+const YEAR_TYPE = 13;
+const INTEGER_BYTES: ReadonlyMap<number, number> = new Map([
+  [ColumnType.tiny, 1],
+  [ColumnType.short, 2],
+  [YEAR_TYPE, 2],
+  [ColumnType.long, 4],
+  [ColumnType.middle, 4],
+  [ColumnType.longLong, 8],
+]);
+
+/** Reads the rest of an error packet, skipping the SQLSTATE. */
+function readFailure(reader: PayloadReader): Failure {
+  return { error: reader.u16(), message: TEXT.decode(reader.rest()).slice(6) };
+}
 
 function readColumn(payload: Uint8Array): Column {
   const reader = new PayloadReader(payload);
@@ -227,15 +274,17 @@ function readTextRow(reader: PayloadReader, columns: readonly Column[]): (string
 function readBinaryRow(reader: PayloadReader, columns: readonly Column[]): (string | null)[] {
   reader.u8();
   const nulls = reader.bytes((columns.length + 9) >> 3);
-  return columns.map(({ type }, at) => {
+  return columns.map(({ type, flags }, at) => {
     if ((nulls[(at + 2) >> 3]! & (1 << ((at + 2) & 7))) !== 0) return null;
-    const view = (size: number): DataView => reader.view(size);
-    if (type === ColumnType.tiny) return String(view(1).getInt8(0));
-    if (type === ColumnType.short) return String(view(2).getInt16(0, true));
-    if (type === ColumnType.long || type === ColumnType.middle) return String(view(4).getInt32(0, true));
-    if (type === ColumnType.date || type === ColumnType.dateTime) return dateTimeOf(reader);
+    const size = INTEGER_BYTES.get(type);
+    if (size !== undefined) {
+      const bits = reader.bytes(size).reduceRight((high, byte) => high << 8n | BigInt(byte), 0n);
+      return String((flags & UNSIGNED_FLAG) === 0 ? BigInt.asIntN(8 * size, bits) : bits);
+    }
+    if (type === ColumnType.date) return dateTimeOf(reader);
+    // A server may omit the time at midnight.
+    if (type === ColumnType.dateTime) return dateTimeOf(reader).replace(/^[\d-]+$/, "$& 00:00:00");
     if (type === ColumnType.time) return timeOf(reader);
-    if (type === ColumnType.longLong) return String(reader.view(8).getBigInt64(0, true));
     if (type === ColumnType.double) return String(reader.view(8).getFloat64(0, true));
     return TEXT.decode(reader.counted());
   });
@@ -247,6 +296,7 @@ const fractionOf = (reader: PayloadReader): string =>
 
 function dateTimeOf(reader: PayloadReader): string {
   const length = reader.u8();
+  if (length === 0) return "0000-00-00";
   const day = `${reader.u16()}-${two(reader.u8())}-${two(reader.u8())}`;
   if (length === 4) return day;
   const time = [reader.u8(), reader.u8(), reader.u8()].map(two).join(":");
@@ -255,6 +305,7 @@ function dateTimeOf(reader: PayloadReader): string {
 
 function timeOf(reader: PayloadReader): string {
   const length = reader.u8();
+  if (length === 0) return "00:00:00";
   const [sign, days] = [reader.u8() === 1 ? "-" : "", reader.u32()];
   const time = [reader.u8() + days * 24, reader.u8(), reader.u8()].map(two).join(":");
   return `${sign}${time}${length === 12 ? fractionOf(reader) : ""}`;

@@ -1,0 +1,68 @@
+/** Sets up the servers for a run of the differential tester, and formats its report. */
+import { withServer } from "../with_server.ts";
+import { Connection, type Product, startReference, startRelease } from "./servers.ts";
+import { Tester } from "./tester.ts";
+import { describe } from "./verdict.ts";
+
+export interface Options {
+  readonly seeds: readonly number[];
+  /** The number of statements per seed. */
+  readonly statements: number;
+  readonly shrinksMax: number;
+  /** The loopback ports of running reference servers. A server without a port is started from the PATH. */
+  readonly mysqlPort?: number | undefined;
+  readonly mariadbPort?: number | undefined;
+  /** A checkout of an older release. */
+  readonly release?: string | undefined;
+}
+
+/** Runs the tester and passes its report to `print`, even if an error interrupts the run. */
+export async function compare(options: Options, print: (report: string) => void): Promise<Tester["counts"]> {
+  await using stack = new AsyncDisposableStack();
+  // The name is unique so that concurrent runs can share the reference servers.
+  const database = `diff_${crypto.randomUUID().slice(0, 8)}`;
+  const open = async (product: Product, port: number): Promise<Connection> => {
+    const connection = stack.use(await Connection.open(product, port, database));
+    stack.defer(() => connection.run(`DROP DATABASE ${database}`));
+    const version = describe({ result: await connection.query("SELECT VERSION()") });
+    if (!version.includes(product === "MySQL" ? '"8.' : product)) {
+      throw new Error(`Expected ${product} on port ${port}, but the server's version is ${version}`);
+    }
+    return connection;
+  };
+  const mysql = await open("MySQL", options.mysqlPort ?? await startReference("MySQL", stack));
+  const mariadb = await open("MariaDB", options.mariadbPort ?? await startReference("MariaDB", stack));
+  const release = options.release === undefined
+    ? undefined
+    : await open("walraft", await startRelease(options.release, stack));
+  let counts: Tester["counts"] | undefined;
+  await withServer(undefined, async (port) => {
+    using walraft = await Connection.open("walraft", port, database);
+    const tester = new Tester({ walraft, mysql, mariadb, release }, options.shrinksMax);
+    counts = tester.counts;
+    try {
+      for (const seed of options.seeds) await tester.run(seed, options.statements);
+    } finally {
+      print(reportOf(tester));
+    }
+  });
+  return counts!;
+}
+
+function reportOf({ counts, total, groups, reasons, mariadbDifferences }: Tester): string {
+  const share = (count: number): string => `${count} (${(100 * count / Math.max(total, 1)).toFixed(2)}%)`;
+  const ungrouped = counts.failed - groups.reduce((sum, { count }) => sum + count, 0);
+  return [
+    ...groups.toSorted((a, b) => b.count - a.count).map(({ count, reason, script }) =>
+      `-- ${count} × ${reason}\n${script}\n`
+    ),
+    ...(ungrouped === 0 ? [] : [`${ungrouped} more failures were not shrunk; raise --shrink to see them.`]),
+    ...[...reasons].sort((a, b) => b[1] - a[1]).map(([reason, count]) => `${count} × ${reason}`),
+    `${counts.discarded} generated statements were discarded because they are invalid or plan-dependent in MySQL.`,
+    `MariaDB differs from MySQL in ${
+      share(mariadbDifferences)
+    } statements; MySQL's result is the expected one.`,
+    `${total} statements: ${share(counts.equal)} equal, ${share(counts.unsupported)} unsupported, ` +
+    `${share(counts.documented)} documented-different, ${share(counts.failed)} failed`,
+  ].join("\n");
+}

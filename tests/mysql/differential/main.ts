@@ -1,0 +1,38 @@
+/** `deno task mysql:diff`: compares walraft with MySQL 8 and MariaDB. Exits with 1 if any statement fails. */
+import { Command, InvalidArgumentError } from "commander";
+import { compare } from "./compare.ts";
+
+function integer(text: string): number {
+  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError("Expected a non-negative integer.");
+  return Number(text);
+}
+
+const { seed, shrink, statements, ...servers } = new Command("deno task mysql:diff")
+  .option("--seed <n>", "random seed", integer, 1)
+  .option("--statements <n>", "number of statements", integer, 2_000)
+  .option("--shrink <n>", "maximum number of failures to shrink and print", integer, 30)
+  .option(
+    "--mysql-port <port>",
+    "use the MySQL 8 server on this loopback port, as root without a password",
+    integer,
+  )
+  .option(
+    "--mariadb-port <port>",
+    "use the MariaDB server on this loopback port, as root without a password",
+    integer,
+  )
+  .option("--release <directory>", "fail unsupported statements that this older checkout runs correctly")
+  .parse(Deno.args, { from: "user" })
+  .opts<
+    {
+      seed: number;
+      statements: number;
+      shrink: number;
+      mysqlPort?: number;
+      mariadbPort?: number;
+      release?: string;
+    }
+  >();
+
+const { failed } = await compare({ ...servers, seeds: [seed], statements, shrinksMax: shrink }, console.log);
+Deno.exit(failed === 0 ? 0 : 1);

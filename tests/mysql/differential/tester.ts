@@ -1,0 +1,275 @@
+/** Runs generated statements on every server, counts the verdicts, and shrinks the failures. */
+import { SeededRandom } from "../../support/seeded_random.ts";
+import type { Parameter } from "../packet_client.ts";
+import { CONCURRENCY_ROW, generateSchedule, isDocumented, linesOf, runSchedule, SETUP } from "./schedules.ts";
+import type { Connection } from "./servers.ts";
+import { featuresOf, render, simplifications, type Statement, StatementGenerator } from "./statement.ts";
+import { createSql, generateTable, insertSql, type Table } from "./tables.ts";
+import {
+  describe,
+  differenceOf,
+  DOCUMENTED,
+  isDefinite,
+  isSame,
+  isUnsupported,
+  type Outcome,
+} from "./verdict.ts";
+
+export interface Servers {
+  readonly walraft: Connection;
+  readonly mysql: Connection;
+  /** A second opinion. MariaDB never decides a verdict. */
+  readonly mariadb: Connection;
+  readonly release: Connection | undefined;
+}
+
+/** A statement and the database that it runs on. */
+interface Case {
+  readonly tables: readonly Table[];
+  readonly statement: Statement;
+}
+
+interface Judgment {
+  readonly verdict: "equal" | "unsupported" | "documented" | "failed" | "discarded";
+  /** The kind of failure, the missing feature, or the row of the differences table. */
+  readonly reason: string;
+  readonly expected: Outcome;
+  readonly actual: Outcome;
+}
+
+/** Failures that probably have the same cause: they differ in the same way and contain the same constructs. */
+interface Group {
+  readonly reason: string;
+  readonly features: readonly string[];
+  readonly script: string;
+  count: number;
+}
+
+/** Creating tables is slow in MySQL, so each schema serves this many statements. */
+const ROUND_STATEMENTS = 250;
+const ROWS_PER_TABLE = 7;
+
+export class Tester {
+  readonly counts = { equal: 0, unsupported: 0, documented: 0, failed: 0, discarded: 0 };
+  /** The number of statements for each missing feature and each documented difference. */
+  readonly reasons = new Map<string, number>();
+  readonly groups: Group[] = [];
+  mariadbDifferences = 0;
+  readonly #servers: Servers;
+  #shrinksLeft: number;
+  #tables: readonly Table[] = [];
+
+  /** @param shrinksMax the number of failures to shrink, which takes far longer than finding them */
+  constructor(servers: Servers, shrinksMax: number) {
+    this.#servers = servers;
+    this.#shrinksLeft = shrinksMax;
+  }
+
+  get total(): number {
+    return this.counts.equal + this.counts.unsupported + this.counts.documented + this.counts.failed;
+  }
+
+  /** Runs this many statements. A schedule counts as one statement. */
+  async run(seed: number, statements: number): Promise<void> {
+    const seeds = new SeededRandom(seed);
+    const end = this.total + statements;
+    while (this.total < end) {
+      const random = seeds.fork();
+      const tables = this.#tables = [generateTable(random, "u"), generateTable(random, "t")] as const;
+      const generator = new StatementGenerator(random, tables[1]);
+      for (let at = 0; at < ROUND_STATEMENTS && this.total < end; at++) {
+        if (at < 2 * ROWS_PER_TABLE) {
+          await this.#test(generator.fill(tables[at < ROWS_PER_TABLE ? 0 : 1], at % ROWS_PER_TABLE + 1));
+        } else if (random.chance(0.01)) await this.#testSchedule(random);
+        else await this.#test(generator.statement());
+      }
+    }
+  }
+
+  async #test(statement: Statement): Promise<void> {
+    const { walraft, mysql, mariadb } = this.#servers;
+    const tested = { tables: this.#tables, statement };
+    const judgment = await this.#judge(tested);
+    const { verdict, reason, expected } = judgment;
+    this.#count(verdict, reason);
+    if (verdict === "discarded") return;
+    if (differenceOf(statement, expected, await outcomeOf(mariadb, tested)) !== undefined) {
+      this.mariadbDifferences += 1;
+    }
+    if (verdict === "failed") await this.#report(tested, judgment);
+    // Continue with MySQL's rows if both servers can store them, and otherwise with the previous rows.
+    const next = tested.tables.map((table) => table.name === expected.table?.name ? expected.table : table);
+    if (statement.writes && await walraft.load(next) && await mysql.load(next)) this.#tables = next;
+  }
+
+  #count(verdict: Judgment["verdict"], reason: string): void {
+    this.counts[verdict] += 1;
+    if (verdict !== "unsupported" && verdict !== "documented") return;
+    this.reasons.set(`${verdict}: ${reason}`, (this.reasons.get(`${verdict}: ${reason}`) ?? 0) + 1);
+  }
+
+  async #judge(tested: Case): Promise<Judgment> {
+    const { walraft, mysql, release } = this.#servers;
+    const { statement } = tested;
+    const expected = await outcomeOf(mysql, tested);
+    if (!isDefinite(statement, expected.result)) {
+      return { verdict: "discarded", reason: "", expected, actual: expected };
+    }
+    const actual = await outcomeOf(walraft, tested);
+    const judged = (verdict: Judgment["verdict"], reason = ""): Judgment => ({
+      verdict,
+      reason,
+      expected,
+      actual,
+    });
+    const difference = differenceOf(statement, expected, actual);
+    if (difference === undefined) return judged("equal");
+    if ("error" in actual.result && isUnsupported(actual.result)) {
+      if (actual.table !== undefined && !tested.tables.some((table) => isSame(table, actual.table))) {
+        return judged("failed", "an unsupported statement changed rows");
+      }
+      const isRegression = release !== undefined &&
+        differenceOf(statement, expected, await outcomeOf(release, tested)) === undefined;
+      if (isRegression) return judged("failed", "unsupported, but correct in the older release");
+      return judged("unsupported", actual.result.message);
+    }
+    const comparison = { text: textOf(statement), expected, actual };
+    const row = Object.keys(DOCUMENTED).find((row) => DOCUMENTED[row]!(comparison));
+    return row === undefined ? judged("failed", difference) : judged("documented", row);
+  }
+
+  /** Adds the failure to an existing group if one matches. Returns false otherwise. */
+  #join(reason: string, features: readonly string[]): boolean {
+    const group = this.groups.find((group) =>
+      group.reason === reason && group.features.every((feature) => features.includes(feature))
+    );
+    if (group !== undefined) group.count += 1;
+    return group !== undefined;
+  }
+
+  async #report(failed: Case, judgment: Judgment): Promise<void> {
+    if (this.#join(judgment.reason, featuresOf(failed.statement.tree)) || this.#shrinksLeft <= 0) return;
+    this.#shrinksLeft -= 1;
+    // Earlier writes can leave a wrong value that reads back correctly. Reloading the rows removes such a value.
+    await this.#servers.walraft.load(failed.tables, true);
+    const isReproducible = (await this.#judge(failed)).verdict === "failed";
+    const [smallest, { reason, expected, actual }] = isReproducible
+      ? await this.#shrink(failed, judgment)
+      : [failed, judgment];
+    const features = featuresOf(smallest.statement.tree);
+    if (this.#join(reason, features)) return;
+    const second = await outcomeOf(this.#servers.mariadb, smallest);
+    const agrees = differenceOf(smallest.statement, expected, second) === undefined;
+    const script = [
+      ...(isReproducible
+        ? []
+        : ["-- Fails only after the earlier writes of this seed, not with freshly inserted rows."]),
+      ...smallest.tables.flatMap((table) => [createSql(table), ...insertSql(table)]).map((sql) => `${sql};`),
+      textOf(smallest.statement),
+      `-- walraft: ${describe(actual)}`,
+      `-- MySQL:   ${describe(expected)}`,
+      `-- MariaDB: ${agrees ? "same as MySQL" : describe(second)}`,
+    ].join("\n");
+    this.groups.push({ reason, features, script, count: 1 });
+  }
+
+  /** Simplifies the statement, the rows and the schema for as long as the case still fails. */
+  async #shrink(smallest: Case, judgment: Judgment): Promise<[Case, Judgment]> {
+    for (
+      const candidatesOf of [withSimplerStatement, withFewerRows, withSimplerStatement, withSmallerSchema]
+    ) {
+      for (let isSmaller = true; isSmaller;) {
+        isSmaller = false;
+        for (const candidate of candidatesOf(smallest)) {
+          if (!await this.#servers.mysql.load(candidate.tables)) continue;
+          const next = await this.#judge(candidate);
+          isSmaller = next.verdict === "failed";
+          if (!isSmaller) continue;
+          [smallest, judgment] = [candidate, next];
+          break;
+        }
+      }
+    }
+    return [smallest, judgment];
+  }
+
+  async #testSchedule(random: SeededRandom): Promise<void> {
+    const { walraft, mysql, mariadb } = this.#servers;
+    const schedule = generateSchedule(random);
+    const { name, steps } = schedule;
+    const expected = await runSchedule(mysql, steps);
+    const actual = await runSchedule(walraft, steps);
+    const [wanted, got] = [linesOf(expected), linesOf(actual)];
+    if (!isSame(wanted, linesOf(await runSchedule(mariadb, steps)))) this.mariadbDifferences += 1;
+    if (isSame(wanted, got)) return this.#count("equal", "");
+    if (await isDocumented(mysql, schedule, expected, actual)) {
+      return this.#count("documented", CONCURRENCY_ROW);
+    }
+    this.#count("failed", "");
+    const reason = `wrong schedule: ${name}`;
+    const features = [got.find((line, at) => line !== wanted[at])!.replace(/^\[.*/, "rows")];
+    if (this.#join(reason, features)) return;
+    const lines = [...steps.map(({ side, sql }) => `/* ${side} */ ${sql};`), "SELECT id, n FROM jobs;"]
+      .map((line, at) =>
+        got[at] === wanted[at] ? line : `${line} -- walraft: ${got[at]}; MySQL: ${wanted[at]}`
+      );
+    this.groups.push({
+      reason,
+      features,
+      script: [...SETUP.map((sql) => `${sql};`), ...lines].join("\n"),
+      count: 1,
+    });
+  }
+}
+
+/** Restores the case's rows on the server if they differ, and runs the statement. */
+async function outcomeOf(server: Connection, { tables, statement }: Case): Promise<Outcome> {
+  await server.load(tables);
+  const parameters: Parameter[] = [];
+  const sql = render(statement.tree, parameters);
+  const result = await server.query(sql, parameters);
+  if (!statement.writes) return { result };
+  const table = tables.find(({ name }) => name === (sql.startsWith("INSERT INTO u") ? "u" : "t"))!;
+  return { result, table: { ...table, rows: await server.read(table) } };
+}
+
+function textOf({ tree }: Statement): string {
+  const parameters: Parameter[] = [];
+  const sql = render(tree, parameters);
+  return parameters.length === 0
+    ? `${sql};`
+    : `${sql}; -- parameters: ${parameters.map((value) => Deno.inspect(value)).join(", ")}`;
+}
+
+function* withSimplerStatement({ tables, statement }: Case): Iterable<Case> {
+  for (const simpler of simplifications(statement)) yield { tables, statement: simpler };
+}
+
+function* withFewerRows({ tables, statement }: Case): Iterable<Case> {
+  for (const [at, table] of [...tables.entries()].reverse()) {
+    const { rows } = table;
+    const subsets = [
+      [],
+      ...rows.map((row) => [row]),
+      ...rows.map((_, dropped) => rows.toSpliced(dropped, 1)),
+    ];
+    for (const subset of subsets.filter(({ length }) => length < rows.length)) {
+      yield { statement, tables: tables.with(at, { ...table, rows: subset }) };
+    }
+  }
+}
+
+/** Drops the tables and columns that the statement does not name, with all keys or only with the unused keys. */
+function* withSmallerSchema({ tables, statement }: Case): Iterable<Case> {
+  for (const kept of [/^$/, /^(?:UNIQUE|FOREIGN)/, /./]) {
+    const keysOf = (table: Table): string[] => table.keys.filter((key) => kept.test(key));
+    const words = new Set(`id ${render(statement.tree)} ${tables.flatMap(keysOf)}`.split(/\W+/));
+    const smaller = tables.filter(({ name }) => words.has(name)).map((table) => {
+      const isUsed = (_: unknown, at: number): boolean => words.has(table.columns[at]!.name);
+      const rows = table.rows.map((row) => row.filter(isUsed));
+      return { ...table, columns: table.columns.filter(isUsed), keys: keysOf(table), rows };
+    });
+    if (isSame(smaller, tables)) return;
+    yield { statement, tables: smaller };
+  }
+}

@@ -26,6 +26,7 @@ import { set } from "./forms/set.ts";
 import { update } from "./forms/update.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
 import { toText } from "./literals.ts";
+import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import type { QueryTables } from "./query_tables.ts";
 import {
@@ -67,6 +68,7 @@ export interface Translated extends SqliteStatement {
   readonly hasLongNumbers: boolean;
   /** The number of parameters that the client must supply. */
   readonly parameterCount: number;
+  readonly locking: Locking | undefined;
 }
 
 type Tokens = readonly Token[];
@@ -138,6 +140,7 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
     idColumn: writer.idColumn && toText(writer.idColumn),
     hasLongNumbers: writer.hasLongNumbers,
     parameterCount: statement.parameterCount,
+    locking: lockingOf(statement.tokens),
   };
 }
 

@@ -95,8 +95,7 @@ function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): str
       return "";
     case "PROCEDURE":
       throw unsupported("SELECT … PROCEDURE");
-    // Row locks are unnecessary. If another client changes data that a transaction has read, the
-    // transaction's next write fails.
+    // The session takes the lock before it runs the query. See `locking.ts`.
     case "FOR":
     case "LOCK":
       return "";

@@ -9,7 +9,9 @@ type Tokens = readonly Token[];
 
 /** Emits one statement per assignment, in order, as `SET @old = @@sql_mode, sql_mode = ''` requires. */
 export function set(writer: SqlWriter, tokens: Tokens): void {
-  for (const part of listOf(tokens.slice(1))) {
+  // The commas in `SET TRANSACTION READ ONLY, ISOLATION LEVEL …` do not separate assignments.
+  const isTransaction = tokens[1]?.word === "TRANSACTION" || tokens[2]?.word === "TRANSACTION";
+  for (const part of isTransaction ? [tokens.slice(1)] : listOf(tokens.slice(1))) {
     const [first, sign] = part;
     if (first === undefined) throw syntaxFailure("SET needs a setting");
     if (first.kind !== "variable") {

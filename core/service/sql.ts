@@ -188,6 +188,16 @@ export interface TransactionOptions {
   /** See `WriteRequest.activityId`. */
   readonly activityId?: string | undefined;
   readonly tokenId?: string | undefined;
+  /**
+   * Fails with `timeout` instead of waiting if another interactive transaction holds or awaits the write lock.
+   * An older leader ignores this option.
+   */
+  readonly noWait?: boolean | undefined;
+  /**
+   * For the access mode `write`, keeps the write lock after each commit. The transaction stays open for more
+   * statements and commits until `rollback`. An older leader ignores this option, so check `isOpen`.
+   */
+  readonly keepsLock?: boolean | undefined;
   /** Aborts the wait for the write lock with `cancelled`. */
   readonly signal?: CancelSignal | undefined;
 }
@@ -198,6 +208,10 @@ export interface TransactionRunOptions {
    * deferred transaction then takes the write lock.
    */
   readonly needsWriter?: boolean | undefined;
+  /** See `TransactionOptions.noWait`. It applies if the statement has to take the write lock. */
+  readonly noWait?: boolean | undefined;
+  /** With `keepsLock`, the first statement after a commit sets the client state for the next transaction. */
+  readonly client?: ClientState | undefined;
   /** See `QueryRequest.isDescribed`. */
   readonly isDescribed?: boolean | undefined;
   readonly format: ResultFormat;

@@ -96,13 +96,23 @@ export class DatabaseWriter implements HeldWriter {
     return this.#queue.length + (this.#lockHolder?.requestCount ?? 0);
   }
 
-  /** Queues a request for the write lock. @throws NodeError `queue_full` or `database_mounted` */
+  /** Queues a request for the write lock. @throws NodeError `queue_full`, `database_mounted` or `timeout` */
   add(pending: Pending): void {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
     const rejection = this.#lockHolder?.refusal?.();
     if (rejection !== undefined) throw rejection;
+    if ("noWait" in pending && pending.noWait === true && this.#hasTransaction) {
+      const message =
+        `Cannot lock ${this.database.name} without waiting: another transaction has the write lock`;
+      throw new NodeError("timeout", message);
+    }
     this.#queue.add(pending);
     this.#pumpSoon();
+  }
+
+  /** Whether an interactive transaction holds or awaits the write lock. Unlike a batch, it may take long. */
+  get #hasTransaction(): boolean {
+    return this.#lockHolder instanceof OpenTransaction || !Iterator.from(this.#queue).every(isWrite);
   }
 
   /** Describes the writes, transactions and mounts that hold or wait for the write lock. */

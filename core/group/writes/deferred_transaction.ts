@@ -159,14 +159,14 @@ export class DeferredTransaction implements Transaction {
    * Upgrades to a write transaction. On failure the transaction is unchanged, so the client can retry or roll
    * back.
    */
-  async #takeWriter({ timeoutMs, signal }: TransactionRunOptions): Promise<Transaction> {
+  async #takeWriter({ timeoutMs, signal, noWait }: TransactionRunOptions): Promise<Transaction> {
     if (this.isReadOnly) throw mayNotWrite();
     const { writes, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
     this.#requireIdle();
     this.#isBusy = true;
     try {
-      const options = { ...this.#options, access: "write", signal } as const;
+      const options = { ...this.#options, access: "write", signal, noWait } as const;
       const writer = await writes.beginTransaction(this.#name, options, deadlineMs);
       try {
         if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);

@@ -10,7 +10,7 @@ import {
 } from "../../executor/active_statement.ts";
 import { unpackResponses } from "../../executor/packed_results.ts";
 import { ExecutorLost } from "../../executor/job.ts";
-import type { EncodedFields, Statement } from "../../sql/values.ts";
+import type { ClientState, EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { asNotLogged, describePending, engineLost, type PendingTransaction } from "./pending_write.ts";
@@ -36,7 +36,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly needsLeader = true;
   readonly #pending: PendingTransaction;
   readonly #writer: HeldWriter;
-  readonly #beganMs: Milliseconds;
+  /** When the transaction took the write lock or, with `keepsLock`, last committed. */
+  #beganMs: Milliseconds;
+  /** With `keepsLock`, true from a commit until the next statement. No SQLite transaction is open then. */
+  #isCommitted = false;
   #phase: "beginning" | "open" | "over" = "beginning";
   #running: RunningStep | undefined;
   /** Whether a client call is in progress. */
@@ -75,6 +78,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       if (signal?.aborted === true) {
         throw new NodeError("cancelled", "Statement not started: the caller cancelled it");
       }
+      if (this.#isCommitted) await this.#beginAgain(options.client);
+      if (this.#end !== undefined) throw again(this.#end);
       const { database: { name: database }, deps: { quarantine } } = this.#writer;
       const work = { database, statements: [statement] };
       const isOnProbation = quarantine.admit(work);
@@ -96,10 +101,9 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     return await this.#call(timeoutMs, async (deadlineMs) => {
+      if (this.#isCommitted) return { index: await this.#seen(deadlineMs) };
       const outcome = await this.#step({ kind: "commit" });
-      if (this.#entered !== undefined) {
-        return { index: await this.#writer.deps.log.committed(this.#entered, deadlineMs) };
-      }
+      if (this.#entered !== undefined) return { index: await this.#replicated(this.#entered, deadlineMs) };
       const index = await this.#seen(deadlineMs);
       valueOf(outcome);
       return { index };
@@ -109,6 +113,25 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   rollback(): Promise<void> {
     this.#rollBack(notOpen("it was rolled back"));
     return this.#over.promise;
+  }
+
+  /** Begins the next SQLite transaction under a write lock that was kept. */
+  async #beginAgain(client: ClientState | undefined): Promise<void> {
+    this.#writer.deps.quotas.countWrite(this.#writer.database);
+    this.#isCommitted = false;
+    this.#entered = undefined;
+    valueOf(await this.#step({ kind: "begin", client }));
+  }
+
+  /** Resolves once a majority has committed the entry. */
+  async #replicated(entered: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
+    try {
+      return this.#beganIndex = await this.#writer.deps.log.committed(entered, deadlineMs);
+    } catch (error) {
+      // Give up a kept lock, because later statements would read changes that may never commit.
+      this.#rollBack(notOpen("its last commit failed"));
+      throw error;
+    }
   }
 
   async #call<T>(timeoutMs: Milliseconds, work: (deadlineMs: Milliseconds) => Promise<T>): Promise<T> {
@@ -192,6 +215,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     switch (step.kind) {
       case "begin":
         this.#onBegun(outcome);
+        step.settle?.(outcome);
         break;
       case "run": {
         const { database: { name }, deps: { slow } } = this.#writer;
@@ -236,7 +260,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
         step.settle?.(failure);
         return;
       }
-      this.#finish(notOpen("it was committed"), true);
+      if (this.#pending.keepsLock === true) {
+        this.#isCommitted = true;
+        this.#beganMs = this.#writer.deps.clock.nowMs();
+      } else this.#finish(notOpen("it was committed"), true);
     } else if (!results.isOpen) {
       this.#finish(notOpen("SQLite rolled it back on commit"), true);
     }
@@ -258,6 +285,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#phase === "over") return;
     this.#end ??= reason;
     if (this.#running !== undefined) this.#running.stop();
+    else if (this.#isCommitted) this.#finish(undefined, true);
     else this.#send({ kind: "rollback" });
   }
 

@@ -43,7 +43,9 @@ export interface PendingWrite extends Turn<WriteCommitted> {
 
 /** An interactive transaction that is waiting for the write lock. */
 export interface PendingTransaction
-  extends Turn<Transaction>, Pick<TransactionOptions, "client" | "activityId" | "tokenId"> {
+  extends
+    Turn<Transaction>,
+    Pick<TransactionOptions, "client" | "activityId" | "tokenId" | "noWait" | "keepsLock"> {
   readonly request?: never;
   readonly holder?: never;
 }

@@ -249,7 +249,7 @@ export class RemoteTransaction implements Transaction {
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     const shown = this.#hasBegun ? this.#last?.index : 0;
-    if (!this.#isOpen || shown === undefined) {
+    if (!this.#isOpen || shown === undefined || this.#beginning.options.keepsLock === true) {
       return { index: (await this.#ask((id) => ({ step: "commit", id }), timeoutMs)).index ?? 0 };
     }
     void this.rollback();

@@ -120,3 +120,35 @@ Deno.test("HeldTransactions gives one token at most half of the leader's capacit
     ok((await beginWith("other")).isOpen);
     transactions.onGone(2);
   }));
+
+Deno.test("keepsLock holds the write lock across commits, on the leader and through a follower", () =>
+  withFollower(async (cluster) => {
+    const options = { access: "write", timeoutMs: 5_000 } as const;
+    for (const id of [1, 2]) {
+      const held = await cluster.finish(
+        cluster.node(id).beginTransaction("main", { ...options, keepsLock: true }),
+      );
+      const waiting = cluster.write(3, "DELETE FROM t");
+      for (const count of [1, 2]) {
+        await cluster.finish(run(held, INSERT));
+        await cluster.finish(held.commit(5_000));
+        await cluster.finish(held.commit(5_000));
+        deepStrictEqual(await cluster.finish(cluster.rows(3, COUNT)), [[count]]);
+        const probe = cluster.node(3).beginTransaction("main", { ...options, noWait: true });
+        await rejects(cluster.finish(probe), { code: "timeout", message: /without waiting/ });
+      }
+      await cluster.finish(held.rollback());
+      await cluster.finish(waiting);
+      deepStrictEqual(await cluster.finish(cluster.rows(3, COUNT)), [[0]]);
+    }
+  }));
+
+Deno.test("a kept write lock that stays idle while another writer waits is released", () =>
+  withFollower(async (cluster) => {
+    const options = { access: "write", timeoutMs: 5_000, keepsLock: true } as const;
+    const held = await cluster.finish(cluster.node(2).beginTransaction("main", options));
+    await cluster.finish(held.commit(5_000));
+    const waiting = cluster.node(1).beginTransaction("main", { ...options, timeoutMs: 30_000 });
+    await cluster.finish((await cluster.finish(waiting)).rollback());
+    await rejects(cluster.finish(run(held, INSERT)), { message: /it was idle/ });
+  }));

@@ -117,3 +117,20 @@ Deno.test("account statements fail with MySQL's errors and never grant more than
     for (const each of [admin, reduced]) each.close();
   });
 });
+
+Deno.test("REVOKE on all databases removes the admin role only if it takes a permission or GRANT OPTION", async () => {
+  await withServer(TOKEN, async (port) => {
+    const admin = (await logIn(port, "admin", TOKEN))!;
+    await admin.run("CREATE USER r IDENTIFIED BY 'r'");
+    const cases = { "FILE, PROCESS": true, "USAGE": true, "GRANT OPTION": false, "FILE, DROP": false };
+    for (const [privileges, staysAdmin] of Object.entries(cases)) {
+      await admin.run("GRANT ALL ON *.* TO r WITH GRANT OPTION", `REVOKE ${privileges} ON *.* FROM r`);
+      strictEqual(
+        (await admin.value("SHOW GRANTS FOR r")).endsWith("WITH GRANT OPTION"),
+        staysAdmin,
+        privileges,
+      );
+    }
+    admin.close();
+  });
+});

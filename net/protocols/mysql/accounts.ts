@@ -249,7 +249,7 @@ function changed(
   const next = PERMISSIONS[kind === "grant" ? Math.max(rank, wanted) : Math.min(rank, wanted - 1)];
   const own = kind === "revoke" && right === undefined ? old?.right : next;
   return {
-    role: kind === "grant" ? (isAdmin ? "admin" : role) : database === "*" ? "client" : role,
+    role: !isAdmin ? role : kind === "grant" ? "admin" : "client",
     grants: own === undefined ? others : [...others, { database, right: own }],
   };
 }

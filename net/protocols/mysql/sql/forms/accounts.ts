@@ -14,7 +14,10 @@ export interface Privileges {
    * walraft permission is affected.
    */
   readonly right: Right | undefined;
-  /** Whether the statement covers all privileges on all databases WITH GRANT OPTION. */
+  /**
+   * For GRANT, whether it gives the admin role: all privileges on all databases WITH GRANT OPTION. For REVOKE,
+   * whether it removes the role, because it takes GRANT OPTION or a permission from all databases.
+   */
   readonly isAdmin: boolean;
 }
 
@@ -145,7 +148,8 @@ function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: 
   );
   const isGrant = writer.statement.tokens[0]!.word === "GRANT";
   const right = isGrant ? permissions.at(-1) : isAll ? READ : permissions[0];
-  return { database, right, isAdmin: isAll && hasOption && database === "*" };
+  const isAdmin = isGrant ? isAll && hasOption : right !== undefined || names.includes("GRANT OPTION");
+  return { database, right, isAdmin: isAdmin && database === "*" };
 }
 
 /** Returns the database named by `*.*`, `wp.*` or a pattern such as `wp\_%.*`. */

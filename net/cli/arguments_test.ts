@@ -36,6 +36,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     insecure: [],
     corsOrigin: [],
     createDatabases: true,
+    mysqlSnapshotIsolation: true,
     electionTimeoutMs: 1000,
     heartbeatMs: 100,
     jwtKeyFile: undefined,

@@ -29,7 +29,7 @@ const NODE_GROUPS: OptionGroups = [
   ],
   ["Storage options:", "create-databases retain log-bytes checkpoint-bytes checkpoint-age cache-bytes"],
   ["Archive options:", "archive archive-every archive-keep archive-requests"],
-  ["Tuning options:", "election-timeout-ms heartbeat-ms lease-ms readers engine"],
+  ["Tuning options:", "election-timeout-ms heartbeat-ms lease-ms readers engine mysql-snapshot-isolation"],
   ["Logging options:", "log-level log-format slow-ms"],
 ];
 

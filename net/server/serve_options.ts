@@ -12,6 +12,7 @@ export interface NodeTuning {
   readonly corsOrigin: readonly string[];
   readonly insecure: readonly string[];
   readonly createDatabases: boolean;
+  readonly mysqlSnapshotIsolation: boolean;
   readonly electionTimeoutMs: Milliseconds;
   readonly heartbeatMs: Milliseconds;
   readonly leaseMs: Milliseconds;

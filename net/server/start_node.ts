@@ -80,7 +80,7 @@ interface ProtocolServer {
   /** The field under which nodes advertise their address for this protocol. */
   readonly addressName: AddressName;
   new (
-    options: Pick<ServeOptions, "createDatabases"> & {
+    options: Pick<ServeOptions, "createDatabases" | "mysqlSnapshotIsolation"> & {
       readonly listener: Deno.TcpListener;
       readonly node: NodeService;
       readonly access: Access;
@@ -143,7 +143,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       waitsFor = reason;
     },
   });
-  const { createDatabases, token } = options;
+  const { createDatabases, mysqlSnapshotIsolation, token } = options;
   const access = new Access(node, { clock, random, token, signed });
   const pages = forPages(node, access, options);
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
@@ -161,7 +161,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   app = appFor(access);
   const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };
   const servers = protocols.map(({ Server, protocol }, at) =>
-    new Server({ ...shared, listener: listeners[at]!, tls: tlsOf(protocol) })
+    new Server({ ...shared, mysqlSnapshotIsolation, listener: listeners[at]!, tls: tlsOf(protocol) })
   );
   const url = `${tls === undefined ? "http" : "https"}://${addresses.httpAddress}`;
   logStarted(events, version, url, addresses.raftAddress, protocols, options);

@@ -118,3 +118,13 @@ Deno.test("KILL rechecks permissions, so a revoked token cannot end a connection
     victim.close();
   });
 });
+
+Deno.test("COM_CHANGE_USER keeps the capability flags of the first login", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (a INT)", "INSERT INTO t VALUES (1)");
+    strictEqual(await client.ask(Command.changeUser, "other\0\0\0"), 0);
+    deepStrictEqual(await client.query("UPDATE t SET a = 1"), { changes: 0, insertId: 0 });
+    const response = await client.query("DO 1; DO 2");
+    strictEqual("error" in response && response.error, 1064);
+  });
+});

@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import type { EngineName } from "../../core/sql/engine.ts";
-import { MysqlServer } from "../../net/protocols/mysql/server.ts";
+import { MysqlServer, type MysqlServerOptions } from "../../net/protocols/mysql/server.ts";
 import { listen } from "../../net/common/tcp/listen.ts";
 import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
@@ -14,12 +14,14 @@ export async function withServer(
   use: (port: number, access: ReturnType<typeof openAccess>) => Promise<void>,
   connectionCountMax = 100,
   engine: EngineName = "sqlite-wasm",
+  options: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> = {},
 ): Promise<void> {
   await using wire = await WireNode.start({}, engine);
   const failures: unknown[] = [];
   const clock = new SystemClock();
   const access = openAccess(wire.node, clock, token);
   const server = new MysqlServer({
+    ...options,
     listener: listen("127.0.0.1", 0, "--listen"),
     node: wire.node,
     access,

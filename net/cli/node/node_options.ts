@@ -145,6 +145,13 @@ const TUNING = [
     help: "create a database on its first write",
   },
   {
+    kind: "boolean",
+    name: "mysql-snapshot-isolation",
+    default: true,
+    help:
+      "default innodb_snapshot_isolation for MySQL clients; false avoids error 1213 but allows lost updates",
+  },
+  {
     kind: "integer",
     name: "election-timeout-ms",
     value: "MS",

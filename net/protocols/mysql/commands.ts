@@ -1,7 +1,6 @@
 import { Buffer } from "node:buffer";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { Kept } from "../../server/service/client_memory.ts";
-import type { Principal } from "../../common/principal.ts";
 import { NULL_VALUE, writeColumn, writeEof } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps, type Result } from "./session/client_session.ts";
 import { toStatement } from "./sql/client_statement.ts";
@@ -21,7 +20,6 @@ const NO_DEFAULT = new Uint8Array([NULL_VALUE]);
 
 export interface CommandsDeps extends ClientSessionDeps {
   readonly login: Login;
-  readonly principal: Principal;
 }
 
 /** Dispatches the commands of one connection and sends their responses. */

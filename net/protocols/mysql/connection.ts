@@ -31,6 +31,7 @@ export interface MysqlConnectionDeps extends ServedMessagesDeps {
   readonly connectionId: number;
   readonly access: Access;
   readonly createDatabases: boolean;
+  readonly snapshotIsolation: boolean;
   readonly tls: PortTls | undefined;
   /** Random bytes that the client hashes together with its password. */
   readonly nonce: Uint8Array;
@@ -60,6 +61,8 @@ export class MysqlConnection extends ServedMessages<Packet> {
   readonly #deps: MysqlConnectionDeps;
   #commands: Commands | undefined;
   #principal: Principal | undefined;
+  /** The capability flags from the first login, which apply to the whole connection. */
+  #capabilities = 0;
   /**
    * The reply to the current command. If an error occurs partway through, the error packet must continue this
    * reply's sequence numbers.
@@ -100,7 +103,9 @@ export class MysqlConnection extends ServedMessages<Packet> {
 
   protected override async serve(packet: Packet, signal: CancelSignal): Promise<boolean> {
     const { number, payload } = packet;
-    if (payload[0] === Command.changeUser) return await this.#enter(readChangeUser, packet);
+    if (payload[0] === Command.changeUser) {
+      return await this.#enter((payload) => readChangeUser(payload, this.#capabilities), packet);
+    }
     this.#reply = this.#replyTo(number);
     this.requireFreeSpace();
     return await this.#commands!.handle(payload, this.#reply, signal);
@@ -160,6 +165,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
       await this.#commands?.close();
       this.#commands = undefined;
       const login = read(packet.payload);
+      this.#capabilities = login.capabilities;
       let { token } = login;
       const { access, clock, connectionId, connections, createDatabases, locks, memory } = this.#deps;
       const keepsOtherPlugin = access.isOpen && login.plugin !== PLUGIN && login.plugin !== PLUGIN_NOT_LOADED;
@@ -189,6 +195,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
         locks,
         memory,
         principal,
+        snapshotIsolation: this.#deps.snapshotIsolation,
       });
       this.admit();
       await commands.begin();

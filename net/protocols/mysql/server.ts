@@ -21,6 +21,8 @@ export interface MysqlServerOptions {
   readonly access: Access;
   /** Defaults to true. */
   readonly createDatabases?: boolean;
+  /** The default for `innodb_snapshot_isolation`. Defaults to true. */
+  readonly mysqlSnapshotIsolation?: boolean;
   /** If undefined, connections are unencrypted. */
   readonly tls?: PortTls | undefined;
   readonly memory?: ClientMemory;
@@ -38,12 +40,13 @@ export class MysqlServer {
 
   constructor(options: MysqlServerOptions) {
     const { listener, node, access, createDatabases = true, tls, clock, random, events, limits } = options;
-    const { memory = new ClientMemory() } = options;
+    const { memory = new ClientMemory(), mysqlSnapshotIsolation: snapshotIsolation = true } = options;
     this.port = listener.addr.port;
     const connections = new ConnectionTable(node);
     const shared = {
       access,
       createDatabases,
+      snapshotIsolation,
       tls,
       connections,
       memory,

@@ -1,6 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import type { LogIndex } from "../../../core/base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { AS_ROWS } from "../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type {
   QueryAnswer,
@@ -12,6 +13,7 @@ import type {
 } from "../../../core/service/sql.ts";
 import type { ClientState, EncodedFields, ResultFormat, SqlParameters } from "../../../core/sql/values.ts";
 import type { PendingResponses } from "./pending_responses.ts";
+import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
 import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
 
@@ -25,6 +27,16 @@ type TransactionState =
   | { readonly kind: "none" }
   | { readonly kind: "open"; readonly transaction: Transaction }
   | { readonly kind: "lost" };
+
+/** The calls that a session makes. */
+export type SessionNode = Pick<Sql, "query" | "write" | "beginTransaction" | "cancel">;
+
+/** How to wait for the write lock. See `TransactionOptions`. */
+export interface LockWait {
+  readonly timeoutMs: Milliseconds;
+  readonly noWait: boolean;
+  readonly signal: CancelSignal;
+}
 
 export interface SessionOptions {
   readonly format: ResultFormat;
@@ -71,11 +83,15 @@ const FRESH: ClientState = { foreignKeys: true, lastInsertRowid: 0, changes: 0 }
  * which each protocol translates.
  */
 export class Session {
-  readonly #node: Sql;
+  readonly #node: SessionNode;
   readonly #database: string;
   /** The format of subsequent results. */
   format: ResultFormat;
+  /** The isolation of the next transaction. Do not change it while a transaction is open. */
+  isolation: Isolation = "serializable";
   readonly #options: SessionOptions;
+  /** Whether the open transaction is known to hold the write lock. */
+  #hasWriter = false;
   #state: TransactionState = NONE;
   #client = FRESH;
   #isClosed = false;
@@ -88,7 +104,7 @@ export class Session {
   /** The log index of the last transaction committed with COMMIT. */
   committedIndex: LogIndex | undefined;
 
-  constructor(node: Sql, database: string, options: SessionOptions) {
+  constructor(node: SessionNode, database: string, options: SessionOptions) {
     this.#node = node;
     this.#database = database;
     this.#options = options;
@@ -207,6 +223,26 @@ export class Session {
     }
   }
 
+  /**
+   * Takes the write lock for the rest of the open transaction. Outside a transaction, only waits until all
+   * earlier holders of the lock have committed or rolled back.
+   */
+  async lock(wait: LockWait): Promise<void> {
+    const options = { ...AS_ROWS, ...wait, needsWriter: true };
+    if (this.#state.kind !== "none") {
+      if (!this.#hasWriter) await this.#inTransaction(NO_OP, [], options);
+      return;
+    }
+    const { activityId } = this.#options;
+    const transaction = await this.#node.beginTransaction(this.#database, {
+      ...wait,
+      access: "write",
+      activityId,
+    });
+    // The statement returns only after the previous holder's commit has reached a majority.
+    await transaction.run({ sql: NO_OP, parameters: [] }, options).finally(() => transaction.rollback());
+  }
+
   /** Closes the session and rolls back any open transaction. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -321,7 +357,10 @@ export class Session {
     const { timeoutMs } = RESPONSE;
     const options = { access, timeoutMs, client: this.#client, activityId, mayBeMissing, signal };
     this.#observeIndex(0);
-    const transaction = await this.#node.beginTransaction(this.#database, options);
+    this.#hasWriter = access === "write";
+    const transaction = access === "write" || this.isolation === "serializable"
+      ? await this.#node.beginTransaction(this.#database, options)
+      : new UncheckedTransaction(this.#node, this.#database, options, this.isolation);
     if (this.#isClosed) {
       await transaction.rollback();
       throw new NodeError("cancelled", "Cannot begin a transaction: the connection is closed");
@@ -335,8 +374,9 @@ export class Session {
     signal?: CancelSignal,
   ): Promise<EncodedFields> {
     const mayWrite = kind === "call" ? !this.onlyReads : kind !== "read";
+    const isValidated = this.isolation === "serializable";
     const needsWriter = mayWrite || this.#asksForState(text) ||
-      (!this.onlyReads && (keyword === "PRAGMA" || callsOneOf(RANDOM_FUNCTIONS, text)));
+      (!this.onlyReads && (keyword === "PRAGMA" || (isValidated && callsOneOf(RANDOM_FUNCTIONS, text))));
     return this.#inTransaction(text, parameters, { ...RESPONSE, format: this.format, needsWriter, signal });
   }
 
@@ -348,7 +388,9 @@ export class Session {
     if (this.#state.kind !== "open") throw transactionLost();
     const { transaction } = this.#state;
     try {
-      return await transaction.run({ sql, parameters }, options);
+      const fields = await transaction.run({ sql, parameters }, options);
+      this.#hasWriter ||= options.needsWriter === true;
+      return fields;
     } catch (error) {
       if (!transaction.isOpen) this.#state = { kind: "lost" };
       throw error;
@@ -381,6 +423,7 @@ export class Session {
 }
 
 const RESPONSE = { rowShape: "arrays", timeoutMs: LIMITS.requestMsDefault } as const;
+const NO_OP = "SELECT 1";
 const SQLITE_ERROR = 1;
 const SQLITE_ABORT_ROLLBACK = 516;
 

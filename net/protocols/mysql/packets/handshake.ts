@@ -72,17 +72,16 @@ export function readLogin(payload: Uint8Array): Login {
 
 /**
  * Parses COM_CHANGE_USER, which has the same fields as a login in a different order, but no capability flags.
- * The server's defaults are used instead. Only one capability flag matters here, and clients can set it
- * again.
+ * @param capabilities the flags from the connection's first login
  */
-export function readChangeUser(payload: Uint8Array): Login {
+export function readChangeUser(payload: Uint8Array, capabilities: number): Login {
   const reader = new PayloadReader(payload.subarray(1));
   const user = reader.text();
   const token = reader.bytes(reader.u8());
   const database = reader.text();
   if (reader.left > 0) requireSafeCharset(reader.u16());
   const plugin = reader.left > 0 ? textAtEnd(reader) : "";
-  return { capabilities: CAPABILITIES, user, token, database, plugin };
+  return { capabilities, user, token, database, plugin };
 }
 
 /**

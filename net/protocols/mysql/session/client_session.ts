@@ -1,6 +1,6 @@
 import { meansEveryRow } from "../../../common/change_guard.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
-import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
 import type { Session } from "../../../server/service/session.ts";
 import type { Accounts } from "../accounts.ts";
@@ -28,7 +28,7 @@ import { RowWrites, type Written } from "../tables/row_writes.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
 import { changeDatabases, killOther } from "./server_statements.ts";
-import { withinWait, type WriterWait } from "./writer_wait.ts";
+import { withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
 import type { DateTimeColumns } from "../sql/compared_date_times.ts";
@@ -52,7 +52,6 @@ export interface ClientSessionDeps extends ClientTransactionsDeps {
   /** The named locks shared by all connections to this node. */
   readonly locks: NamedLocks;
   readonly accounts: Accounts;
-  readonly clock: Clock;
   /**
    * Interrupts another connection's statement, and closes the connection if `ends` is set. Returns false for
    * an unknown id.
@@ -162,7 +161,7 @@ export class ClientSession implements ServerFacts {
   async close(): Promise<void> {
     this.#locks.close();
     this.#own.clear();
-    await this.transactions.session.close();
+    await this.transactions.close();
   }
 
   /**
@@ -182,6 +181,7 @@ export class ClientSession implements ServerFacts {
         ? DONE
         : await this.#runIn({ ...statement, ...only(shown) }, [], format, signal);
     }
+    if (statement.locking !== undefined) await this.transactions.lock(statement, statement.locking, signal);
     if (ONLY_SETS.test(command)) return await this.#setAll(statement, values, signal);
     if (statement.sources.length > 0) {
       await this.#locks.evaluate(statement.sources, values, this.database, signal);
@@ -204,8 +204,7 @@ export class ClientSession implements ServerFacts {
       case "SAVEPOINT":
         if (this.transactions.commitsEachStatement) return DONE;
         break;
-      // These statements are ignored. One client's table locks would block all other clients, and
-      // transactions work without table locks.
+      // Table locks were handled above. FLUSH and RESET have no effect.
       case "LOCK":
       case "UNLOCK":
       case "FLUSH":
@@ -228,11 +227,11 @@ export class ClientSession implements ServerFacts {
     const transacted = this.transactions.run(statement);
     if (transacted !== undefined) return await transacted.then(() => DONE);
     if (kind === "write") {
-      this.transactions.requireWritePermission();
+      this.transactions.requireWritePermission(statement.database);
       if (command !== "TRUNCATE") this.#checkSafeUpdates(text);
     }
     if (CHANGES_SCHEMA.test(command)) await this.#beginSchemaChange();
-    else if (this.transactions.needsImplicitBegin) await this.transactions.begin();
+    else if (!await this.transactions.enter(statement, signal)) return DONE;
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
@@ -461,7 +460,7 @@ export class ClientSession implements ServerFacts {
         ? await withinWait(
           async () =>
             kind === "call" ? (await run())!.bytes : await this.#writes.run(statement, parameters, place),
-          this.#waitIn(place.database),
+          this.transactions.waitIn(place.database),
         )
         : this.#found(await run(withTypes(statement)));
       return this.#counted(result, place.database, statement);
@@ -477,12 +476,6 @@ export class ClientSession implements ServerFacts {
   async #requireDatabase(database: string): Promise<void> {
     if (await this.#deps.node.changeIndex(database) > 0) return;
     throw new MysqlFailure(1044, "42000", `Access denied to database '${database}': it is a system schema`);
-  }
-
-  #waitIn(database: string): WriterWait {
-    const { node, clock } = this.#deps;
-    const timeMs = Math.max(1, Number(this.transactions.variables.get("innodb_lock_wait_timeout"))) * 1_000;
-    return { node, clock, database, activityId: this.transactions.activityId, timeMs };
   }
 
   #found(fields: EncodedFields | undefined): Uint8Array | Done {

@@ -1,7 +1,11 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
+import { may, mayCallSome, type Principal } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/service/client_memory.ts";
-import { Session } from "../../../server/service/session.ts";
+import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { Status } from "../packets/protocol.ts";
 import {
@@ -11,43 +15,62 @@ import {
   COMMIT,
   FOREIGN_KEYS,
   NO_FOREIGN_KEYS,
+  only,
   ROLLBACK,
 } from "../sql/client_statement.ts";
+import type { Locking } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { type Setting, Variables } from "../sql/settings.ts";
+import { DatabaseLock } from "./database_lock.ts";
+import { DeferredSavepoints } from "./deferred_savepoints.ts";
+import { TableLocks } from "./table_locks.ts";
+import { TransactionSettings } from "./transaction_settings.ts";
+import { withinWait, type WriterWait } from "./writer_wait.ts";
 
 export interface ClientTransactionsDeps {
   readonly node: Databases & Sql;
   readonly connectionId: number;
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
+  readonly clock: Clock;
+  readonly principal: Principal;
+  /** The listener's default for `innodb_snapshot_isolation`. */
+  readonly snapshotIsolation: boolean;
 }
 
 /** The database for clients that do not specify one. */
 const DATABASE_DEFAULT = "main";
-const READ_ONLY = /\bREAD\s+ONLY\b/i;
+const READ_ONLY = /\bREAD\s*ONLY\b/i;
+const READ_WRITE = /\bREAD\s+WRITE\b/i;
+const CONSISTENT_SNAPSHOT = /\bCONSISTENT\s+SNAPSHOT\b/i;
+const AND_CHAIN = /\bAND\s+CHAIN\b/i;
+const READS_TABLES = /\bFROM\b/i;
+const PIN_SNAPSHOT = only("SELECT 1");
 
 /**
- * Tracks a client's current database and transaction. The session variables determine when a transaction
+ * Tracks a client's current database, transaction and locks. The session variables determine when a transaction
  * begins and ends.
  */
 export class ClientTransactions {
-  readonly variables = new Variables();
+  readonly variables: Variables;
   /** Identifies this connection's writes in the activity list. */
   readonly activityId: string;
   readonly #deps: ClientTransactionsDeps;
   #database = DATABASE_DEFAULT;
-  #session: Session;
-  /** Set by SET SESSION TRANSACTION READ ONLY. */
-  #isReadOnly = false;
-  /** Set by SET TRANSACTION READ ONLY, which applies only to the next transaction. */
-  #isNextReadOnly = false;
+  /** The session for the current database, unless LOCK TABLES has locked that database. */
+  #unlocked: Session;
+  readonly #settings: TransactionSettings;
+  readonly #tables = new TableLocks();
   #hasWritten = false;
+  /** Undefined if the transaction creates its savepoints immediately. */
+  #savepoints: DeferredSavepoints | undefined;
 
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
+    this.variables = new Variables(deps.snapshotIsolation);
+    this.#settings = new TransactionSettings(this.variables);
     this.activityId = `mysql-${deps.connectionId}`;
-    this.#session = this.#open();
+    this.#unlocked = this.#open();
   }
 
   get database(): string {
@@ -56,23 +79,18 @@ export class ClientTransactions {
 
   /** The SQLite session for the current database. */
   get session(): Session {
-    return this.#session;
+    return this.#tables.get(this.#database)?.session ?? this.#unlocked;
   }
 
   /** The server status flags. Some drivers skip COMMIT and ROLLBACK unless the flags show an open transaction. */
   get status(): number {
     return (this.#isAutocommit ? Status.autocommit : 0) |
-      (this.#session.hasTransaction ? Status.inTransaction : 0);
+      (this.session.hasTransaction ? Status.inTransaction : 0);
   }
 
   /** Whether each statement runs in its own transaction. */
   get commitsEachStatement(): boolean {
-    return this.#isAutocommit && !this.#session.hasTransaction;
-  }
-
-  /** Whether the next statement must begin a transaction because autocommit is off. */
-  get needsImplicitBegin(): boolean {
-    return !this.#isAutocommit && !this.#session.hasTransaction;
+    return this.#isAutocommit && !this.session.hasTransaction;
   }
 
   /**
@@ -80,7 +98,9 @@ export class ClientTransactions {
    * the client's transaction.
    */
   sessionFor(database: string | undefined): Session {
-    return database === undefined || database === this.#database ? this.#session : this.#open(database);
+    if (database === undefined || database === this.#database) return this.session;
+    const locked = this.#tables.get(database);
+    return locked === undefined ? this.#open(database) : this.#withSettings(locked.session);
   }
 
   /**
@@ -100,43 +120,185 @@ export class ClientTransactions {
   async use(name: string): Promise<void> {
     if (name !== DATABASE_DEFAULT && !isSystemSchema(name)) await this.#deps.node.describeDatabase(name);
     if (name === this.#database) return;
-    const { hasTransaction } = this.#session;
+    const { hasTransaction } = this.session;
     if (hasTransaction && this.#hasWritten) {
       throw unsupported(`Switching from ${this.#database} with uncommitted changes (COMMIT first)`);
     }
-    const begin = this.#session.onlyReads ? BEGIN_READ_ONLY : BEGIN;
-    await this.#session.close();
+    const { onlyReads, isolation } = this.session;
+    await this.end(ROLLBACK);
     this.#database = name;
-    this.#session = this.#open();
-    if (hasTransaction) await this.#session.run(begin, []);
+    this.#unlocked = this.#open();
+    this.#withSettings(this.session);
+    if (hasTransaction) await this.#begin(onlyReads, isolation);
+  }
+
+  /** Rolls back the open transaction and releases all table locks. */
+  async close(): Promise<void> {
+    await Promise.all([this.#tables.release(), this.#unlocked.close()]);
   }
 
   /** Runs BEGIN, COMMIT or ROLLBACK. Returns undefined for other statements. */
   run({ command, kind, text }: ClientStatement): Promise<void> | undefined {
-    if (command === "START" || kind === "begin") return this.begin(READ_ONLY.test(text));
-    if (kind === "commit" || kind === "rollback") return this.end(kind === "commit" ? COMMIT : ROLLBACK);
-    return undefined;
+    if (command === "START" || kind === "begin" || kind === "begin_read_only") return this.#start(text);
+    if (kind !== "commit" && kind !== "rollback") return undefined;
+    const { onlyReads, isolation } = this.session;
+    const ended = this.end(kind === "commit" ? COMMIT : ROLLBACK);
+    if (!AND_CHAIN.test(text)) return ended;
+    return ended.then(() => this.#tables.release()).then(() => this.#begin(onlyReads, isolation));
   }
 
-  /** Begins a transaction. As in MySQL, any open transaction is committed first. */
-  async begin(isReadOnly = false): Promise<void> {
-    // If the server already rolled back the previous transaction, end it with ROLLBACK, because COMMIT would
-    // fail. The client has already received an error for that transaction.
-    await this.end(this.#session.isAutocommit ? ROLLBACK : COMMIT);
-    isReadOnly ||= this.#isReadOnly || this.#isNextReadOnly;
-    this.#isNextReadOnly = false;
+  /**
+   * Prepares the transaction for a statement. If autocommit is off, the first use of a table begins one.
+   * @returns false if the statement needs no further execution
+   */
+  async enter({ kind, text }: ClientStatement, signal: CancelSignal): Promise<boolean> {
+    if (!this.session.hasTransaction && (kind !== "read" || READS_TABLES.test(text))) {
+      if (this.#isAutocommit || kind === "begin_immediate") this.#settings.consume();
+      else await this.#begin();
+    }
+    const savepoints = this.#savepoints;
+    if (savepoints === undefined || kind === "read" || this.session.isAutocommit) return true;
+    if (kind === "savepoint" && savepoints.run(text)) return false;
+    const run = async (sql: string): Promise<unknown> => await this.session.run(only(sql), [], signal);
+    await withinWait(() => savepoints.create(run), this.waitIn(this.#database));
+    this.#savepoints = undefined;
+    return true;
+  }
+
+  /** Takes or releases the locks that a statement specifies. */
+  async lock(statement: ClientStatement, locking: Locking, signal: CancelSignal): Promise<void> {
+    switch (locking.kind) {
+      case "rows":
+        return await this.#lockRows(statement, locking, signal);
+      case "tables":
+        return await this.#lockTables(locking, signal);
+      case "unlock":
+        if (this.#tables.isActive) await this.#commitAndUnlock();
+    }
+  }
+
+  /** Returns the limit on waiting for a database's write lock. */
+  waitIn(database: string, seconds = this.variables.get("innodb_lock_wait_timeout")): WriterWait {
+    const { node, clock } = this.#deps;
+    const timeMs = Math.min(Math.max(1, Number(seconds)) * 1_000, LIMITS.requestMsMax);
+    return { node, clock, database, activityId: this.activityId, timeMs };
+  }
+
+  /** Runs START TRANSACTION or BEGIN. */
+  async #start(text: string): Promise<void> {
+    await this.#commitAndUnlock();
+    await this.#begin(READ_ONLY.test(text) || (this.#settings.isReadOnly && !READ_WRITE.test(text)));
+    if (!CONSISTENT_SNAPSHOT.test(text)) return;
+    this.#savepoints = new DeferredSavepoints();
+    await this.session.run(PIN_SNAPSHOT, []);
+  }
+
+  async #begin(isReadOnly = this.#settings.isReadOnly, isolation = this.#settings.isolation): Promise<void> {
+    const { session } = this;
+    const { principal } = this.#deps;
+    isReadOnly ||= !this.#mayWrite(this.#database) && !mayCallSome(principal, this.#database);
+    this.#settings.consume();
     this.#hasWritten = false;
-    await this.#session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, []);
+    // A serializable transaction takes the write lock at a savepoint, which protects it from later conflicts.
+    this.#savepoints = isolation === "serializable" ? undefined : new DeferredSavepoints();
+    // The isolation level makes no difference in a locked database, because no other client can change it.
+    if (session === this.#unlocked) session.isolation = isolation;
+    await session.run(isReadOnly ? BEGIN_READ_ONLY : BEGIN, []);
+  }
+
+  /** Performs MySQL's implicit commit, and releases all table locks even if the commit fails. */
+  async #commitAndUnlock(): Promise<void> {
+    try {
+      // If the server already rolled back the transaction, end it with ROLLBACK, because COMMIT would fail.
+      // The client has already received an error for that transaction.
+      await this.end(this.session.isAutocommit ? ROLLBACK : COMMIT);
+    } finally {
+      await this.#tables.release();
+      this.#withSettings(this.#unlocked);
+    }
+  }
+
+  /** Takes the write lock for a locking read. A client that cannot write never blocks other writers. */
+  async #lockRows(
+    statement: ClientStatement,
+    { isExclusive, waitSeconds }: Locking & { kind: "rows" },
+    signal: CancelSignal,
+  ): Promise<void> {
+    const { database = this.#database, kind, command } = statement;
+    // A write takes the lock anyway.
+    if (kind === "write" && command !== "SET" && waitSeconds === undefined) return;
+    if (!this.#mayWrite(database) || isSystemSchema(database)) return;
+    if (isExclusive) this.requireWritePermission(database);
+    if (this.#isReadOnly || this.#tables.get(database) !== undefined) return;
+    if (database !== this.#database && !this.commitsEachStatement) {
+      throw unsupported(
+        `Locking rows of ${database} in a transaction on ${this.#database} (USE ${database} first)`,
+      );
+    }
+    if (!this.#isAutocommit && !this.session.hasTransaction) await this.#begin();
+    const session = this.sessionFor(database);
+    try {
+      await this.#waitFor((wait) => session.lock(wait), database, waitSeconds, signal);
+    } catch (error) {
+      const isTimeout = error instanceof NodeError ? error.code === "timeout" : error instanceof MysqlFailure;
+      if (waitSeconds !== 0 || !isTimeout) throw error;
+      const message =
+        "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
+      throw new MysqlFailure(3572, "HY000", message);
+    }
+  }
+
+  /** Runs LOCK TABLES. A client that cannot write gets a snapshot, even if it requests a write lock. */
+  async #lockTables(
+    { tables, waitSeconds }: Locking & { kind: "tables" },
+    signal: CancelSignal,
+  ): Promise<void> {
+    await this.#commitAndUnlock();
+    if (tables.some(({ isExclusive }) => isExclusive)) this.requireWritePermission();
+    const seconds = waitSeconds ?? this.variables.get("lock_wait_timeout");
+    await this.#tables.lock(tables, this.#database, async (database, isExclusive) => {
+      const access = isExclusive && this.#mayWrite(database) ? "write" : "read";
+      // Taking the write lock would create a missing database.
+      if (access === "write" && database !== this.#database) await this.#deps.node.describeDatabase(database);
+      const options = {
+        access,
+        activityId: this.activityId,
+        mayBeMissing: this.#mayBeMissing(database),
+      } as const;
+      const take = (wait: LockWait) => DatabaseLock.take(this.#deps.node, database, { ...options, ...wait });
+      const lock = await this.#waitFor(take, database, seconds, signal);
+      return { lock, session: this.#open(database, lock) };
+    });
+  }
+
+  /** @param seconds the lock wait timeout, 0 for NOWAIT, or undefined for `innodb_lock_wait_timeout` */
+  #waitFor<T>(
+    take: (wait: LockWait) => Promise<T>,
+    database: string,
+    seconds: string | number | undefined,
+    signal: CancelSignal,
+  ): Promise<T> {
+    const wait = this.waitIn(database, seconds);
+    const timeoutMs = Math.min(wait.timeMs + LIMITS.requestMsDefault, LIMITS.requestMsMax);
+    return withinWait(() => take({ timeoutMs, noWait: seconds === 0, signal }), wait);
   }
 
   async end(statement: typeof COMMIT): Promise<void> {
-    if (this.#session.hasTransaction) await this.#session.run(statement, []);
-    this.#withSettings(this.#session);
+    this.#savepoints = undefined;
+    if (this.session.hasTransaction) await this.session.run(statement, []);
+    this.#withSettings(this.session);
   }
 
-  /** @throws MysqlFailure if the client made the session or transaction read-only */
-  requireWritePermission(): void {
-    if (this.#isReadOnly || this.#session.onlyReads) {
+  /** @throws MysqlFailure if the transaction is read-only, or the client locked the database for reading */
+  requireWritePermission(database = this.#database): void {
+    if (this.#tables.get(database)?.lock.isExclusive === false && this.#mayWrite(database)) {
+      throw new MysqlFailure(
+        1099,
+        "HY000",
+        `The tables of ${database} were locked with a READ lock and can't be updated; run UNLOCK TABLES first`,
+      );
+    }
+    if (this.#isReadOnly) {
       throw new MysqlFailure(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
     }
   }
@@ -157,35 +319,42 @@ export class ClientTransactions {
         if (!/\b(?:ANSI|ANSI_QUOTES|NO_BACKSLASH_ESCAPES)\b/i.test(value)) break;
         throw new MysqlFailure(1231, "42000", `Variable 'sql_mode' can't be set to the value of '${value}'`);
       case "transaction":
-        this.#isNextReadOnly = READ_ONLY.test(value);
-        return;
+        return this.#settings.setNext(value, !this.session.isAutocommit);
       case "transactions":
-        // The only other option is the isolation level, which is fixed on this server.
-        if (/READ\s+(?:ONLY|WRITE)/.test(value)) this.#isReadOnly = READ_ONLY.test(value);
-        return;
-      case "transaction_read_only":
-      case "tx_read_only":
-        this.#isReadOnly = !/^(?:0|off|false|default)$/i.test(value);
-        break;
+        return this.#settings.setSession(value);
       case "password":
         throw unsupported("SET PASSWORD");
     }
+    const wasAutocommit = this.#isAutocommit;
     this.variables.set(name, value);
-    this.#withSettings(this.#session);
-    if (name === "autocommit" && this.#isAutocommit) await this.end(COMMIT);
+    this.#withSettings(this.session);
+    if (!wasAutocommit && this.#isAutocommit) await this.end(COMMIT);
   }
 
   get #isAutocommit(): boolean {
     return this.variables.get("autocommit") === 1;
   }
 
-  #open(database = this.#database): Session {
-    const { node, createDatabases, memory } = this.#deps;
+  /** Whether the open transaction, or otherwise the next one, is read-only. */
+  get #isReadOnly(): boolean {
+    return this.session.hasTransaction ? this.session.onlyReads : this.#settings.isReadOnly;
+  }
+
+  #mayWrite(database: string): boolean {
+    return may(this.#deps.principal, "write", database);
+  }
+
+  #mayBeMissing(database: string): boolean {
+    return isSystemSchema(database) || (this.#deps.createDatabases && database === DATABASE_DEFAULT);
+  }
+
+  #open(database = this.#database, node: SessionNode = this.#deps.node): Session {
+    const { memory } = this.#deps;
     const options = {
       format: "mysql",
       responses: memory.responses,
       calls: memory.calls,
-      mayBeMissing: isSystemSchema(database) || (createDatabases && database === DATABASE_DEFAULT),
+      mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,
     };
     return this.#withSettings(new Session(node, database, options));

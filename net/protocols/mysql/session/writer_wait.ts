@@ -10,7 +10,7 @@ export interface WriterWait {
   readonly database: string;
   /** The activity id of the write that may have to wait. */
   readonly activityId: string;
-  /** The value of `innodb_lock_wait_timeout`, in milliseconds. */
+  /** The lock wait timeout. */
   readonly timeMs: Milliseconds;
 }
 

@@ -48,13 +48,14 @@ function rowLocks(tokens: Tokens, found: (Locking & { kind: "rows" }) | undefine
     if (word !== "FOR" && word !== "LOCK") continue;
     const next = tokens[at + 1]?.word;
     if (word === "FOR" ? next !== "UPDATE" && next !== "SHARE" : next !== "IN") continue;
-    const waits = [found?.waitSeconds, waitAt(tokens, endOfClause(tokens, at))].filter((n) =>
-      n !== undefined
+    const wait = Math.min(
+      found?.waitSeconds ?? Infinity,
+      waitAt(tokens, endOfClause(tokens, at)) ?? Infinity,
     );
     found = {
       kind: "rows",
       isExclusive: next === "UPDATE" || found?.isExclusive === true,
-      waitSeconds: waits.length === 0 ? undefined : Math.min(...waits),
+      waitSeconds: wait === Infinity ? undefined : wait,
     };
   }
   return found;

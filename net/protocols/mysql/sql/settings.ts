@@ -19,11 +19,15 @@ const QUOTED = /^'((?:[^']|'')*)'$/;
 
 /** Parses the assignments of a SET statement that uses SQLite quoting. */
 export function settingsOf(text: string): readonly Setting[] {
-  return splitList(text.replace(/^set\s+/i, "")).map((part) => {
-    const [, scope, level] = TRANSACTION.exec(part) ?? [];
-    if (level !== undefined) {
-      return { name: scope === undefined ? "transaction" : "transactions", value: level.toUpperCase() };
-    }
+  const settings = text.replace(/^set\s+/i, "");
+  const [, scope, characteristics] = TRANSACTION.exec(settings) ?? [];
+  if (characteristics !== undefined) {
+    return [{
+      name: scope === undefined ? "transaction" : "transactions",
+      value: characteristics.toUpperCase(),
+    }];
+  }
+  return splitList(settings).map((part) => {
     const [, charset] = NAMES.exec(part) ?? [];
     if (charset !== undefined) return { name: "names", value: charset };
     const [, name, value] = ASSIGNMENT.exec(part) ?? [];
@@ -36,19 +40,46 @@ export function settingsOf(text: string): readonly Setting[] {
 /** Longer values are not stored, which bounds a connection's memory use. */
 const VALUE_LENGTH_MAX = 1_024;
 
+/** Maps the names that MySQL 5.7 and MariaDB use to the current names. */
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ["tx_isolation", "transaction_isolation"],
+  ["tx_read_only", "transaction_read_only"],
+]);
+const SWITCH = /^(?:0|1|ON|OFF|TRUE|FALSE)$/i;
+/** The isolation levels, indexed by their numeric values. */
+const LEVELS = ["READ-UNCOMMITTED", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"];
+
 /** The system variables of one connection: the defaults and the client's overrides. */
 export class Variables {
   readonly #own = new Map<string, string | number>();
+  readonly #snapshotIsolation: boolean;
+
+  /** @param snapshotIsolation the listener's default for `innodb_snapshot_isolation` */
+  constructor(snapshotIsolation = true) {
+    this.#snapshotIsolation = snapshotIsolation;
+  }
 
   get(name: string): string | number | undefined {
-    return this.#own.get(name) ?? (Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined);
+    name = ALIASES.get(name) ?? name;
+    return this.#own.get(name) ?? this.#defaultOf(name);
+  }
+
+  #defaultOf(name: string): string | number | undefined {
+    if (name === "innodb_snapshot_isolation") return Number(this.#snapshotIsolation);
+    // Transactions are serializable only if their reads are validated.
+    if (name === "transaction_isolation" && this.get("innodb_snapshot_isolation") === 0) {
+      return "REPEATABLE-READ";
+    }
+    return Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined;
   }
 
   /**
    * Sets a variable. Variables for features that this server lacks are accepted and ignored.
-   * @throws MysqlFailure for an unknown variable
+   * @throws MysqlFailure for an unknown variable, or an invalid value for a transaction setting
    */
   set(name: string, value: string): void {
+    name = ALIASES.get(name) ?? name;
+    if (value.toUpperCase() !== "DEFAULT") value = checked(name, value);
     // Accept DEFAULT even for an unknown variable, because scripts try to restore variables whose values they
     // could not read earlier.
     if (!isKnown(name) && value.toUpperCase() !== "DEFAULT") {
@@ -65,6 +96,27 @@ export class Variables {
   get entries(): readonly (readonly [name: string, value: string | number])[] {
     return Object.keys(DEFAULTS).map((name) => [name, this.get(name)!]);
   }
+}
+
+/** Validates and normalizes the value of a transaction setting. Other values are returned unchanged. */
+function checked(name: string, value: string): string {
+  const invalid = (choices: string): MysqlFailure =>
+    new MysqlFailure(
+      1231,
+      "42000",
+      `Variable '${name}' can't be set to the value of '${value}'; use ${choices}`,
+    );
+  switch (name) {
+    case "transaction_isolation": {
+      const level = LEVELS.find((each, at) => each === value.toUpperCase() || String(at) === value);
+      if (level === undefined) throw invalid(LEVELS.join(", "));
+      return level;
+    }
+    case "innodb_snapshot_isolation":
+    case "transaction_read_only":
+      if (!SWITCH.test(value)) throw invalid("ON or OFF");
+  }
+  return value;
 }
 
 /** Parses an integer or a boolean keyword such as ON. */

@@ -84,6 +84,7 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   innodb_page_size: 4_096,
   innodb_read_only: 0,
   innodb_rollback_on_timeout: 0,
+  innodb_snapshot_isolation: 1,
   innodb_strict_mode: 1,
   innodb_version: VERSION,
   interactive_timeout: 28_800,

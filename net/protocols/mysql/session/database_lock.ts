@@ -1,0 +1,169 @@
+import { isCall } from "../../../../core/base/call_statement.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { LogIndex } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { AS_ROWS } from "../../../../core/base/settings.ts";
+import type {
+  CancelOutcome,
+  QueryAnswer,
+  QueryRequest,
+  Sql,
+  Transaction,
+  TransactionOptions,
+  TransactionRunOptions,
+  WriteRequest,
+  WriteResponse,
+} from "../../../../core/service/sql.ts";
+import type { ClientState, EncodedFields, Statement } from "../../../../core/sql/values.ts";
+import { keywordOf } from "../../../common/sql_text.ts";
+import type { SessionNode } from "../../../server/service/session.ts";
+
+const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
+/** Rolling back to this savepoint undoes the client's changes without releasing the write lock. */
+const SAVEPOINT: Statement = { sql: "SAVEPOINT statements_under_lock_tables", parameters: [] };
+const UNDO: Statement = { sql: "ROLLBACK TO statements_under_lock_tables", parameters: [] };
+const SQLITE_ABORT_ROLLBACK = 516;
+
+/**
+ * The lock that LOCK TABLES holds on one database: the write lock, or a snapshot if all tables are locked for
+ * reading. A session uses it in place of the node. The session's statements and transactions then all run in
+ * one underlying transaction, which keeps the write lock across commits.
+ */
+export class DatabaseLock implements SessionNode {
+  readonly #node: Sql;
+  readonly #database: string;
+  readonly #options: TransactionOptions;
+  #held: Transaction;
+  /** Whether a statement ran since the last commit. */
+  #isUsed = true;
+  /** Whether the leader is too old to keep the lock across commits. If so, each commit releases the lock. */
+  #isLeaderOlder = false;
+
+  constructor(node: Sql, database: string, options: TransactionOptions, held: Transaction) {
+    this.#node = node;
+    this.#database = database;
+    this.#options = { ...options, signal: undefined };
+    this.#held = held;
+  }
+
+  /** @param options the access mode is `write` for the write lock and `read` for a snapshot */
+  static async take(node: Sql, database: string, options: TransactionOptions): Promise<DatabaseLock> {
+    const held = await node.beginTransaction(database, { ...options, keepsLock: true });
+    const lock = new DatabaseLock(node, database, options, held);
+    try {
+      await lock.#commit();
+    } catch (error) {
+      await lock.release();
+      throw error;
+    }
+    lock.#isLeaderOlder = !held.isOpen;
+    return lock;
+  }
+
+  get isExclusive(): boolean {
+    return this.#options.access === "write";
+  }
+
+  /** Releases the lock and discards any uncommitted changes. */
+  async release(): Promise<void> {
+    this.#isLeaderOlder = false;
+    await this.#held.rollback();
+  }
+
+  async query(request: QueryRequest): Promise<QueryAnswer> {
+    const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
+    // These statements may turn out to write. The node then rejects them, and the session calls `write`.
+    if (this.isExclusive && (isCall(sql) || keywordOf(sql) === "PRAGMA")) {
+      return await this.#node.query(request);
+    }
+    const fields = await this.#run({ sql, parameters }, { format, rowShape, timeoutMs, signal, isDescribed });
+    return { fields, index: 0, ageMs: 0 };
+  }
+
+  async write({ statements, format, rowShape, timeoutMs, client }: WriteRequest): Promise<WriteResponse> {
+    const transaction = await this.beginTransaction(this.#database, { access: "write", timeoutMs, client });
+    try {
+      const fields = await transaction.run(statements[0]!, {
+        format,
+        rowShape,
+        timeoutMs,
+        needsWriter: true,
+      });
+      return { fields, ...await transaction.commit(timeoutMs), replayed: false };
+    } finally {
+      await transaction.rollback();
+    }
+  }
+
+  async beginTransaction(_database: string, { access, client }: TransactionOptions): Promise<Transaction> {
+    // The client's settings apply only at the start of a SQLite transaction, so end the one that queries began.
+    if (this.#isUsed) await this.#commit();
+    const isHeld = (): boolean => this.#isHeld;
+    let [isOver, hasSavepoint] = [false, false];
+    return {
+      isReadOnly: access === "read" || !this.isExclusive,
+      get isOpen(): boolean {
+        return !isOver && isHeld();
+      },
+      run: async (statement, options) => {
+        if (options.needsWriter === true && !hasSavepoint) {
+          await this.#run(SAVEPOINT, INTERNAL, client);
+          hasSavepoint = true;
+        }
+        return await this.#run(statement, options, client);
+      },
+      commit: async () => {
+        const committed = await this.#commit();
+        isOver = true;
+        return committed;
+      },
+      rollback: async () => {
+        const hasChanges = hasSavepoint && !isOver && this.#held.isOpen;
+        isOver = true;
+        // If the changes cannot be undone separately, releasing the lock discards them.
+        if (hasChanges) {
+          await this.#run(UNDO, INTERNAL).then(() => this.#commit()).catch(() => this.release());
+        }
+      },
+    };
+  }
+
+  cancel(database: string, id: string): Promise<CancelOutcome> {
+    return this.#node.cancel(database, id);
+  }
+
+  get #isHeld(): boolean {
+    return this.#held.isOpen || (this.#isLeaderOlder && !this.#isUsed);
+  }
+
+  async #run(
+    statement: Statement,
+    options: TransactionRunOptions,
+    client?: ClientState,
+  ): Promise<EncodedFields> {
+    this.#requireHeld();
+    if (!this.#held.isOpen) {
+      this.#held = await this.#node.beginTransaction(this.#database, { ...this.#options, client });
+    }
+    this.#isUsed = true;
+    return await this.#held.run(statement, { ...options, client });
+  }
+
+  async #commit(): Promise<{ index: LogIndex }> {
+    this.#requireHeld();
+    if (!this.isExclusive || !this.#isUsed) return { index: 0 };
+    const committed = await this.#held.commit(LIMITS.requestMsDefault);
+    this.#isUsed = false;
+    return committed;
+  }
+
+  #requireHeld(): void {
+    if (this.#isHeld) return;
+    throw new NodeError(
+      "sql_error",
+      `The table locks on ${this.#database} were lost after a timeout, a canceled statement or a leader change, ` +
+        "and uncommitted changes were rolled back; run UNLOCK TABLES or LOCK TABLES to continue",
+      { sqlite_code: SQLITE_ABORT_ROLLBACK },
+    );
+  }
+}

@@ -1,0 +1,45 @@
+import { MysqlFailure } from "../failure.ts";
+import { inBackticks, NAME, plainName } from "../sql/literals.ts";
+
+const SAVEPOINT_STATEMENT = new RegExp(
+  `^(?:(SAVEPOINT)|(RELEASE)\\s+SAVEPOINT|ROLLBACK\\s+TO(?:\\s+SAVEPOINT)?)\\s+(${NAME})$`,
+  "i",
+);
+/** These limits bound a connection's memory. Beyond them, savepoints are created in SQLite. */
+const SAVEPOINTS_MAX = 100;
+const TEXT_LENGTH_MAX = 256;
+
+/**
+ * The savepoints of a transaction that has not written yet. SQLite needs the write lock for a savepoint, so
+ * they are created just before the first write. Otherwise, `mysqldump --single-transaction` would block writers.
+ */
+export class DeferredSavepoints {
+  readonly #names: string[] = [];
+
+  /**
+   * Runs SAVEPOINT, RELEASE SAVEPOINT or ROLLBACK TO.
+   * @returns false if SQLite must run the statement instead
+   */
+  run(text: string): boolean {
+    if (text.length > TEXT_LENGTH_MAX || this.#names.length >= SAVEPOINTS_MAX) return false;
+    const [, creates, releases, given] = SAVEPOINT_STATEMENT.exec(text) ?? [];
+    if (given === undefined) return false;
+    const name = plainName(given);
+    if (creates !== undefined) {
+      this.#names.push(name);
+      return true;
+    }
+    const at = this.#names.findLastIndex((each) => each.toLowerCase() === name.toLowerCase());
+    if (at < 0) throw new MysqlFailure(1305, "42000", `SAVEPOINT ${name} does not exist`);
+    this.#names.length = releases === undefined ? at + 1 : at;
+    return true;
+  }
+
+  /** Creates the savepoints in SQLite. If a statement fails, a later call continues with that savepoint. */
+  async create(run: (sql: string) => Promise<unknown>): Promise<void> {
+    while (this.#names.length > 0) {
+      await run(`SAVEPOINT ${inBackticks(this.#names[0]!)}`);
+      this.#names.shift();
+    }
+  }
+}

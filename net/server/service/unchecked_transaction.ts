@@ -1,0 +1,91 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import type {
+  Sql,
+  Transaction,
+  TransactionOptions,
+  TransactionRunOptions,
+} from "../../../core/service/sql.ts";
+import type { EncodedFields, Statement } from "../../../core/sql/values.ts";
+
+/**
+ * What a transaction's queries see until it takes the write lock. Afterward, they see the latest data.
+ * - `serializable`: a snapshot. Taking the lock fails if their results have changed in the meantime.
+ * - `repeatable_read`: a snapshot, which is never validated.
+ * - `read_committed`: the latest committed data.
+ */
+export type Isolation = "serializable" | "repeatable_read" | "read_committed";
+
+/**
+ * A transaction whose queries are not validated when it takes the write lock, so it never conflicts. The
+ * queries run on this node, and the first write begins a separate write transaction on the leader.
+ */
+export class UncheckedTransaction implements Transaction {
+  readonly #node: Pick<Sql, "query" | "beginTransaction">;
+  readonly #database: string;
+  readonly #options: TransactionOptions;
+  readonly #needsSnapshot: boolean;
+  /** The read-only transaction that holds the snapshot, or later the write transaction. */
+  #current: Transaction | undefined;
+  #hasWriter = false;
+  #isOver = false;
+
+  constructor(
+    node: Pick<Sql, "query" | "beginTransaction">,
+    database: string,
+    options: TransactionOptions,
+    isolation: Exclude<Isolation, "serializable">,
+  ) {
+    this.#node = node;
+    this.#database = database;
+    this.#options = options;
+    this.#needsSnapshot = isolation === "repeatable_read";
+  }
+
+  get isOpen(): boolean {
+    return this.#current?.isOpen ?? !this.#isOver;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#options.access === "read";
+  }
+
+  async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
+    if (options.needsWriter === true && !this.#hasWriter) {
+      // A read-only transaction rejects the statement with the usual error.
+      if (!this.isReadOnly || this.#current === undefined) await this.#begin(!this.isReadOnly, options);
+    } else if (this.#current === undefined && this.#needsSnapshot && options.isDescribed !== true) {
+      await this.#begin(false, options);
+    }
+    if (this.#current !== undefined) return await this.#current.run(statement, options);
+    const { format, rowShape, timeoutMs, signal, isDescribed } = options;
+    const place = { database: this.#database, mayBeMissing: this.#options.mayBeMissing };
+    const request = { ...statement, ...place, format, rowShape, timeoutMs, signal, isDescribed };
+    return (await this.#node.query({ ...request, level: "linearizable" })).fields;
+  }
+
+  async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
+    this.#isOver = true;
+    return await this.#current?.commit(timeoutMs) ?? { index: 0 };
+  }
+
+  async rollback(): Promise<void> {
+    this.#isOver = true;
+    await this.#current?.rollback();
+  }
+
+  /** Replaces the current transaction. If the new one cannot begin, the snapshot remains usable. */
+  async #begin(takesWriter: boolean, { timeoutMs, signal, noWait }: TransactionRunOptions): Promise<void> {
+    const access = takesWriter ? "write" : "read";
+    const options = { ...this.#options, access, timeoutMs, signal, noWait } as const;
+    const next = await this.#node.beginTransaction(this.#database, options);
+    if (this.#isOver) {
+      await next.rollback();
+      throw new NodeError("cancelled", "Statement not started: the transaction was rolled back");
+    }
+    const previous = this.#current;
+    this.#current = next;
+    this.#hasWriter = takesWriter;
+    await previous?.rollback();
+  }
+}

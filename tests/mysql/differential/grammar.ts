@@ -16,6 +16,8 @@ export const UNIONS: Readonly<Record<string, readonly string[]>> = {
   num: ["int", "int", "dec", "dec", "dbl"],
   exact: ["int", "dec"],
   moment: ["date", "datetime"],
+  // MIN and MAX of an ENUM depend on whether MySQL uses an index.
+  extreme: ["dbl", "text", "date", "datetime", "time", "bin"],
   scalar: ["int", "dec", "dbl", "text", "text", "date", "datetime", "time", "enum", "bin"],
   any: ["int", "int", "dec", "dec", "dbl", "text", "text", "bin", "date", "datetime", "time", "json", "bool"],
 };
@@ -113,7 +115,7 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     SUM({exact}) ;; SUM(DISTINCT {@exact}) ;; AVG({exact}) ;; {MIN|MAX}({exact}) ;; COALESCE(SUM({@exact}), 0)
     ROUND(AVG({@exact}), 2) ;; SUM({@exact}) / COUNT(*)`),
   aggregate: templates(`
-    {total} ;; {total} ;; {total} ;; {MIN|MAX}({scalar}) ;; {SUM|AVG}({@dbl})
+    {total} ;; {total} ;; {total} ;; {MIN|MAX}({extreme}) ;; {SUM|AVG}({@dbl})
     GROUP_CONCAT({@scalar} ORDER BY t.id[[ SEPARATOR '/']])`),
 };
 
@@ -141,7 +143,8 @@ export const STATEMENTS: readonly (readonly [weight: number, shape: Shape, templ
       SELECT id FROM t WHERE {bool} ;; SELECT id FROM t WHERE {bool} ;; SELECT id, {any} FROM t WHERE {bool}
       SELECT t.id, u.id[[, {tu.any}]] FROM t [[LEFT ]]JOIN u ON ${ON}[[ WHERE {tu.bool}]]
       SELECT t.id, u.id FROM t, u WHERE {tu.bool} ;; SELECT JSON_ARRAYAGG({member}) FROM t WHERE id = {?int}
-      SELECT x.id, x.v FROM (SELECT id, {exact} AS v FROM t${WHERE}) x WHERE x.v ${OP} {?exact}
+      SELECT x.id FROM (SELECT id, {exact} AS v FROM t${WHERE}) x WHERE x.v ${OP} {?exact}
+      SELECT x.v FROM (SELECT {@scalar} AS v FROM t${WHERE}) x
       WITH x AS (SELECT id, {text} AS v FROM t) SELECT id FROM x WHERE v ${OP} {?text}
       SELECT {exact} FROM t${WHERE} UNION [[ALL ]]SELECT {u.@exact} FROM u
       SELECT {@moment} FROM t UNION [[ALL ]]SELECT {u.@moment} FROM u

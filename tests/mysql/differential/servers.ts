@@ -19,6 +19,8 @@ export class Connection implements Disposable {
   #schema = "";
   /** The statement that would insert the stored rows of each table, if the rows are known. */
   readonly #stored = new Map<string, string>();
+  /** The argument of the last successful `load`, if nothing was written since. */
+  #loaded: readonly Table[] | undefined;
 
   constructor(product: Product, port: number, database: string, client: PacketClient) {
     this.product = product;
@@ -72,6 +74,7 @@ export class Connection implements Disposable {
   async read(table: Table): Promise<readonly Row[]> {
     const result = await this.query(selectSql(table));
     const rows = "rows" in result ? result.rows : [[JSON.stringify(result)]];
+    this.#loaded = undefined;
     this.#stored.set(table.name, insertSql({ ...table, rows }).join());
     return rows;
   }
@@ -82,6 +85,7 @@ export class Connection implements Disposable {
    * @returns false if the server cannot store the rows
    */
   async load(tables: readonly Table[], isForced = false): Promise<boolean> {
+    if (tables === this.#loaded && !isForced) return true;
     const schema = tables.map(createSql);
     if (schema.join() !== this.#schema) {
       await this.run("DROP TABLE IF EXISTS t", "DROP TABLE IF EXISTS u", ...schema);
@@ -99,6 +103,7 @@ export class Connection implements Disposable {
       await this.read(table);
       isLoaded &&= this.#stored.get(table.name) === insertSql(table).join();
     }
+    this.#loaded = isLoaded ? tables : undefined;
     return isLoaded;
   }
 

@@ -106,7 +106,7 @@ export class StatementGenerator {
     const isNumber = /^-?[\d.]+(?:e-?\d+)?$/.test(text);
     const isQuoted = isNumber && isInput && random.chance(0.35);
     if (isQuoted) text = `'${kind === "dbl" ? Number(text) : text}'`;
-    const tree = { kind, parts: [text], ...(isQuoted ? { feature: "number as string" } : {}) };
+    const tree = { kind, parts: [text], feature: isQuoted ? "number as string" : `${kind} literal` };
     if (!isInput || !this.#isPrepared || /^0?x/.test(text)) return tree;
     if (text.startsWith("'")) return { ...tree, parameter: text.slice(1, -1).replace(/(['\\])\1/g, "$1") };
     return {

@@ -51,7 +51,7 @@ const ROWS_PER_TABLE = 7;
 
 export class Tester {
   readonly counts = { equal: 0, unsupported: 0, documented: 0, failed: 0, discarded: 0 };
-  /** The number of statements for each missing feature and each documented difference. */
+  /** The number of statements for each kind of failure, missing feature and documented difference. */
   readonly reasons = new Map<string, number>();
   readonly groups: Group[] = [];
   mariadbDifferences = 0;
@@ -89,13 +89,11 @@ export class Tester {
   async #test(statement: Statement): Promise<void> {
     const { walraft, mysql, mariadb } = this.#servers;
     const tested = { tables: this.#tables, statement };
-    const judgment = await this.#judge(tested);
+    const [judgment, second] = await Promise.all([this.#judge(tested), outcomeOf(mariadb, tested)]);
     const { verdict, reason, expected } = judgment;
     this.#count(verdict, reason);
     if (verdict === "discarded") return;
-    if (differenceOf(statement, expected, await outcomeOf(mariadb, tested)) !== undefined) {
-      this.mariadbDifferences += 1;
-    }
+    if (differenceOf(statement, expected, second) !== undefined) this.mariadbDifferences += 1;
     if (verdict === "failed") await this.#report(tested, judgment);
     // Continue with MySQL's rows if both servers can store them, and otherwise with the previous rows.
     const next = tested.tables.map((table) => table.name === expected.table?.name ? expected.table : table);
@@ -104,7 +102,7 @@ export class Tester {
 
   #count(verdict: Judgment["verdict"], reason: string): void {
     this.counts[verdict] += 1;
-    if (verdict !== "unsupported" && verdict !== "documented") return;
+    if (verdict === "equal" || verdict === "discarded") return;
     this.reasons.set(`${verdict}: ${reason}`, (this.reasons.get(`${verdict}: ${reason}`) ?? 0) + 1);
   }
 
@@ -205,8 +203,8 @@ export class Tester {
     if (await isDocumented(mysql, schedule, expected, actual)) {
       return this.#count("documented", CONCURRENCY_ROW);
     }
-    this.#count("failed", "");
     const reason = `wrong schedule: ${name}`;
+    this.#count("failed", reason);
     const features = [got.find((line, at) => line !== wanted[at])!.replace(/^\[.*/, "rows")];
     if (this.#join(reason, features)) return;
     const lines = [...steps.map(({ side, sql }) => `/* ${side} */ ${sql};`), "SELECT id, n FROM jobs;"]

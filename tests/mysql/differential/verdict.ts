@@ -60,9 +60,13 @@ export function differenceOf(shape: Shape, expected: Outcome, actual: Outcome): 
 
 /** The accepted differences, keyed by their row in the table "Differences from MySQL" in docs/mysql.md. */
 export const DOCUMENTED: Readonly<Record<string, (comparison: Comparison) => boolean>> = {
-  "Large numbers": ({ text, expected, actual: { result } }) =>
-    "error" in result && result.error === 1264 &&
-    /(?:\d\.?){16}|15 (?:significant )?digits/.test(`${text} ${result.message} ${describe(expected)}`),
+  "Large numbers": ({ text, expected, actual: { result, table } }) => {
+    if (!("error" in result) || result.error !== 1264) return false;
+    const stored = table?.rows.flat() ?? [];
+    const values = ("rows" in expected.result ? expected.result : expected.table)?.rows.flat() ?? [];
+    const involved = [text, result.message, ...values.filter((value) => !stored.includes(value))];
+    return /(?:\d\.?){16}|15 (?:significant )?digits/.test(involved.join(" "));
+  },
   // A unique key folds only ASCII letters, so walraft stores a value that is a duplicate in MySQL.
   "Non-ASCII letters": ({ actual: { table } }) =>
     table !== undefined && table.columns.some(({ name, type }, at) => {

@@ -9,7 +9,7 @@ const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vac
  * Matches a leading SQL comment such as `SELECT /*datetime||date*\/ …`. A protocol uses this comment to
  * declare the types of the query's expressions.
  */
-const EXPRESSION_TYPES = /^SELECT \/\*([\w(),|]*)\*\//;
+const EXPRESSION_TYPES = /^(?:SELECT|WITH) \/\*([\w(),|]*)\*\//;
 
 /** A user statement that has been compiled and has passed the statement policy. */
 export class CompiledStatement {
@@ -92,12 +92,12 @@ class CompiledColumn implements ResultColumn {
   readonly #column: number;
   #origin: ColumnOrigin | null | undefined;
 
-  /** @param expressionType the type to report if the column has no declared type */
+  /** @param expressionType the type to report in place of the declared type, unless it is empty */
   constructor(engine: EngineStatement, column: number, expressionType: string | undefined) {
     this.#engine = engine;
     this.#column = column;
     this.name = engine.columnName(column);
-    this.declaredType = engine.declaredType(column) ?? (expressionType || undefined);
+    this.declaredType = expressionType || engine.declaredType(column);
   }
 
   /** The origin is looked up lazily because few protocols need it. */

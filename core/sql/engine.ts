@@ -201,11 +201,17 @@ export interface AddedFunction {
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
 }
 
+/** A collation that a protocol adds. Statements may use it, but a schema may not. */
+export interface AddedCollation {
+  /** Compares two UTF-8 strings, and returns a negative number, zero or a positive number. It must not throw. */
+  compare(a: Uint8Array, b: Uint8Array): number;
+}
+
 /**
- * Added functions by lowercase name. All names start with `walraft_`, except `regexp`, which implements the
- * REGEXP operator.
+ * Added functions and collations by lowercase name. All names start with `walraft_`, except `regexp`, which
+ * implements the REGEXP operator.
  */
-export type AddedFunctions = ReadonlyMap<string, AddedFunction>;
+export type AddedFunctions = ReadonlyMap<string, AddedFunction | AddedCollation>;
 
 /** The kind of change made to a row. */
 export type RowChange = "added" | "changed" | "removed";
@@ -249,6 +255,7 @@ export interface EngineConnection {
    * indexes and CHECK constraints may not.
    */
   addFunction(name: string, added: AddedFunction, shouldStop: () => boolean): void;
+  addCollation(name: string, added: AddedCollation): void;
   /** Equivalent to `sqlite3_wal_checkpoint_v2` in TRUNCATE mode. */
   checkpointTruncate(): void;
   /**

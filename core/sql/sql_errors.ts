@@ -68,7 +68,9 @@ export function isQuotedTextOfSchema(error: unknown, sql: string): boolean {
 
 /** @returns the function name, if this is a "no such function" error */
 export function missingFunction(error: unknown): string | undefined {
-  return error instanceof SqliteError ? /^no such function: (\w+)$/.exec(error.message)?.[1] : undefined;
+  return error instanceof SqliteError
+    ? /^no such (?:function|collation sequence): (\w+)$/.exec(error.message)?.[1]
+    : undefined;
 }
 
 export function readOnlyError(): NodeError {

@@ -27,6 +27,8 @@ import { StatementPolicy } from "./policy/statement_policy.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
 import type { SqlParameters } from "./values.ts";
 
+const COPIES_QUERY = /^CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:`[^`]*`|\w+) AS /;
+
 export interface CancelFlag {
   /**
    * Called every few microseconds while a statement runs, but only between virtual machine operations.
@@ -182,9 +184,24 @@ export class SqlSession {
       isShort,
       this.#acceptsQuotedTexts,
     );
-    if (withoutBlank(rest) === "") return compiled;
+    const collation = compiled.facts.changesSchema ? this.#addedCollationIn(sql) : undefined;
+    if (withoutBlank(rest) === "" && collation === undefined) return compiled;
     statement.finalize();
-    throw rejected("the SQL contains several statements; send them separately in one batch");
+    if (collation === undefined) {
+      throw rejected("the SQL contains several statements; send them separately in one batch");
+    }
+    throw rejected(
+      `a schema cannot use the collation ${collation}, which other SQLite programs lack; use NOCASE`,
+    );
+  }
+
+  /** Returns an added collation that a schema change would store. `CREATE TABLE … AS` stores no collations. */
+  #addedCollationIn(sql: string): string | undefined {
+    if (COPIES_QUERY.test(sql)) return undefined;
+    const text = sql.toLowerCase();
+    return [...this.#options.functions ?? []].find(([name, added]) =>
+      "compare" in added && text.includes(name)
+    )?.[0];
   }
 
   /**
@@ -215,7 +232,8 @@ export class SqlSession {
         // The loop adds each function at most once, so it terminates. An added function accepts any number of
         // arguments, so SQLite never reports it as missing again.
         if (added === undefined) throw error;
-        this.connection.addFunction(name!, added, () => this.shouldStop());
+        if ("compare" in added) this.connection.addCollation(name!, added);
+        else this.connection.addFunction(name!, added, () => this.shouldStop());
       }
     }
   }

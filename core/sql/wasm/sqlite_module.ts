@@ -196,5 +196,12 @@ export interface SqliteInstance {
   /** Absent in builds without `sqlite3_preupdate_hook`. Pass undefined to remove the hook. */
   setRowHook?(db: number, hook: RowHook | undefined): void;
   replaceFunction(db: number, replacement: SqlFunction): number;
+  addCollation(db: number, name: string, compare: CompareCallback): number;
   checkpointTruncate(db: number): number;
 }
+
+/** Compares two strings, given the length and address of each. */
+export type CompareCallback = (aLength: number, a: number, bLength: number, b: number) => number;
+
+/** `SQLITE_UTF8` */
+export const UTF8_ENCODING = 1;

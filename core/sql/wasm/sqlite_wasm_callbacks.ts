@@ -1,5 +1,11 @@
 import type { Signature } from "./int64_adapter.ts";
-import type { AuthorizerCallback, RowHook, SqlFunction, SqliteVfs } from "./sqlite_module.ts";
+import type {
+  AuthorizerCallback,
+  CompareCallback,
+  RowHook,
+  SqlFunction,
+  SqliteVfs,
+} from "./sqlite_module.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
 /** The signatures of the functions that C calls, in function table order. */
@@ -29,6 +35,7 @@ export const CALLBACKS = {
   progress: "i:i",
   preupdate: "iiiiiII:",
   runFunction: "iii:",
+  collate: "iiiii:i",
 } as const satisfies Record<string, Signature>;
 
 type CallbackName = keyof typeof CALLBACKS;
@@ -69,6 +76,8 @@ export class SqliteWasmCallbacks {
   rowHook: RowHook = () => {};
   /** The SQL functions. Each function is registered with its array index as its SQLite user data. */
   readonly sqlFunctions: SqlFunction[] = [];
+  /** The collations, indexed like `sqlFunctions`. */
+  readonly collations: CompareCallback[] = [];
   /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;
 
@@ -110,7 +119,9 @@ export class SqliteWasmCallbacks {
       this.rowHook(operation, table);
     const runFunction = (context: number, count: number, values: number): void =>
       this.sqlFunctions[placeOf(context)]!.run(context, count, values);
-    return { ...typed, authorize, progress, preupdate, runFunction } as Record<
+    const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
+      this.collations[place]!(aLength, a, bLength, b);
+    return { ...typed, authorize, progress, preupdate, runFunction, collate } as Record<
       CallbackName,
       (...values: number[]) => number | void
     >;

@@ -4,12 +4,14 @@ import { compileInt64Adapter } from "./int64_adapter.ts";
 import { moveStack, STACK_BYTES } from "./own_stack.ts";
 import {
   type AuthorizerCallback,
+  type CompareCallback,
   functionFlags,
   type RowHook,
   type SqlFunction,
   type SqliteInstance,
   type SqliteModule,
   type SqliteVfs,
+  UTF8_ENCODING,
 } from "./sqlite_module.ts";
 import { CALLBACKS, SqliteWasmCallbacks } from "./sqlite_wasm_callbacks.ts";
 import { sqliteWasmImports } from "./sqlite_wasm_imports.ts";
@@ -142,6 +144,15 @@ class SqliteWasmInstance implements SqliteInstance {
     return this.#withText(
       name,
       (pointer) => this.#c.sqlite3_create_function(db, pointer, argumentCount, flags, place, run, 0, 0),
+    );
+  }
+
+  addCollation(db: number, name: string, compare: CompareCallback): number {
+    const place = this.#callbacks.collations.push(compare) - 1;
+    const collate = this.#address("collate");
+    return this.#withText(
+      name,
+      (pointer) => this.#c.sqlite3_create_collation(db, pointer, UTF8_ENCODING, place, collate),
     );
   }
 

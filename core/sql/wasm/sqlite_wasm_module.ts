@@ -40,6 +40,13 @@ export interface SqliteWasmExports extends SharedFunctions {
     step: number,
     final: number,
   ): number;
+  sqlite3_create_collation(
+    db: number,
+    name: number,
+    encoding: number,
+    application: number,
+    compare: number,
+  ): number;
   /** Returns the `application` value passed to `sqlite3_create_function`. */
   sqlite3_user_data(context: number): number;
   sqlite3_create_module(db: number, name: number, methods: number, argument: number): number;

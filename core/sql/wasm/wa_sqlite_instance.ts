@@ -5,11 +5,13 @@ import { replaceCallbackRelays } from "./callback_relays.ts";
 import { moveStack } from "./own_stack.ts";
 import {
   type AuthorizerCallback,
+  type CompareCallback,
   functionFlags,
   type SqlFunction,
   type SqliteInstance,
   type SqliteModule,
   type SqliteVfs,
+  UTF8_ENCODING,
 } from "./sqlite_module.ts";
 import { WasmEngine } from "./wasm_engine.ts";
 
@@ -31,6 +33,14 @@ export interface WaSqliteModule extends SqliteModule {
   ): number;
   /** Returns the object or function registered under a key. Used by callback_relays.ts. */
   getCallback(key: number): unknown;
+  /** Adds a function to the instance's table, and returns its C function pointer. */
+  addFunction(run: (...values: number[]) => number, signature: string): number;
+  ccall(
+    name: string,
+    result: "number",
+    types: readonly string[],
+    values: readonly (number | string)[],
+  ): number;
   _main(argumentCount: number, argumentValues: number): number;
   /** The C library's allocator, which works before SQLite is initialized. */
   _malloc(bytes: number): number;
@@ -141,6 +151,21 @@ class WaSqliteInstance implements SqliteInstance {
     const { name, argumentCount } = replacement;
     const run = replacement.run.bind(replacement);
     return this.module.create_function(db, name, argumentCount, functionFlags(replacement), 0, run);
+  }
+
+  addCollation(db: number, name: string, compare: CompareCallback): number {
+    const { module } = this;
+    const collate = module.addFunction(
+      (_, aLength, a, bLength, b) => compare(aLength!, a!, bLength!, b!),
+      "iiiiii",
+    );
+    return module.ccall("sqlite3_create_collation", "number", [
+      "number",
+      "string",
+      "number",
+      "number",
+      "number",
+    ], [db, name, UTF8_ENCODING, 0, collate]);
   }
 
   checkpointTruncate(db: number): number {

@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import {
+  type AddedCollation,
   type AddedFunction,
   type Authorizer,
   type AuthorizerVerdict,
@@ -204,6 +205,17 @@ export class WasmConnection implements EngineConnection {
       addedFunction(this.#module, name, added, shouldStop),
     );
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
+  }
+
+  addCollation(name: string, { compare }: AddedCollation): void {
+    const bytesAt = (pointer: number, length: number): Uint8Array =>
+      this.#module.HEAPU8.subarray(pointer, pointer + length);
+    const code = this.#instance.addCollation(
+      this.#db,
+      name,
+      (aLength, a, bLength, b) => compare(bytesAt(a, aLength), bytesAt(b, bLength)),
+    );
+    assert(code === 0, () => `Cannot add the collation ${name}: SQLite returned ${code}`);
   }
 
   checkpointTruncate(): void {

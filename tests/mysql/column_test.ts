@@ -88,7 +88,7 @@ Deno.test("columns report NOT NULL, primary key and AUTO_INCREMENT flags", async
       "SELECT * FROM a": "filled+key+counts filled -",
       "SELECT *, n + 1 FROM b": "filled+key filled+key filled -",
       "SELECT b.* FROM a LEFT JOIN b ON b.a = a.id": "key key -",
-      "SELECT id, name FROM a UNION SELECT a, b FROM b": "filled filled",
+      "SELECT id, name FROM a UNION ALL SELECT a, b FROM b": "filled filled",
     };
     for (const [sql, expected] of Object.entries(cases)) {
       deepStrictEqual(flagsOf(await client.query(sql)), expected, sql);

@@ -78,7 +78,9 @@ Deno.test("types are inferred for expressions and for values that do not fit the
       deepStrictEqual(typesOf(await (await client.prepare(sql))()), types, sql);
     }
     // A client that uses another protocol could write values like these, which do not fit their columns.
-    await client.run("UPDATE t SET n = 'x' || n, j = '{' || j, price = price / 7, at = 'soon' || ''");
+    await client.run(
+      "UPDATE t SET n = CONCAT('x', n), j = CONCAT('{', j), price = price / 7e0, at = CONCAT('soon')",
+    );
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
   });
 });

@@ -167,10 +167,13 @@ Deno.test("user variables hold values of any type and are bound as parameters", 
     match(JSON.stringify(await client.query("SELECT id, t INTO @x FROM a LIMIT 1")), /1222/);
     match(JSON.stringify(await client.query("SELECT @n := @n + 1 FROM a")), /1235.*@a := /);
     // Scripts restore their settings when they finish.
-    await client.run("SET @old = @@sql_mode, sql_mode = ''", "SET @log = @@sql_log_bin, sql_log_bin = 0");
-    await responses(client, { "SELECT 0 || 2, @@sql_mode": "1 " });
+    await client.run(
+      "SET @old = @@sql_mode, sql_mode = 'PIPES_AS_CONCAT'",
+      "SET @log = @@sql_log_bin, sql_log_bin = 0",
+    );
+    await responses(client, { "SELECT 0 || 2, @@sql_mode": "02 PIPES_AS_CONCAT" });
     await client.run("SET sql_mode = @old", "SET sql_log_bin = @log");
-    await responses(client, { "SELECT 0 || 2": "02" });
+    await responses(client, { "SELECT 0 || 2": "1" });
   });
 });
 

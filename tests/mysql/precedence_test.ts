@@ -28,6 +28,8 @@ Deno.test("writes and views evaluate operators with MySQL's precedence", async (
 
 Deno.test("the precedence of || follows the SQL mode", async () => {
   await withClient(async (client) => {
+    deepStrictEqual(await client.rows("SELECT 0 || 2"), [["1"]]);
+    await client.run("SET sql_mode = 'PIPES_AS_CONCAT'");
     deepStrictEqual(await client.rows("SELECT 1 || 2 DIV 4, 24 DIV 1 || 2, 0 || 1 XOR 1"), [["3", "2", "0"]]);
     await client.run("SET sql_mode = ''");
     const query = String.raw`SELECT 1||1 XOR 1, 'a_' LIKE 'a\_' || 0, CONCAT('x', 0 || 1)`;

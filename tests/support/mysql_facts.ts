@@ -1,12 +1,13 @@
+import { NO_TABLE } from "../../net/protocols/mysql/sql/table_facts.ts";
 import type { ServerFacts } from "../../net/protocols/mysql/sql/translate.ts";
 
 /** Empty server state, for tests that only translate SQL. */
 export const NO_FACTS: ServerFacts = {
   database: "main",
+  isUpgraded: false,
   variable: () => undefined,
   fact: () => undefined,
   own: () => null,
-  table: () => undefined,
-  dateTimeColumns: () => new Map(),
+  table: () => NO_TABLE,
   lock: () => null,
 };

@@ -13,7 +13,7 @@ import { PreparedStatements, writePrepared } from "./session/prepared_statements
 import { Capability, Command, Status } from "./packets/protocol.ts";
 import type { Reply } from "./packets/reply.ts";
 import { Script } from "./sql/script.ts";
-import type { Translated } from "./sql/translate.ts";
+import { PreparedStatement } from "./sql/prepared_statement.ts";
 
 /** The default value (NULL) that follows each column in a COM_FIELD_LIST response. */
 const NO_DEFAULT = new Uint8Array([NULL_VALUE]);
@@ -62,7 +62,8 @@ export class Commands {
         await this.#prepare(textOf(reader), reply);
         return true;
       case Command.execute: {
-        const { statement, values } = this.#prepared.execution(reader);
+        const { statement: prepared, values } = this.#prepared.execution(reader);
+        const statement = await this.#session.knownTables.withTables(() => prepared.translate(values));
         await this.#send(await this.#session.run(statement, values, "mysql_prepared", signal), reply, true);
         return true;
       }
@@ -136,17 +137,10 @@ export class Commands {
   }
 
   async #prepare(text: string, reply: Reply): Promise<void> {
-    const script = new Script(text, this.#session, true);
-    const translated = await this.#session.knownTables.nextOf(script);
-    if (translated === undefined) throw new MysqlFailure(1065, "42000", "Query was empty");
-    if (script.hasNext) throw syntaxFailure("Only one statement can be prepared");
-    // A prepared statement stays bound to the database in which it was prepared.
-    const statement = toStatement({
-      ...translated,
-      database: translated.database ?? this.#session.database,
-    });
+    const prepared = new PreparedStatement(text, this.#session);
+    const statement = await this.#session.knownTables.withTables(() => prepared.translate([]));
     const columns = await this.#session.resultColumnsOf(statement);
-    const id = this.#prepared.add(statement);
+    const id = this.#prepared.add(prepared, statement.parameterCount);
     await reply.packets((writer, number) =>
       writePrepared(writer, id, statement, columns, this.#status, number)
     );
@@ -158,24 +152,14 @@ export class Commands {
     // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);
     while (script.hasNext) {
-      const translated = (await session.knownTables.nextOf(script))!;
+      const translated = (await session.knownTables.withTables(() => script.next()))!;
       const isLast = !script.hasNext;
       if (!isLast && !this.#allowsMultiStatements) {
         throw syntaxFailure(
           "The query contains multiple statements; enable multi-statement support in the client",
         );
       }
-      const run = (each: Translated) => session.run(toStatement(each), [], "mysql", signal);
-      const result = await run(translated).catch(async (error) => {
-        const other = await session.knownTables.again(
-          script,
-          translated.database ?? session.database,
-          error,
-        );
-        if (other === undefined) throw error;
-        return await run(other);
-      });
-      await this.#send(result, reply, isLast);
+      await this.#send(await session.run(toStatement(translated), [], "mysql", signal), reply, isLast);
     }
   }
 

@@ -8,6 +8,17 @@ export class MysqlFailure extends Error {
   constructor(readonly number: number, readonly state: string, message: string) {
     super(message);
   }
+
+  /** The whole error as a message. A SQL function can pass only a message to SQLite. */
+  get encoded(): string {
+    return `MySQL error ${this.number} (${this.state}): ${this.message}`;
+  }
+
+  /** Restores an error from its `encoded` message. Returns undefined for any other message. */
+  static decode(encoded: string): MysqlFailure | undefined {
+    const [, number, state, message] = /^MySQL error (\d{1,5}) \((\w{5})\): ([^]*)$/.exec(encoded) ?? [];
+    return message === undefined ? undefined : new MysqlFailure(Number(number), state!, message);
+  }
 }
 
 export function syntaxFailure(message: string): MysqlFailure {

@@ -89,7 +89,7 @@ export function failureOf(error: unknown): MysqlFailure {
   const message = record.message.replace(SQL_MESSAGE_PREFIX, "");
   // Use the generic code so that drivers do not retry a write that may have committed.
   if (ERROR_CODES[record.code].mayHaveCommitted) return new MysqlFailure(...GENERAL, message);
-  return new MysqlFailure(number, state, message);
+  return MysqlFailure.decode(message) ?? new MysqlFailure(number, state, message);
 }
 
 function codeOf({ code, message, details: { sqlite_code: sqliteCode } }: ErrorRecord): Code {

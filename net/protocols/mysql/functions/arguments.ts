@@ -31,8 +31,12 @@ export function lenient(count: Written["count"], run: AddedFunction["run"]): Add
   return {
     isDeterministic: true,
     run: (values, shouldStop) => {
-      if (values.length < least || values.length > most) throw wrongCount();
-      return run(values, shouldStop);
+      if (values.length < least || values.length > most) throw new Error(wrongCount().encoded);
+      try {
+        return run(values, shouldStop);
+      } catch (error) {
+        throw error instanceof MysqlFailure ? new Error(error.encoded) : error;
+      }
     },
   };
 }

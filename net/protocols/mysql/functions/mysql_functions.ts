@@ -1,5 +1,5 @@
 /** MySQL functions that cannot be expressed in SQLite SQL. */
-import type { AddedFunctions } from "../../../../core/sql/engine.ts";
+import type { AddedCollation, AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
 import { GROUP_FUNCTIONS, JSON_FUNCTIONS } from "./json_functions.ts";
@@ -7,9 +7,13 @@ import { NUMBER_FUNCTIONS } from "./number_functions.ts";
 import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
+import { VALUE_FUNCTIONS } from "./value_functions.ts";
+import { compareWithoutCase } from "../values/collation.ts";
 
 /** The prefix for these function names, which avoids collisions with names from a schema or another protocol. */
 export const PREFIX = "walraft_mysql_";
+/** The name of the collation that ignores case in all of Unicode. */
+export const COLLATION = `${PREFIX}nocase`;
 /** The interval at which SLEEP() checks for cancellation. */
 const SLEEP_STEP_MS = 10;
 
@@ -47,16 +51,17 @@ const ALL: Functions = {
   ...PATTERN_FUNCTIONS,
   ...SCHEMA_FUNCTIONS,
   ...SERVER_FUNCTIONS,
+  ...VALUE_FUNCTIONS,
 };
 
 const MATCHES = PATTERN_FUNCTIONS["regexp_like"]!;
 
-export const MYSQL_FUNCTIONS: AddedFunctions = new Map(
-  Object.entries(ALL).map(([name, added]) => [PREFIX + name, added] as const).concat([
-    // SQLite calls this function for `text REGEXP pattern`.
-    ["regexp", {
-      ...MATCHES,
-      run: ([pattern = null, text = null], shouldStop) => MATCHES.run([text, pattern], shouldStop),
-    }],
-  ]),
-);
+export const MYSQL_FUNCTIONS: AddedFunctions = new Map<string, AddedFunction | AddedCollation>([
+  ...Object.entries(ALL).map(([name, added]) => [PREFIX + name, added] as const),
+  // SQLite calls this function for `text REGEXP pattern`.
+  ["regexp", {
+    ...MATCHES,
+    run: ([pattern = null, text = null], stop) => MATCHES.run([text, pattern], stop),
+  }],
+  [COLLATION, { compare: compareWithoutCase }],
+]);

@@ -1,5 +1,6 @@
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
+import { foldCase } from "../values/collation.ts";
 import { type Match, RegularExpression } from "./regular_expression.ts";
 
 type ShouldStop = () => boolean;
@@ -33,7 +34,22 @@ function searchTermsOf(text: string): readonly Sought[] {
   return sought.words;
 }
 
+/** Converts a LIKE pattern to a GLOB pattern. An escape character at the very end stands for itself. */
+export function globOf(pattern: string, escape: string): string {
+  let glob = "";
+  let isEscaped = false;
+  const literal = (letter: string): string => "*?[".includes(letter) ? `[${letter}]` : letter;
+  for (const letter of pattern) {
+    if (isEscaped) glob += literal(letter);
+    else if (letter !== escape) glob += letter === "%" ? "*" : letter === "_" ? "?" : literal(letter);
+    isEscaped = !isEscaped && letter === escape;
+  }
+  return isEscaped ? glob + literal(escape) : glob;
+}
+
 export const PATTERN_FUNCTIONS: Functions = {
+  glob_of: strict(2, ([pattern, escape]) => globOf(textOf(pattern), textOf(escape))),
+  fold_case: strict(1, ([text]) => foldCase(textOf(text))),
   // `MATCH … AGAINST` returns the number of search terms found.
   match_against: strict(3, ([text, words, isBoolean], stop) => {
     const whole = textOf(text).toLowerCase();

@@ -92,6 +92,14 @@ function conditionOf({ text }: Part): string {
 /** See `forms/columns.ts`. */
 const TYPE_NAME = /^(?:\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\))$/;
 
+/** Returns the column's MySQL type if SQLite stores the column under a different type name. */
+export function mysqlTypeOf(column: ColumnText): string | undefined {
+  const values = column.parts.find((part) => isOfType(column, part));
+  if (values === undefined) return column.parts.find((part) => TYPE_NAME.test(part.name ?? ""))?.name;
+  const list = definitionTokens(conditionOf(values)).at(-1)?.text ?? "";
+  return `enum${list.replaceAll(/'\s*,\s*'/g, "','")}`;
+}
+
 export const SCHEMA_FUNCTIONS: Functions = {
   ignores_case: strict(2, ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
@@ -105,12 +113,7 @@ export const SCHEMA_FUNCTIONS: Functions = {
    */
   type_name: strict(2, ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
-    const values = column?.parts.find((part) => isOfType(column, part));
-    if (values === undefined) {
-      return column?.parts.find((part) => TYPE_NAME.test(part.name ?? ""))?.name ?? null;
-    }
-    const list = definitionTokens(conditionOf(values)).at(-1)?.text ?? "";
-    return `enum${list.replaceAll(/'\s*,\s*'/g, "','")}`;
+    return (column && mysqlTypeOf(column)) ?? null;
   }),
   generated_from: strict(2, ([sql, name]) => {
     const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "GENERATED");

@@ -39,7 +39,7 @@ export interface Declared {
   /** The `Seen` flags of the values that fit this type. */
   readonly fits: number;
   /** The format that string values in the column are checked against. */
-  readonly holds: "datetime" | "time" | "json" | undefined;
+  readonly holds: "datetime" | "time" | "json" | "decimal" | undefined;
   /** The number of decimal places in a DECIMAL. */
   readonly scale: number | undefined;
 }
@@ -113,7 +113,7 @@ export function declaredType(text: string | undefined): Declared | undefined {
     case "numeric":
       if (size === undefined) return undefined;
       return {
-        ...plain,
+        holds: "decimal",
         type: numeric(ColumnType.decimal, Number(size) + 2, Number(scale)),
         fits: Seen.decimal,
         scale: Number(scale),
@@ -154,9 +154,12 @@ export function seenInteger(value: number | bigint): number {
   return value >= -0x8000_0000 && value < 0x8000_0000 ? Seen.integer32 : Seen.integer64;
 }
 
-/** Returns the `Seen` flags for a string in a date, time or JSON column. */
+/** Returns the `Seen` flags for a string in a date, time, DECIMAL or JSON column. */
 export function seenText(utf8: Uint8Array, { holds, type }: Declared): number {
   if (holds === "json") return isJson(utf8) ? Seen.json : Seen.text;
+  if (holds === "decimal") {
+    return /^-?\d{1,81}(?:\.\d{1,30})?$/.test(UTF8.decode(utf8)) ? Seen.decimal : Seen.text;
+  }
   if (utf8.length > TIME_BYTES_MAX) return Seen.text;
   const text = String.fromCharCode(...utf8);
   if (holds === "time") return TIME_FORM.test(text) ? Seen.time : Seen.text;

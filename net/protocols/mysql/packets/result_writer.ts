@@ -11,6 +11,8 @@ import {
   typeOf,
   type TypeOfColumn,
 } from "./column_types.ts";
+import { decimalOf, doubleText } from "../values/decimals.ts";
+import { printedTemporal } from "../values/temporals.ts";
 import { PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
 import { ColumnFlag, ColumnType, Status } from "./protocol.ts";
@@ -21,8 +23,10 @@ type ColumnOrigin = NonNullable<ResultColumn["origin"]>;
 const NO_ORIGIN: ColumnOrigin = { table: "", column: "", isFilled: false, isKey: false, counts: false };
 const ASCII = new TextDecoder();
 const NOTHING = new Uint8Array(0);
-/** The largest scale that is formatted with `toFixed`. A double has no meaningful digits beyond it. */
+/** The largest scale that MySQL allows. */
 const DECIMALS_MAX = 30;
+/** `toFixed` is fast, but it prints binary rounding errors once a number has more than 15 digits. */
+const FIXED_DECIMALS_MAX = 6;
 /** Caches the parsed types. A cached statement passes the same column array on every run. */
 const DECLARED = new WeakMap<readonly ResultColumn[], readonly (Declared | undefined)[]>();
 
@@ -126,18 +130,23 @@ export class MysqlResultWriter implements ResultWriter {
 
   real(value: number): void {
     const scale = this.#declared[this.#column]?.scale;
-    if (scale !== undefined && scale <= DECIMALS_MAX) {
-      const text = value.toFixed(scale);
+    if (scale !== undefined && scale <= DECIMALS_MAX && Number.isFinite(value)) {
+      const text = scale <= FIXED_DECIMALS_MAX && Math.abs(value) < 1e9
+        ? value.toFixed(scale)
+        : decimalOf(value).toFixed(scale);
       if (Number(text) === value) return this.#digits(text, Seen.decimal);
     }
     // Mark an infinite value as text, because a client would misread "Infinity" in a numeric column.
-    this.#digits(String(value), Number.isFinite(value) ? Seen.real : Seen.text);
+    this.#digits(doubleText(value), Number.isFinite(value) ? Seen.real : Seen.text);
   }
 
   text(utf8: Uint8Array): void {
     const text = wellFormed(utf8);
     const declared = this.#declared[this.#column];
-    this.#saw(declared?.holds === undefined ? Seen.text : seenText(text, declared));
+    const seen = declared?.holds === undefined ? Seen.text : seenText(text, declared);
+    const scale = seen === Seen.dateTime || seen === Seen.time ? declared!.type.decimals : 0;
+    if (scale > 0) return this.#digits(printedTemporal(ASCII.decode(text), scale), seen);
+    this.#saw(seen);
     this.#rows.counted(text);
   }
 

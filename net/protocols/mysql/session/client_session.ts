@@ -31,7 +31,7 @@ import { changeDatabases, killOther } from "./server_statements.ts";
 import { withinWait } from "./writer_wait.ts";
 import type { Done, Rows } from "../packets/reply.ts";
 import { type JsonValue, OwnVariables } from "./own_variables.ts";
-import type { DateTimeColumns } from "../sql/compared_date_times.ts";
+import type { TableFacts } from "../sql/table_facts.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { type Warning, warningsText } from "../sql/fitted_values.ts";
@@ -41,7 +41,7 @@ import { FOUND_ROWS } from "../sql/sql_writer.ts";
 import { hasCounters, hasTable, requireUnreferenced } from "../tables/table_columns.ts";
 import { positionOf } from "../sql/top_level.ts";
 import { preparedScript } from "../sql/script.ts";
-import { type ServerFacts, type SqliteStatement, type TableFacts } from "../sql/translate.ts";
+import { type ServerFacts, type SqliteStatement } from "../sql/translate.ts";
 
 /** A result set, or the outcome of a statement that returns no rows. */
 export type Result = Rows | Written;
@@ -86,6 +86,7 @@ export class ClientSession implements ServerFacts {
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
   readonly knownTables: KnownTables;
+  readonly isUpgraded = true;
 
   constructor(deps: ClientSessionDeps) {
     this.#deps = deps;
@@ -137,10 +138,6 @@ export class ClientSession implements ServerFacts {
 
   table(database: string, name: string): TableFacts | undefined {
     return this.knownTables.get(database, name);
-  }
-
-  dateTimeColumns(database: string, name: string): DateTimeColumns | undefined {
-    return this.knownTables.dateTimeColumns(database, name);
   }
 
   async columnsOf(table: string): Promise<readonly string[]> {
@@ -223,15 +220,32 @@ export class ClientSession implements ServerFacts {
         if (shown !== undefined) return await this.#runIn(shown, shown.parameters, format, signal);
       }
     }
-    if (await changeDatabases(this.#deps.node, text)) return DONE;
+    return await this.#runOnData(statement, values, format, signal);
+  }
+
+  /** Runs a statement that reads or changes a database, or that controls a transaction. */
+  async #runOnData(
+    statement: ClientStatement,
+    values: readonly SqlParameter[],
+    format: string,
+    signal: CancelSignal,
+  ): Promise<Result> {
+    const { command, kind, text } = statement;
+    if (await changeDatabases(this.#deps.node, text)) {
+      this.#forgetTables();
+      return DONE;
+    }
     const transacted = this.transactions.run(statement);
     if (transacted !== undefined) return await transacted.then(() => DONE);
     if (kind === "write") {
       this.transactions.requireWritePermission(statement.database);
       if (command !== "TRUNCATE") this.#checkSafeUpdates(text);
     }
-    if (CHANGES_SCHEMA.test(command)) await this.#beginSchemaChange();
-    else if (!await this.transactions.enter(statement, signal)) return DONE;
+    if (CHANGES_SCHEMA.test(command)) {
+      await this.transactions.end(COMMIT);
+      return await this.#runInSqlite(statement, values, format, signal).finally(() => this.#forgetTables());
+    }
+    if (!await this.transactions.enter(statement, signal)) return DONE;
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
@@ -248,8 +262,7 @@ export class ClientSession implements ServerFacts {
     );
   }
 
-  async #beginSchemaChange(): Promise<void> {
-    await this.transactions.end(COMMIT);
+  #forgetTables(): void {
     this.#writes.forgetTables();
     this.knownTables.forget();
   }
@@ -287,7 +300,8 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Result> {
     const [, name = ""] = /^EXECUTE\s+(`[^`]+`|[^\s;]+)/i.exec(text) ?? [];
-    const translated = await this.knownTables.nextOf(preparedScript(name, this));
+    const script = preparedScript(name, this, values);
+    const translated = await this.knownTables.withTables(() => script.next());
     if (translated!.parameterCount !== values.length) {
       throw new MysqlFailure(1210, "HY000", "Incorrect arguments to EXECUTE");
     }

@@ -1,6 +1,7 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
+import type { PreparedStatement } from "../sql/prepared_statement.ts";
 import type { Kept } from "../../../server/service/client_memory.ts";
 import { StatementTable } from "../../../server/service/statement_table.ts";
 import { writeColumn, writeEof } from "../packets/result_writer.ts";
@@ -13,7 +14,8 @@ import type { PayloadReader } from "../packets/payload_reader.ts";
 
 interface Prepared {
   readonly text: string;
-  readonly statement: ClientStatement;
+  readonly statement: PreparedStatement;
+  readonly parameterCount: number;
   types: readonly ParameterType[];
   /** Parameter values sent in chunks before execution. */
   readonly sent: Map<number, Uint8Array[]>;
@@ -37,21 +39,22 @@ export class PreparedStatements {
   }
 
   /** @returns the statement id, starting at 1 */
-  add(statement: ClientStatement): number {
-    if (statement.parameterCount > LIMITS.parametersPerStatementMax) {
+  add(statement: PreparedStatement, parameterCount: number): number {
+    if (parameterCount > LIMITS.parametersPerStatementMax) {
       throw new MysqlFailure(1390, "HY000", "Prepared statement contains too many placeholders");
     }
-    return this.#table.add({ text: statement.text, statement, types: [], sent: new Map() }) + 1;
+    return this.#table.add({ text: statement.text, statement, parameterCount, types: [], sent: new Map() }) +
+      1;
   }
 
   /** @param reader positioned at the statement id, after the command byte */
   execution(
     reader: PayloadReader,
-  ): { readonly statement: ClientStatement; readonly values: readonly SqlParameter[] } {
+  ): { readonly statement: PreparedStatement; readonly values: readonly SqlParameter[] } {
     const prepared = this.#get(reader.u32());
     // Skip the cursor flags, which are unsupported, and the iteration count, which is always 1.
     reader.bytes(1 + 4);
-    const { statement: { parameterCount }, chunkError } = prepared;
+    const { parameterCount, chunkError } = prepared;
     if (chunkError !== undefined) {
       this.#drop(prepared);
       throw chunkError;
@@ -69,7 +72,7 @@ export class PreparedStatements {
   take(reader: PayloadReader): void {
     const prepared = this.#table.get(reader.u32() - 1);
     const parameter = reader.u16();
-    if (prepared === undefined || parameter >= prepared.statement.parameterCount) return;
+    if (prepared === undefined || parameter >= prepared.parameterCount) return;
     if (prepared.chunkError !== undefined) return;
     const chunk = reader.rest();
     const bytes = chunk.length + CHUNK_BYTES;

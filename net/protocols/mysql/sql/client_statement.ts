@@ -22,9 +22,10 @@ export const NO_FOREIGN_KEYS = only("PRAGMA foreign_keys = 0");
 
 /** Embeds the types of the result expressions in a SQL comment, which the result writer later reads. */
 export function withTypes({ text, tables: { types } }: ClientStatement): string {
-  return types === "" || !/^select\b/i.test(text)
-    ? text
-    : `SELECT /*${types}*/${text.slice("select".length)}`;
+  if (types === "") return text;
+  return text.startsWith("SELECT ")
+    ? `SELECT /*${types}*/${text.slice("SELECT".length)}`
+    : text.replace(/^WITH /, `WITH /*${types}*/ `);
 }
 
 export function toStatement({ text, ...facts }: Translated): ClientStatement {

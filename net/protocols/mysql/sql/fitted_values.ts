@@ -5,16 +5,9 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDigits } from "../functions/number_functions.ts";
-import {
-  dateText,
-  type DateTime,
-  dateTimeAt,
-  dateTimeOf,
-  MICROS,
-  secondsOf,
-} from "../functions/date_times.ts";
+import { dateText, dateTimeOf } from "../functions/date_times.ts";
 import { quoted } from "./literals.ts";
-import { dateTimeText, inUtc } from "./stored_date_times.ts";
+import { inUtc, roundedDateTime, storedDateTime } from "../values/temporals.ts";
 
 /** A problem that is reported as a warning, or as an error in strict mode. */
 export interface Warning {
@@ -206,16 +199,9 @@ function dateTime(decimals: number | undefined, allowsZeroDates: boolean): Fit {
       ? zeros
       : decimals === undefined
       ? dateText(found)
-      : dateTimeText(rounded(inUtc(found, given), decimals));
+      : storedDateTime(roundedDateTime(inUtc(found, given), decimals || MICROS_DIGITS));
     return written === given ? undefined : written;
   };
-}
-
-/** @param decimals the column's fractional-second precision; 0 keeps all digits */
-function rounded(found: DateTime, decimals: number): DateTime {
-  const unit = 10 ** (MICROS_DIGITS - (decimals === 0 ? MICROS_DIGITS : decimals));
-  const micros = Math.round(found.micros / unit) * unit;
-  return micros < MICROS ? { ...found, micros } : dateTimeAt(secondsOf(found) + 1, 0);
 }
 
 function json(given: string, isText: boolean): Misfit | undefined {

@@ -34,12 +34,6 @@ const SECONDS: Readonly<Record<string, number>> = {
   DAY: 86_400,
   WEEK: 604_800,
 };
-const aggregate = (name: string, flag: number): Rewrite => (value) =>
-  own(name, [`json_group_array(${value})`, String(flag)]);
-
-function bits(operator: "&" | "|" | "^"): Rewrite {
-  return (value) => own("group_bits", [`json_group_array(${value})`, `'${operator}'`]);
-}
 
 /** HEX() treats numbers and strings differently, and the type is known only at run time. */
 function hex(value: string): string {
@@ -56,31 +50,16 @@ function substring(...[text = "", start = "", ...length]: readonly string[]): st
 }
 
 function timestampDifference(unit: string, from: string, to: string): string {
-  const name = unit.trim().toUpperCase().replace("SQL_TSI_", "");
+  const name = unit.slice(1, -1);
   const seconds = SECONDS[name];
   if (seconds === undefined) return own("timestampdiff", [`'${name}'`, from, to]);
   const between = `(unixepoch(${to}) - unixepoch(${from}))`;
   return seconds === 1 ? between : `(${between} / ${seconds})`;
 }
 
-function placed(text: string, values: readonly string[]): string {
-  const cases = values.map((value, at) => `WHEN ${value} THEN ${at + 1}`);
-  return `CASE ${text} ${cases.join(" ")} ELSE 0 END`;
-}
-
-/** Works around SQLite's `->>`, which returns 1 for `true` and NULL for `null`. */
-function unquotedAt(document: string, path: string): string {
-  const type = `json_type(${document}, ${path})`;
-  return `iif(${type} IN ('true', 'false', 'null'), ${type}, (${document}) ->> ${asOperand(path)})`;
-}
-
 const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
-  ANY_VALUE: (value) => `(${value})`,
   BENCHMARK: (count, value) => `iif((${count}) IS NULL OR (${value}) IS NULL, 0, 0)`,
-  BIT_AND: bits("&"),
   BIT_LENGTH: (text) => `(octet_length(${text}) * 8)`,
-  BIT_OR: bits("|"),
-  BIT_XOR: bits("^"),
   CEILING: (value) => `ceil(${value})`,
   CHAR_OF_BYTES: (...bytes) => own("char", bytes),
   CHARACTER_LENGTH: (text) => `length(${text})`,
@@ -90,15 +69,10 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   COT: (value) => `(1 / tan(${value}))`,
   DATEDIFF: (a, b) => `CAST(${dayOf(a)} - ${dayOf(b)} AS INTEGER)`,
   EXTRACT: (unit, dateTime) => own("extract", [unit, dateTime]),
-  FIELD: (...[text = "NULL", ...values]) => placed(text, values),
   HEX: hex,
   INSTR: (text, part) => `instr(lower(${text}), lower(${part}))`,
   INSERT: (...values) => own("insert", values),
-  JSON_ARRAYAGG: (value) => `json_group_array(${value})`,
   JSON_MERGE_PATCH: (...values) => values.reduce((a, b) => `json_patch(${a}, ${b})`),
-  JSON_OBJECTAGG: (name, value) => `json_group_object(${name}, ${value})`,
-  JSON_TEXT_AT: (document, path) => `CAST(${unquotedAt(document, path)} AS TEXT)`,
-  JSON_VALUE_AT: unquotedAt,
   JSON_TABLE: () => {
     throw unsupported("JSON_TABLE (use json_each)");
   },
@@ -110,26 +84,19 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   ROUND: (...[value = "", decimals = "0"]) =>
     WHOLE.test(decimals) ? `round(${value}, ${decimals})` : own("round", [value, decimals]),
   SHA: (text) => own("sha1", [text]),
-  STD: aggregate("group_deviation", 0),
-  STDDEV: aggregate("group_deviation", 0),
-  STDDEV_POP: aggregate("group_deviation", 0),
-  STDDEV_SAMP: aggregate("group_deviation", 1),
-  STRCMP: (a, b) => `(((${a}) COLLATE NOCASE > (${b})) - ((${a}) COLLATE NOCASE < (${b})))`,
   SUBSTR: substring,
   SUBSTRING: substring,
-  TIMESTAMPADD: (unit, amount, dateTime) => own("date_add", [dateTime, amount, `'${unit.trim()}'`]),
+  TIMESTAMPADD: (unit, amount, dateTime) => own("date_add", [dateTime, amount, unit]),
   TIMESTAMPDIFF: timestampDifference,
   TRIM: (...values) => `trim(${values.join()})`,
   TRIM_TEXT: (side, removed, text) => own("trim", [side, removed, text]),
-  VARIANCE: aggregate("group_variance", 0),
-  VAR_POP: aggregate("group_variance", 0),
-  VAR_SAMP: aggregate("group_variance", 1),
   WEEKDAY: (dateTime) => `((strftime('%w', ${dateTime}) + 6) % 7)`,
   WEEKOFYEAR: (dateTime) => `CAST(strftime('%V', ${dateTime}) AS INTEGER)`,
 };
 
 /** Internal helper functions. Some share a name with a MySQL function but take different arguments. */
-const INNER = /^(?:group_\w+|char|insert|trim|extract|rand|round)$/;
+const INNER =
+  /^(?:group_\w+|char|insert|trim|extract|rand|round|convert|decimal_\w+|integer|signed|unsigned|bits_xor|shift_\w+|fold_case|nocase|glob_of)$/;
 const OWN = [...MYSQL_FUNCTIONS.keys()].filter((key) => key.startsWith(PREFIX)).map((key) =>
   key.slice(PREFIX.length)
 ).filter((name) => !INNER.test(name));

@@ -4,7 +4,7 @@
  */
 import { unsupported } from "../failure.ts";
 import { FUNCTION_FORMS, own, RANDOM, type Rewrite, UUID } from "./function_forms.ts";
-import { asOperand, positionOf, splitList } from "./top_level.ts";
+import { positionOf } from "./top_level.ts";
 
 /** Translations of calls without arguments. */
 export const CALLS: ReadonlyMap<string, string> = new Map([
@@ -32,10 +32,7 @@ const part = (format: string): Rewrite => (dateTime) => `CAST(strftime('${format
 export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>([
   ...FUNCTION_FORMS,
   ["ADDDATE", (dateTime, interval) => moved(dateTime, inDays(interval), 1)],
-  ["CAST", cast],
   ["CHAR_LENGTH", (text) => `length(${text})`],
-  ["CONCAT", (...texts) => concatenated(texts.length === 1 ? [...texts, "''"] : texts)],
-  ["CONVERT", convert],
   ["CONVERT_TZ", inOtherZone],
   ["DATE_ADD", (dateTime, interval) => moved(dateTime, interval, 1)],
   ["DATE_FORMAT", (dateTime, format) => dateTimeFormat("date_format", dateTime, format)],
@@ -48,14 +45,8 @@ export const FUNCTIONS: ReadonlyMap<string, Rewrite> = new Map<string, Rewrite>(
   ["DAYOFYEAR", part("%j")],
   ["FORMAT", format],
   ["FROM_UNIXTIME", fromSeconds],
-  ["GREATEST", (...values) => `max(${values.join()})`],
-  ["GROUP_CONCAT", groupConcat],
   ["HOUR", part("%H")],
-  ["IF", (condition, yes, no) => `iif(${condition},${yes},${no})`],
-  ["ISNULL", (value) => `(${asOperand(value)} IS NULL)`],
-  ["LAST_INSERT_ID", (value) => `(${value})`],
   ["LCASE", (text) => `lower(${text})`],
-  ["LEAST", (...values) => `min(${values.join()})`],
   ["LEFT", (text, count) => `substr(${text}, 1, ${count})`],
   ["LENGTH", (text) => `octet_length(${text})`],
   ["LOCATE", locate],
@@ -88,47 +79,6 @@ export function rewritten(name: string, values: readonly string[]): string {
   if (values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${values.length} arguments`);
   if (rewrite.length === 0 || rewrite.length === values.length) return rewrite(...values);
   throw unsupported(`${name} with ${values.length} arguments instead of ${rewrite.length}`);
-}
-
-function concatenated(values: readonly string[]): string {
-  return `(${values.map(asOperand).join(" || ")})`;
-}
-
-/** Matches a type and its size, ignoring trailing options such as CHARSET. */
-const TYPE = /^\s*(\w+)\s*(?:\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/;
-
-/**
- * Translates a CAST with MySQL's semantics. SQLite's own CAST treats unknown types as numeric, so it would
- * reduce a datetime to its year.
- */
-function cast(value: string, type: string): string {
-  const [, word = "", length, decimals = "0"] = TYPE.exec(type) ?? [];
-  switch (word.toUpperCase()) {
-    case "SIGNED":
-    case "UNSIGNED":
-      return `CAST(iif(typeof(${value}) = 'real', round(${value}), ${value}) AS INTEGER)`;
-    case "DECIMAL": {
-      const number = `CAST(${value} AS NUMERIC)`;
-      return `iif(typeof(${number}) = 'real', round(${number}, ${decimals}), ${number})`;
-    }
-    case "CHAR":
-    case "NCHAR":
-      return length === undefined ? `CAST(${value} AS TEXT)` : `substr(CAST(${value} AS TEXT), 1, ${length})`;
-    case "BINARY":
-      return `CAST(${value} AS BLOB)`;
-    case "JSON":
-      return `CAST(${value} AS TEXT)`;
-    case "DATE":
-    case "DATETIME":
-    case "TIME":
-      return `${word.toLowerCase()}(${value})`;
-  }
-  return `CAST(${value} AS ${type})`;
-}
-
-/** Translates `CONVERT(value USING charset)`. There is only one character set, so only `binary` has an effect. */
-function convert(...[value = "", binary]: readonly string[]): string {
-  return binary === undefined ? `(${value})` : `CAST(${value} AS BLOB)`;
 }
 
 /**
@@ -208,24 +158,6 @@ function strToDate(text: string, format: string): string {
   const [isKnown, time] = /^\s*'%Y-%m-%d( %H:%i(?::%s)?)?'\s*$/.exec(format) ?? [];
   if (isKnown === undefined) return own("str_to_date", [text, format]);
   return `${time === undefined ? "date" : "datetime"}(${text})`;
-}
-
-/**
- * SQLite expects the separator as an argument before ORDER BY, and does not allow a separator together with
- * DISTINCT.
- */
-function groupConcat(texts: string, order: string, separator: string): string {
-  const [, distinct = "", all = ""] = /^(\s*DISTINCT\b)?(.*)$/is.exec(texts)!;
-  const parts = splitList(all);
-  const sorted = order === "" ? "" : ` ORDER BY ${order.trim()}`;
-  // This call already passes the separator in SQLite's syntax.
-  if (parts.length === 2 && parts[1]!.startsWith("'") && separator === "") {
-    return `group_concat(${texts}${sorted})`;
-  }
-  const joined = distinct + (parts.length === 1 ? all : ` ${concatenated(parts)}`);
-  if (separator === "" || separator.trim() === "','") return `group_concat(${joined}${sorted})`;
-  if (distinct === "") return `group_concat(${joined}, ${separator.trim()}${sorted})`;
-  return own("group_texts", [`json_group_array(${joined}${sorted})`, separator]);
 }
 
 /**

@@ -46,6 +46,11 @@ export function plainName(text: string): string {
   return text.slice(1, -1).replaceAll(quote + quote, quote);
 }
 
+/** Returns the key under which a table or column is looked up, given its name with or without quotes. */
+export function keyOf(text: string): string {
+  return plainName(text).toLowerCase();
+}
+
 /** Returns the lowercase name of the user variable `@name`, or undefined for the system variable `@@name`. */
 export function ownVariable(text: string): string | undefined {
   return text.startsWith("@@") ? undefined : plainName(text.slice(1)).toLowerCase();

@@ -3,7 +3,6 @@
  * embed raw blobs that are not valid UTF-8. MySQL's syntax is entirely ASCII, so no decoding is needed.
  */
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import type { DateTimeKind } from "./stored_date_times.ts";
 
 /**
  * The kind determines what a token's `text` holds. For `string`, it is the unescaped value; for `blob`, the
@@ -35,8 +34,6 @@ export interface MysqlToken {
   readonly end: number;
   /** The contents of a group. Empty for other kinds of token. */
   readonly inner: readonly MysqlToken[];
-  /** Set on a parameter that is compared with a date or datetime column. */
-  readonly dateTimeKind?: DateTimeKind;
 }
 
 /** The shared `inner` value for tokens that are not groups. */

@@ -1,21 +1,27 @@
-import type { SqlParameter } from "../../../../core/sql/values.ts";
+import type { SqlParameter, SqlValue } from "../../../../core/sql/values.ts";
 import type { ServerFacts } from "./sql_writer.ts";
-import { comparedDateTime, type DateTimeKind } from "./stored_date_times.ts";
 
 /**
  * The source of a SQLite parameter's value. A plain string or byte array holds a literal that is too long to
- * inline. `value` is the zero-based index of a client parameter, whose value may be converted to a date
- * column's format. `variable`, `fact`, `own` and `lock` are read from the connection each time the statement
+ * inline. `variable`, `fact`, `own` and `lock` are read from the connection each time the statement
  * runs (see `ServerFacts`).
  */
 export type ParameterSource =
   | string
   | Uint8Array
-  | { readonly value: number; readonly dateTimeKind?: DateTimeKind }
+  | ClientValue
   | { readonly variable: string }
   | { readonly fact: string }
   | { readonly own: string }
   | LockCall;
+
+/** A parameter that the client supplies. */
+export interface ClientValue {
+  /** The parameter's zero-based index. */
+  readonly value: number;
+  /** Converts the value before it is bound. */
+  readonly convert?: (value: SqlValue) => SqlValue;
+}
 
 /** A call such as `GET_LOCK('name', 10)`, whose arguments are literals or client parameters. */
 export interface LockCall {
@@ -31,7 +37,7 @@ export type KnownKind = "variable" | "fact" | "own";
  * repeat or reorder their arguments.
  */
 export class ParameterSources {
-  readonly all: ParameterSource[] = [];
+  readonly #all: ParameterSource[] = [];
   /**
    * Maps the name of each connection value to its parameter number, so that a value that appears in every row
    * needs only one parameter.
@@ -39,18 +45,25 @@ export class ParameterSources {
   readonly #known = new Map<string, number>();
   /** @returns the SQLite placeholder, such as `?1` */
   add(source: ParameterSource): string {
-    return `?${this.all.push(source)}`;
+    return `?${this.#all.push(source)}`;
   }
 
-  /** @param number the zero-based index of the client's parameter */
-  addValue(number: number, dateTimeKind?: DateTimeKind): string {
-    return this.add(dateTimeKind === undefined ? { value: number } : { value: number, dateTimeKind });
+  /** Renumbers the placeholders in a statement from 1, and returns the sources that it uses. */
+  numbered(sql: string): { readonly text: string; readonly sources: readonly ParameterSource[] } {
+    const sources: ParameterSource[] = [];
+    const numbers = new Map<string, number>();
+    const text = this.#all.length === 0 ? sql : sql.replace(CHUNK, (chunk, number?: string) => {
+      if (number === undefined) return chunk;
+      if (!numbers.has(number)) numbers.set(number, sources.push(this.#all[Number(number) - 1]!));
+      return `?${numbers.get(number)}`;
+    });
+    return { text, sources };
   }
 
   addKnown(kind: KnownKind, name: string): string {
     const key = `${kind} ${name}`;
     const number = this.#known.get(key) ??
-      this.all.push(
+      this.#all.push(
         kind === "fact" ? { fact: name } : kind === "own" ? { own: name } : { variable: name },
       );
     this.#known.set(key, number);
@@ -68,15 +81,17 @@ export function valuesOf(
     if (typeof source === "string" || source instanceof Uint8Array) return source;
     if ("value" in source) {
       const value = values[source.value] ?? null;
-      const { dateTimeKind } = source;
-      return dateTimeKind !== undefined && typeof value === "string"
-        ? comparedDateTime(value, dateTimeKind)
-        : value;
+      return source.convert === undefined ? value : source.convert(plainValue(value));
     }
     if ("lock" in source) return facts.lock(source);
     if ("own" in source) return facts.own(source.own);
     return ("fact" in source ? facts.fact(source.fact) : facts.variable(source.variable)) ?? null;
   });
+}
+
+function plainValue(value: SqlParameter): SqlValue {
+  if (typeof value === "boolean") return Number(value);
+  return typeof value === "object" && value !== null && "real" in value ? value.real : value;
 }
 
 const CHUNK = /'[^']*'|`[^`]*`|"[^"]*"|\?(\d+)/g;

@@ -1,3 +1,5 @@
+import { type MysqlType, scaleOf } from "../values/types.ts";
+import type { SourceColumn } from "./expressions/scope.ts";
 import { plainName, toText } from "./literals.ts";
 
 /** A table in a query's FROM clause. */
@@ -16,7 +18,7 @@ export interface QueryTables {
    * uses `*`.
    */
   readonly written: readonly (string | undefined)[];
-  /** See `expression_types.ts`. */
+  /** The declared types of the computed result columns, separated by `|`. It is empty if SQLite knows all types. */
   readonly types: string;
   /** Whether the query is a UNION or similar, whose columns belong to no table. */
   readonly isCombined: boolean;
@@ -39,14 +41,37 @@ export class QueryTablesReader implements QueryTables {
   /**
    * Records the result columns. Only the first SELECT determines them.
    * @param qualifiers the table qualifier of each column, or an empty string for an expression
-   * @param types the types of the expressions
    */
-  columns(qualifiers: readonly (string | undefined)[], hasStar: boolean, types = ""): void {
+  columns(qualifiers: readonly (string | undefined)[], hasStar: boolean): void {
     if (this.#isWhole) return;
     this.#isWhole = true;
-    if (!hasStar) this.types = types;
     if (hasStar || !qualifiers.some((name) => name !== undefined)) return;
     this.written = qualifiers.map((name) => name === undefined ? undefined : textOf(name));
+  }
+
+  /** Records the result types. SQLite reports a type only for a column of a table, but clients need them all. */
+  resultTypes(columns: readonly SourceColumn[] = []): void {
+    const types = columns.map(({ type, column }) => column === undefined ? declaredName(type) : "");
+    this.types = types.some((type) => type !== "") ? types.join("|") : "";
+  }
+}
+
+function declaredName(type: MysqlType): string {
+  switch (type.kind) {
+    case "decimal":
+      return `decimal(65,${type.scale})`;
+    case "datetime":
+    case "time":
+      return `${type.kind}(${scaleOf(type)})`;
+    case "integer":
+      return "bigint";
+    case "binary":
+      return "blob";
+    case "unknown":
+    case "null":
+      return "";
+    default:
+      return type.kind;
   }
 }
 

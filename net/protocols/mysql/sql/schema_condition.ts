@@ -30,6 +30,7 @@ export function schemasOf(
     const isQualified = words[at - 1] === ".";
     if (isQualified && !tables.has(words[at - 2]!)) continue;
     const start = isQualified ? at - 2 : at;
+    if (words[start - 1] === "(" && words[start - 2] === "NOT") continue;
     const compared = COMPARES.test(words[at + 1] ?? "") ? valuesFrom(tokens, at + 2) : [];
     if (words[start - 1] === "=") compared.push(tokens[start - 2] ?? "");
     for (const token of compared) {

@@ -1,3 +1,5 @@
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { type MysqlType, typeOfValue } from "../values/types.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { preparedName } from "./forms/prepared.ts";
 import { toBinary } from "./literals.ts";
@@ -9,32 +11,31 @@ import { type ServerFacts, translate, type Translated } from "./translate.ts";
  * Returns the statement that the client named with PREPARE.
  * @throws MysqlFailure if there is no such statement or it is itself an EXECUTE
  */
-export function preparedScript(name: string, facts: ServerFacts): Script {
+export function preparedScript(name: string, facts: ServerFacts, values: readonly SqlParameter[]): Script {
   const text = facts.own(preparedName(name));
   if (typeof text !== "string") {
     throw new MysqlFailure(1243, "HY000", `Unknown prepared statement handler (${name}) given to EXECUTE`);
   }
   if (/^\s*EXECUTE\b/i.test(text)) throw syntaxFailure("EXECUTE cannot run another EXECUTE");
-  return new Script(toBinary(text), facts, true);
+  return new Script(toBinary(text), facts, values.map(typeOfValue));
 }
 
 /** Translates a client's statements one at a time, so that each sees the effects of earlier ones, such as USE. */
 export class Script {
   readonly #tokens: MysqlTokens;
   readonly #facts: ServerFacts;
-  readonly #isPrepared: boolean;
+  readonly #parameterTypes: readonly MysqlType[] | undefined;
   /** A statement that has been read but not yet translated. */
   #statement: Statement | undefined;
-  #last: Statement | undefined;
 
   /**
    * @param text a binary string with one character per byte
-   * @param isPrepared whether `?` placeholders are allowed
+   * @param parameterTypes the types of the parameters; without this list, `?` placeholders are not allowed
    */
-  constructor(text: string, facts: ServerFacts, isPrepared = false) {
+  constructor(text: string, facts: ServerFacts, parameterTypes?: readonly MysqlType[]) {
     this.#tokens = new MysqlTokens(text);
     this.#facts = facts;
-    this.#isPrepared = isPrepared;
+    this.#parameterTypes = parameterTypes;
   }
 
   get hasNext(): boolean {
@@ -48,14 +49,9 @@ export class Script {
    */
   next(): Translated | undefined {
     if (this.#statement === undefined && !this.hasNext) return undefined;
-    this.#statement ??= readStatement(this.#tokens, this.#isPrepared);
-    const translated = translate(this.#statement, this.#facts);
-    [this.#last, this.#statement] = [this.#statement, undefined];
+    this.#statement ??= readStatement(this.#tokens, this.#parameterTypes !== undefined);
+    const translated = translate(this.#statement, this.#facts, this.#parameterTypes ?? []);
+    this.#statement = undefined;
     return translated;
-  }
-
-  /** Translates the last statement again, using any table definitions that were loaded after the first attempt. */
-  again(): Translated {
-    return translate(this.#last!, this.#facts);
   }
 }

@@ -162,7 +162,7 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   sql_log_bin: 0,
   sql_log_off: 0,
   // `||` concatenates, as in SQLite, unless the client changes the mode.
-  sql_mode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES",
+  sql_mode: "STRICT_TRANS_TABLES",
   sql_notes: 1,
   sql_quote_show_create: 1,
   sql_require_primary_key: 0,

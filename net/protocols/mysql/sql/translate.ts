@@ -1,9 +1,9 @@
 /**
  * Translates MySQL statements to SQLite. `grammar/` parses the statement, `forms/` writes each kind of
- * statement, and `sql_writer.ts` writes the expressions. Other statements are left for SQLite to accept or
+ * statement, and `expressions/` writes the expressions. Other statements are left for SQLite to accept or
  * reject.
  */
-import { unsupported } from "../failure.ts";
+import { syntaxFailure, unsupported } from "../failure.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
 import {
   type AccountStatement,
@@ -20,24 +20,22 @@ import { alterTable } from "./forms/alter_table.ts";
 import { insert } from "./forms/insert.ts";
 import { deallocate, prepare } from "./forms/prepared.ts";
 import { checksum, maintain } from "./forms/maintenance.ts";
-import { query, queryText, withText } from "./forms/query.ts";
+import { query, withText } from "./forms/query.ts";
 import { create, drop, renameTables, truncate } from "./forms/schema.ts";
 import { set } from "./forms/set.ts";
 import { update } from "./forms/update.ts";
+import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
 import { toText } from "./literals.ts";
 import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import type { QueryTables } from "./query_tables.ts";
-import {
-  type ServerFacts,
-  type SqliteStatement,
-  SqlWriter,
-  type TableFacts,
-  TableNeeded,
-} from "./sql_writer.ts";
+import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
+import type { MysqlType } from "../values/types.ts";
+import { isKept } from "./exact_numbers.ts";
+import { isQuery } from "./grammar/operators.ts";
 
-export { type ServerFacts, type SqliteStatement, type TableFacts, TableNeeded };
+export type { ServerFacts, SqliteStatement };
 
 export interface Translated extends SqliteStatement {
   /** The first keyword of the client's statement, in uppercase. */
@@ -119,8 +117,12 @@ const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
  * @throws MysqlFailure if the statement has no SQLite equivalent
  * @throws TableNeeded
  */
-export function translate(statement: Statement, facts: ServerFacts): Translated {
-  const writer = new SqlWriter(statement, facts, queryText);
+export function translate(
+  statement: Statement,
+  facts: ServerFacts,
+  parameterTypes: readonly MysqlType[],
+): Translated {
+  const writer = new SqlWriter(statement, facts, parameterTypes);
   write(writer, statement.tokens);
   const [first, ...more] = writer.finish();
   return {
@@ -138,10 +140,16 @@ export function translate(statement: Statement, facts: ServerFacts): Translated 
     tables: writer.tables,
     isUpsert: writer.updatesOthers && !writer.isReturning,
     idColumn: writer.idColumn && toText(writer.idColumn),
-    hasLongNumbers: writer.hasLongNumbers,
+    hasLongNumbers: hasLongNumbers(statement.tokens),
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
   };
+}
+
+function hasLongNumbers(tokens: Tokens): boolean {
+  return tokens.some(({ kind, text, inner }) =>
+    kind === "number" || kind === "string" ? !isKept(text) : hasLongNumbers(inner)
+  );
 }
 
 /** Unsupported statements, each with the description and advice for its error message. */
@@ -179,16 +187,19 @@ function plain(writer: SqlWriter, tokens: Tokens): void {
 
 /** Translates `WITH a AS (…)` followed by a query or a write. */
 function withQueries(writer: SqlWriter, tokens: Tokens): void {
-  const main = tokens.findIndex(({ word }) => /^(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE)$/.test(word));
-  if (main < 0) return query(writer, tokens);
-  writer.prefix = withText(writer, tokens.slice(0, main));
+  const main = tokens.findIndex((token, at) =>
+    /^(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE)$/.test(token.word) ||
+    (isQuery(token) && tokens[at - 1]!.kind === "group")
+  );
+  if (main < 0) throw syntaxFailure("WITH needs a query or a write after its definitions");
+  writer.prefix = `${writer.prefix} ${withText(writer, tokens.slice(0, main))}`;
   write(writer, tokens.slice(main));
 }
 
 /** Translates a statement such as `DO RELEASE_LOCK('a')`, which discards its result. */
 function evaluate(writer: SqlWriter, tokens: Tokens): void {
   writer.into = [];
-  writer.add(`SELECT ${writer.expression(tokens.slice(1)).trim()}`);
+  writer.add(`SELECT ${listOf(tokens.slice(1)).map((part) => writer.value(part).sql).join(", ")}`);
 }
 
 /** Translates EXPLAIN of a statement. EXPLAIN of a table is the same as DESCRIBE. */

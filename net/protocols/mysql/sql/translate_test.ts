@@ -16,7 +16,7 @@ const FACTS: ServerFacts = {
 };
 
 function translate(text: string, facts: ServerFacts): string {
-  const script = new Script(text, facts, true);
+  const script = new Script(text, facts, []);
   const { text: sql, database } = script.next()!;
   strictEqual(script.hasNext, false);
   return database === undefined ? sql : `${database}: ${sql}`;
@@ -131,23 +131,23 @@ Deno.test("blobs are accepted as hexadecimal digits or raw bytes", () => {
   deepStrictEqual(valueOf("x'00ff'"), new Uint8Array([0, 255]));
   deepStrictEqual(valueOf("0xfff"), new Uint8Array([15, 255]));
   const raw = `SELECT _binary'\\0\xff\\'' AS "b"`;
-  strictEqual(translate(raw, FACTS), "SELECT x'00ff27' AS 'b'");
+  strictEqual(translate(raw, FACTS), "SELECT x'00ff27' AS `b`");
   // PyMySQL before 1.2.4 sends blobs like this.
   strictEqual(translate("SELECT '\\0\xff'", FACTS), "SELECT x'00ff'");
 });
 
 Deno.test("long literals become parameters", () => {
   const long = "é".repeat(70_000);
-  const text = `SELECT LOCATE('${long}', 'a'), _binary'${long}', 'short'`;
+  const text = `SELECT '${long}', _binary'${long}', 'short'`;
   const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
   const { text: sql, sources } = script.next()!;
-  strictEqual(sql, "SELECT instr(lower( 'a'), lower(?1)), ?2, 'short' AS `short`");
+  strictEqual(sql, "SELECT ?1, ?2, 'short' AS `short`");
   deepStrictEqual(sources, [long, Buffer.from(long)]);
 });
 
 Deno.test("comments follow MySQL's rules, so a double minus does not start one", () => {
-  strictEqual(toSqlite("SELECT 5--1 # x\n, 2 -- y"), "SELECT 5- -1 AS `5--1`, 2");
-  strictEqual(toSqlite("/*! SELECT '*'+2 */"), "SELECT '*'+2");
+  strictEqual(toSqlite("SELECT 5--1 # x\n, 2 -- y"), "SELECT 5 - -1 AS `5--1`, 2");
+  strictEqual(toSqlite("/*! SELECT '*', 2 */"), "SELECT '*' AS `*`, 2");
   strictEqual(
     toSqlite("SELECT /* ' */ /*!40001 SQL_NO_CACHE */ 1 /*!80037 ,2 ' */ FROM t /*! LIMIT 3 */").replace(
       / +/g,
@@ -176,7 +176,7 @@ Deno.test("syntax that SQLite would interpret differently is rejected", () => {
   ) {
     throws(() => new Script(text, FACTS).next(), { name: "MysqlFailure" });
   }
-  strictEqual(toSqlite("SELECT ?1"), "SELECT ?1 1 AS `?1`");
+  throws(() => toSqlite("SELECT ?1"), { number: 1064 });
   // These are rejected, because every client would see the USER() value of the client that created the
   // object.
   for (const text of ["VIEW v AS SELECT USER()", "TABLE t (a TEXT DEFAULT (USER()))"]) {
@@ -185,34 +185,25 @@ Deno.test("syntax that SQLite would interpret differently is rejected", () => {
 });
 
 Deno.test("LIKE uses backslash as its escape character", () => {
-  strictEqual(toSqlite(String.raw`SELECT a LIKE 'x\_%' b`), String.raw`SELECT a LIKE 'x\_%' ESCAPE '\' b`);
-  strictEqual(
-    toSqlite("SELECT a LIKE ? ESCAPE '|' b, a LIKE ?"),
-    "SELECT a LIKE ?1 ESCAPE '|' b, a LIKE ?2 ESCAPE '\\' AS `a LIKE ?`",
-  );
-  strictEqual(
-    toSqlite("SELECT 1 FROM t WHERE a LIKE CONCAT('%', ?, '%') AND a LIKE ? || '%' OR a LIKE 'x%'"),
-    "SELECT 1 FROM t WHERE a LIKE ('%' ||  ?1 ||  '%') ESCAPE '\\' AND a LIKE ?2 || '%' ESCAPE '\\' OR a LIKE 'x%'",
-  );
+  const where = (condition: string) =>
+    toSqlite(`SELECT 1 WHERE ${condition}`).slice("SELECT 1 WHERE ".length);
+  strictEqual(where(String.raw`a LIKE 'x\_%'`), String.raw`a LIKE 'x\_%' ESCAPE '\'`);
+  strictEqual(where("a LIKE ? ESCAPE '|' OR a LIKE ?"), "a LIKE ?1 ESCAPE '|' OR a LIKE ?2 ESCAPE '\\'");
+  strictEqual(where("a LIKE CONCAT('%', ?) OR a LIKE 'x%'"), "a LIKE '%' || ?1 ESCAPE '\\' OR a LIKE 'x%'");
 });
 
 Deno.test("connection values become parameters and keep the client's column names", () => {
   const sourcesOf = (text: string) => {
-    const { text: sql, sources, parameterCount } = new Script(text, FACTS, true).next()!;
+    const { text: sql, sources, parameterCount } = new Script(text, FACTS, []).next()!;
     return [sql, sources, parameterCount];
   };
   deepStrictEqual(sourcesOf("SELECT @@version_comment, ?, USER(), @@version_comment limit ?"), [
-    "SELECT ?1 AS `@@version_comment`, ?2 AS `?`, ?3 AS `USER()`, ?1 AS `@@version_comment` limit ?4",
+    "SELECT ?1 AS `@@version_comment`, ?2 AS `?`, ?3 AS `USER()`, ?1 AS `@@version_comment` LIMIT ?4",
     [{ variable: "version_comment" }, { value: 0 }, { fact: "USER" }, { value: 1 }],
     2,
   ]);
-  // Translated functions may reorder or repeat their arguments.
-  deepStrictEqual(
-    sourcesOf("SELECT LOCATE(?, ?) AS a, CAST(? AS CHAR(3)) AS b")[0],
-    [
-      "SELECT instr(lower( ?2), lower(?1)) AS a, substr(CAST(?3 AS TEXT), 1, 3) AS b",
-    ][0],
-  );
+  // Placeholders are numbered in the order of the SQLite statement, even if a function reorders its arguments.
+  deepStrictEqual(sourcesOf("SELECT TIMESTAMPDIFF(SECOND, ?, ?) AS a")[1], [{ value: 1 }, { value: 0 }]);
   strictEqual(
     toSqlite("SELECT DATABASE(), NOW()"),
     "SELECT 'shop' AS `DATABASE()`, CURRENT_TIMESTAMP AS `NOW()`",
@@ -237,7 +228,7 @@ Deno.test("statement forms that clients generate are translated", () => {
   );
   strictEqual(
     toSqlite("INSERT INTO t SELECT CONCAT(1, 2) ON DUPLICATE KEY UPDATE a = IF(1, 2, 3)"),
-    "INSERT INTO t SELECT (1 ||  2) AS `CONCAT(1, 2)` ON CONFLICT DO UPDATE SET a = iif(1, 2, 3)",
+    "INSERT INTO t SELECT '1' || '2' ON CONFLICT DO UPDATE SET a = iif(1, 2, 3)",
   );
   strictEqual(toSqlite("SELECT shop.t.a FROM shop.t FOR UPDATE"), "SELECT main.t.a FROM main.t");
   strictEqual(
@@ -262,7 +253,7 @@ Deno.test("a script yields one statement at a time and keeps trigger bodies inta
 Deno.test("a statement runs in the database that qualifies its tables", () => {
   strictEqual(
     toSqlite("SELECT a, `b` FROM other.t ORDER BY a DESC, b"),
-    "other: SELECT a, `b` FROM main.t ORDER BY a DESC, b",
+    "other: SELECT a, `b` FROM main.t ORDER BY a DESC, `b`",
   );
   strictEqual(
     toSqlite("INSERT INTO other.t (a, b) VALUES (1, 2)"),
@@ -301,7 +292,7 @@ Deno.test("common MySQL functions are translated", () => {
     "LEFT(CAST('2020-01-02 03:04:05' AS DATE), 20)": "2020-01-02",
     "CAST(1.9 AS SIGNED) + CAST('1.9' AS SIGNED)": 3,
     "CAST(12345 AS CHAR(2))": "12",
-    "CAST('1.239' AS DECIMAL(4, 1))": 1.2,
+    "CAST('1.239' AS DECIMAL(4, 1))": "1.2",
     "CONCAT(CONVERT(9007199254740993, DECIMAL(20, 0)))": "9007199254740993",
     "CAST('2020-01-02' AS DATETIME)": "2020-01-02 00:00:00",
     "UNIX_TIMESTAMP('1970-01-01 00:10:01') DIV 300 * 300": 600,
@@ -345,7 +336,6 @@ Deno.test("result columns are named as the client wrote them", () => {
 Deno.test("translation time and output size are bounded for any input", () => {
   const nested = (call: string, depth: number): string =>
     `SELECT ${`${call}(a,`.repeat(depth)}1${")".repeat(depth)}`;
-  ok(toSqlite(nested("RIGHT", 2)).startsWith("SELECT substr(a, -(substr(a, -(1), 1)), substr(a, -(1), 1))"));
   for (const text of [nested("RIGHT", 40), nested("CONCAT", 100_000), `SELECT a${"+a".repeat(300_000)}`]) {
     throws(() => toSqlite(text), /too long/);
   }
@@ -354,15 +344,16 @@ Deno.test("translation time and output size are bounded for any input", () => {
   for (
     const call of [`GROUP_CONCAT(${long} ORDER BY 1 SEPARATOR ',')`, `DATE_ADD(a, INTERVAL ${long} DAY)`]
   ) {
-    ok(toSqlite(`SELECT ${call}`).length > long.length);
+    ok(toSqlite(`SELECT ${call}`).length < 1_000);
   }
-  ok(toSqlite(`INSERT INTO t (a, b) VALUES (${long}, DEFAULT)`).endsWith("')"));
-  ok(toSqlite(`CREATE TABLE t (a DEFAULT ${long})`).endsWith("')"));
+  ok(toSqlite(`CREATE TABLE t (a DEFAULT ${long})`).includes(long));
   const gap = " ".repeat(1_000_000);
-  strictEqual(toSqlite(`SELECT CONVERT('${gap}')`), `SELECT ('${gap}')`);
   throws(() => shown(`SHOW TABLES '${gap}'`, "shop"), /not supported/);
   strictEqual(toSqlite(`SELECT CONVERT(a${gap}, CHAR)`), "SELECT CAST(a AS TEXT)");
-  strictEqual(toSqlite(`SELECT CONVERT(a${gap}b)`).replaceAll(/ +/g, " "), "SELECT (a b)");
+  // A chain of conditions is flat, but a chain of additions nests.
+  ok(toSqlite(`SELECT 1 WHERE a${" OR a".repeat(50_000)}`).endsWith("a OR a"));
+  throws(() => toSqlite(`SELECT a${"+a".repeat(50_000)}`), /too long/);
+  throws(() => toSqlite(`SELECT ${"(SELECT ".repeat(900)}1${")".repeat(900)}`), /too long/);
 });
 
 Deno.test("EXPLAIN describes a table, but not a query", () => {

@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { NO_TABLE } from "../sql/table_facts.ts";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/base/schema_statements.ts";
@@ -18,8 +19,8 @@ const FACTS: ServerFacts = {
   fact: () => undefined,
   own: () => null,
   lock: () => null,
-  table: () => undefined,
-  dateTimeColumns: () => new Map(),
+  table: () => NO_TABLE,
+  isUpgraded: false,
 };
 
 /** Runs MySQL statements against a database without a node. */

@@ -4,11 +4,11 @@ import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
-import { referenceName } from "../functions/schema_functions.ts";
-import type { DateTimeColumns } from "../sql/compared_date_times.ts";
-import { inBackticks } from "../sql/literals.ts";
-import type { TableFacts } from "../sql/sql_writer.ts";
-import { dateTimeKind } from "../sql/stored_date_times.ts";
+import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
+import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
+import { inBackticks, toBinary } from "../sql/literals.ts";
+import { type Column, NO_TABLE, TABLE_MARKER, type TableFacts } from "../sql/table_facts.ts";
+import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
 
 export interface TableColumn {
   /** The lowercase name. */
@@ -50,34 +50,70 @@ export async function columnsOf(
   }));
 }
 
-/** Returns the date and datetime columns of a table or view. The map is empty if it does not exist. */
-export async function dateTimesOf(node: Sql, database: string, table: string): Promise<DateTimeColumns> {
-  const sql = "SELECT name, type FROM pragma_table_xinfo(?)";
-  let rows = await rowsOf(node, database, sql, [table], "stale");
-  if (rows.length === 0) rows = await rowsOf(node, database, sql, [table], "linearizable");
-  return new Map(
-    rows.flatMap(([name, type]) => {
-      const kind = dateTimeKind(String(type));
-      return kind === undefined ? [] : [[String(name).toLowerCase(), kind] as const];
-    }),
+const SCHEMA =
+  `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
+  ORDER BY type NOT IN ('table', 'view'), type, rowid`;
+const FACTS = `SELECT x.name, lower(x.type), x.pk, x."notnull", x.dflt_value, x.hidden, l.wr,
+    x.pk > 0 OR x.name IN (SELECT k.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k)
+  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x WHERE l.schema = 'main' AND x.hidden <> 1 ORDER BY x.cid`;
+
+/** @param before an earlier result, which is returned again if the table's definition is unchanged */
+export async function factsOf(
+  node: Sql,
+  database: string,
+  table: string,
+  before?: TableFacts,
+): Promise<TableFacts> {
+  const schema = (await rowsOf(node, database, SCHEMA, [table], "linearizable"))
+    .map(([type, name, sql]) => ({ type: String(type), name: String(name), sql: String(sql) }));
+  const [first] = schema;
+  if (first === undefined) return NO_TABLE;
+  // The columns of a view depend on other tables.
+  const isTable = first.sql.startsWith("CREATE TABLE");
+  if (isTable && JSON.stringify(schema) === JSON.stringify(before?.schema)) return before!;
+  const rows = await rowsOf(node, database, FACTS, [table], "linearizable");
+  const text = isTable ? tableText(first.sql) : undefined;
+  const isMarked = text?.constraints.some(({ name }) => name === TABLE_MARKER) === true;
+  const hasRowid = first.type === "table" && rows[0]?.[6] === 0;
+  const keyLength = rows.filter(([, , place]) => place !== 0).length;
+  const columns = rows.map(
+    ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
+      const own = text?.columns[at];
+      const declared = (own && mysqlTypeOf(own)) ?? String(sqliteType);
+      return {
+        name: String(name),
+        table: first.name,
+        declared,
+        type: columnType(declared, own, isMarked),
+        isId: hasRowid && place === 1 && keyLength === 1 && sqliteType === "integer",
+        isGenerated: hidden !== 0,
+        isNullable: isRequired === 0,
+        defaultSql: fallback === null ? undefined : String(fallback),
+        isIndexed: isIndexed === 1,
+        isMarked,
+      };
+    },
   );
+  const source = new Map(columns.map((column) => {
+    const name = toBinary(column.name);
+    return [name.toLowerCase(), { name, type: column.type, column }];
+  }));
+  return { columns, source, hasRowid, schema };
 }
 
-/** @throws MysqlFailure if the table does not exist */
-export async function factsOf(node: Sql, database: string, table: string): Promise<TableFacts> {
-  const columns = await columnsOf(node, database, table);
-  if (columns.length === 0) {
-    throw new MysqlFailure(1146, "42S02", `Table '${database}.${table}' doesn't exist`);
-  }
-  const sql = `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
-    ORDER BY type <> 'table', type, rowid`;
-  const rows = await rowsOf(node, database, sql, [table], "linearizable");
-  const schema = rows.map(([type, name, text]) => ({
-    type: String(type),
-    name: String(name),
-    sql: String(text),
-  }));
-  return { columns: columns.map(({ name }) => name), schema };
+/** @param text the column's definition, which a view or virtual table lacks */
+function columnType(declared: string, text: ColumnText | undefined, isMarked: boolean): MysqlType {
+  const named = text?.parts.findLast(({ kind }) => kind === "COLLATE")?.text;
+  if (named !== undefined && !/NOCASE|BINARY/i.test(named)) return UNKNOWN;
+  const collation: Collation = /NOCASE/i.test(named ?? "")
+    ? "insensitive"
+    : named !== undefined || isMarked
+    ? "sensitive"
+    : "sqlite";
+  const type = typeOfDeclared(declared, collation);
+  if (text === undefined && (type.kind === "text" || type.kind === "binary")) return UNKNOWN;
+  // Nothing has enforced the declared range in an unmarked table.
+  return type.kind === "integer" && !isMarked ? { ...type, bits: 63 } : type;
 }
 
 /**

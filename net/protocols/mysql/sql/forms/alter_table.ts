@@ -10,7 +10,7 @@ import type { KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import { plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { columnText, isExact } from "./columns.ts";
+import { columnText, defaultText, isExact } from "./columns.ts";
 import { constraintText, keyColumnText } from "./keys.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
@@ -48,7 +48,7 @@ function changeOf(writer: SqlWriter, action: AlterAction): readonly TableChange[
       return [{ ...action, ignoresCase: !isExact(action.collation) }];
     case "set default": {
       const { value } = action;
-      const own = value === undefined ? undefined : `DEFAULT ${text(writer.expression(value)).trim()}`;
+      const own = value === undefined ? undefined : text(defaultText(writer, value));
       return [{ ...action, name: nameText(action.name), value: own }];
     }
     case "rename column":

@@ -4,7 +4,7 @@
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
-import { tableText } from "../definition/table_text.ts";
+import { forSqlite } from "../expressions/conversions.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { grouped, made, type Token } from "../grammar/statement.ts";
 import { isName, type TableName } from "../grammar/tables.ts";
@@ -43,12 +43,11 @@ export function withDefaults(
   assignments: readonly Assignment[],
 ): readonly Assignment[] {
   if (!assignments.some(({ value }) => isDefault(value))) return assignments;
-  const { columns } = tableText(writer.tableFacts(table).schema[0]?.sql ?? "");
+  const { source } = writer.existingTable(table);
   return assignments.map((assignment) => {
     if (!isDefault(assignment.value)) return assignment;
-    const column = columns.find(({ name }) => toBinary(name).toLowerCase() === nameOf(assignment.column));
-    const text = column?.parts.find(({ kind }) => kind === "DEFAULT")?.text.replace(/^DEFAULT\s*/i, "");
-    return { ...assignment, value: [made("sqlite", toBinary(text ?? "NULL"))] };
+    const text = source.get(nameOf(assignment.column))?.column?.defaultSql;
+    return { ...assignment, value: [made("sqlite", `(${toBinary(text ?? "NULL")})`)] };
   });
 }
 
@@ -159,7 +158,7 @@ export function assignmentsText(
 ): string {
   let text = "";
   for (const { column, value } of inOrder(assignments, tables)) {
-    text += `${text === "" ? " " : ", "}${asName(column.text)} =${valueText(writer, column, value)}`;
+    text += `${text === "" ? " " : ", "}${asName(column.text)} = ${valueText(writer, column, value)}`;
   }
   return text;
 }
@@ -171,7 +170,7 @@ export function assignmentsText(
 export function valueText(writer: SqlWriter, column: Token, value: Tokens): string {
   const [name, values] = value;
   const keepsId = name?.word === "LAST_INSERT_ID" && value.length === 2 && values!.inner.length > 0;
-  if (!keepsId) return writer.expression(value);
+  if (!keepsId) return forSqlite(writer, writer.value(value)).sql;
   writer.idColumn = column.text;
-  return ` (${writer.expression(values!.inner)})`;
+  return writer.value(values!.inner).sql;
 }

@@ -2,6 +2,8 @@
  * Translates `CALL orders.buy('{"item":7}')`. MySQL tools treat the part before the dot as a database, so
  * `orders_buy` is also accepted.
  */
+import { forSqlite } from "../expressions/conversions.ts";
+import { listOf } from "../grammar/clauses.ts";
 import { syntaxFailure } from "../../failure.ts";
 import type { Token } from "../grammar/statement.ts";
 import { plainName } from "../literals.ts";
@@ -30,5 +32,6 @@ export function call(writer: SqlWriter, [, ...tokens]: readonly Token[]): void {
       `${module}.${procedure} takes one JSON string as input: build it with JSON_OBJECT('name', value, …)`,
     );
   }
-  writer.add(`CALL ${module}.${procedure}${input === undefined ? "()" : writer.group(input)}`);
+  const values = listOf(inner).map((part) => forSqlite(writer, writer.value(part)).sql);
+  writer.add(`CALL ${module}.${procedure}(${values.join(", ")})`);
 }

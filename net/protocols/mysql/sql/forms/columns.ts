@@ -80,7 +80,7 @@ function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): str
   const isUnsigned = name === "SERIAL" || further.includes("UNSIGNED");
   const own = IS_INTEGER.test(name)
     ? `${type}${isUnsigned ? " unsigned" : ""}`
-    : type + (size === undefined ? "" : writer.group(size).replaceAll(", ", ","));
+    : type + (size === undefined ? "" : writer.verbatim([size]).trim().replaceAll(", ", ","));
   return own === "int" ? "" : ` CONSTRAINT ${inBackticks(own)}`;
 }
 
@@ -120,8 +120,21 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): reado
     }
     case "CONSTRAINT":
       return [rawText(tokens).trim()];
+    case "DEFAULT":
+      return [defaultText(writer, value)];
+    case "CHECK":
+    case "GENERATED":
+      return [`${rawText(tokens.slice(0, -1)).trim()} (${writer.value(value).sql})`];
   }
-  return [writer.expression(tokens).trim()];
+  return [writer.verbatim(tokens).trim()];
+}
+
+/** Translates the value after DEFAULT. SQLite needs parentheses around anything but a literal or the current time. */
+export function defaultText(writer: SqlWriter, tokens: readonly Token[]): string {
+  const { sql, constant } = writer.value(tokens);
+  const isBare = tokens[0]!.kind !== "group" &&
+    (tokens.length === 1 || constant !== undefined || sql.startsWith("CURRENT_"));
+  return isBare && !sql.endsWith(")") ? `DEFAULT ${sql}` : `DEFAULT (${sql})`;
 }
 
 /**
@@ -143,7 +156,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
   const { name, size, further, tokens } = type;
   switch (name) {
     case "ENUM":
-      return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.group(size)})`];
+      return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.verbatim([size]).trim()})`];
     case "SET":
       return [`text${nameOfType(writer, type)} NULL`];
     // Declare these types as `blob`. If a column were declared BINARY or VARBINARY, SQLite would convert
@@ -153,10 +166,10 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly
       return [`blob${nameOfType(writer, type)} NULL`];
   }
   const own = tokens[0]!.word === "NATIONAL" ? tokens.slice(1) : tokens;
-  const words = own.map((token) => token.kind === "group" ? writer.group(token) : token.text);
+  const words = own.map((token) => token.kind === "group" ? writer.verbatim([token]).trim() : token.text);
   if (size === undefined || further.length === 0) return [words.join(" ").replaceAll(" (", "(")];
   // SQLite allows no modifiers, such as UNSIGNED, after the size.
   const named = words.slice(0, own.indexOf(size)).join(" ");
   const signs = words.slice(own.indexOf(size) + 1).filter((word) => !/^ZEROFILL$/i.test(word));
-  return [/INT$/.test(name) ? [named, ...signs].join(" ") : named + writer.group(size)];
+  return [/INT$/.test(name) ? [named, ...signs].join(" ") : named + writer.verbatim([size]).trim()];
 }

@@ -15,7 +15,7 @@ const TIMESTAMP_TRIGGER = new RegExp(`\\sSET\\s+(${QUOTED}) = CURRENT_TIMESTAMP 
 const FOREIGN_KEY = new RegExp(`^(?:CONSTRAINT\\s+${QUOTED}\\s+)?FOREIGN\\s+KEY\\b`, "i");
 
 export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isConditional: boolean): void {
-  const { schema } = writer.tableFacts(from);
+  const { schema } = writer.existingTable(from);
   const condition = isConditional ? "IF NOT EXISTS " : "";
   writer.table(from.database, from.table);
   const table = writer.table(to.database, to.table).trim();

@@ -10,7 +10,8 @@ import { nameText } from "./alter_table.ts";
 import { columnText, type SqliteColumn } from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
-import { rawText, resultText } from "./query.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { queryOf, rawText } from "./query.ts";
 
 /**
  * Emits the table, its indexes, its ON UPDATE triggers and its initial AUTO_INCREMENT value, in that order.
@@ -113,7 +114,7 @@ function constraints(
     if (isIndex(key)) return [];
     if (key.kind !== "PRIMARY") return [constraintText(writer, key)];
     const list = keyColumnsText(writer, key.columns);
-    if (counter === undefined) return [`PRIMARY KEY (${list})${writer.expression(key.rest)}`];
+    if (counter === undefined) return [`PRIMARY KEY (${list})${writer.verbatim(key.rest)}`];
     // The AUTO_INCREMENT column is already the primary key.
     return keyNames.length > 1 || keyNames[0] !== counter ? [`UNIQUE (${list})`] : [];
   });
@@ -128,6 +129,5 @@ function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinitio
     throw syntaxFailure("CREATE TABLE needs columns or a query");
   }
   writer.isDefinition = false;
-  const text = resultText(writer, query);
-  writer.add(`${named} AS${text.startsWith(" ") ? "" : " "}${text}`);
+  writer.add(`${named} AS ${queryOf(writer, query, "table").text((value) => forSqlite(writer, value))}`);
 }

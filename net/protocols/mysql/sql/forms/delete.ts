@@ -10,9 +10,11 @@ import {
   FOUND_ROWS_TABLE,
   foundText,
   rejectReturning,
+  returningText,
   targetOf,
+  whereText,
 } from "./joined_rows.ts";
-import { fromText, rawText, resultColumns } from "./query.ts";
+import { joinedText } from "./from.ts";
 
 type Tokens = readonly Token[];
 
@@ -25,6 +27,7 @@ const OPTIONS = /^(?:LOW_PRIORITY|QUICK|IGNORE)$/;
  */
 export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   const first = tokens.findIndex(({ word }, at) => at > 0 && !OPTIONS.test(word));
+  writer.failsOnWarnings = !tokens.slice(0, first).some(({ word }) => word === "IGNORE");
   const clauses = clausesOf(tokens.slice(first), CLAUSES);
   const byName = (name: string): Clause | undefined => clauses.find((clause) => clause.name === name);
   const [from, using] = [byName("FROM"), byName("USING")];
@@ -37,15 +40,14 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
     throw syntaxFailure("A multi-table DELETE must list its target tables first: DELETE a FROM a JOIN b");
   }
   if (byName("LIMIT") !== undefined) {
-    const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, items, clauses)}`;
+    const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, joinedText(writer, items), clauses)}`;
     return writer.add(`DELETE FROM ${aloneText(writer, table!)} WHERE _rowid_ IN (${rows})`);
   }
-  let text = `DELETE FROM${fromText(writer, from.body, true)}`;
-  for (const { name, head, body } of clauses) {
-    if (name === "WHERE") text += rawText(head) + writer.expression(body);
-    else if (name === "RETURNING") text += rawText(head) + resultColumns(writer, body);
-  }
-  writer.add(text);
+  writer.add(
+    `DELETE FROM ${joinedText(writer, items, true)}${whereText(writer, clauses)}${
+      returningText(writer, clauses)
+    }`,
+  );
 }
 
 /** Returns the table name in `t`, `db.t` or `t.*`. */
@@ -69,12 +71,16 @@ function joined(
     tables.set(key, [...tables.get(key) ?? [], target]);
   }
   if (targets.length === 1) {
-    const rows = `SELECT ${calledAs(targets[0]!)}._rowid_${foundText(writer, items, clauses)}`;
+    const rows = `SELECT ${calledAs(targets[0]!)}._rowid_${
+      foundText(writer, joinedText(writer, items), clauses)
+    }`;
     return writer.add(`DELETE FROM ${nameOnly(writer, targets[0]!)} WHERE _rowid_ IN (${rows})`);
   }
   const ids = targets.map((target, at) => `${calledAs(target)}._rowid_ AS r${at}`);
   writer.add(
-    `CREATE TABLE ${FOUND_ROWS_TABLE} AS SELECT ${ids.join(", ")}${foundText(writer, items, clauses)}`,
+    `CREATE TABLE ${FOUND_ROWS_TABLE} AS SELECT ${ids.join(", ")}${
+      foundText(writer, joinedText(writer, items), clauses)
+    }`,
   );
   for (const same of tables.values()) {
     const rows = same.map((target) => `SELECT r${targets.indexOf(target)} FROM ${FOUND_ROWS_TABLE}`);

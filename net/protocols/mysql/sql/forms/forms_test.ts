@@ -46,7 +46,6 @@ Deno.test("SQLite table definitions pass through unchanged", () => {
     const text of [
       "CREATE TABLE t (a, b INT) STRICT, WITHOUT ROWID",
       "CREATE TABLE t AS SELECT 1",
-      "SELECT (1)",
     ]
   ) {
     deepStrictEqual(inSqlite(text).map((each) => each.replace(",\n", ", ")), [text]);
@@ -74,7 +73,7 @@ Deno.test("INSERT … SET becomes a column list, and DEFAULT values are omitted"
       "INSERT INTO t (`'0'`, `it's`) VALUES ('x', 'y')",
     "INSERT INTO t () VALUES ()": "INSERT INTO t DEFAULT VALUES",
     "INSERT INTO t SELECT a FROM u ON CONFLICT DO UPDATE SET a = 1":
-      "INSERT INTO t SELECT a FROM u WHERE TRUE ON CONFLICT DO UPDATE SET a = 1",
+      "INSERT INTO t SELECT a FROM u WHERE 1 ON CONFLICT DO UPDATE SET a = 1",
     "INSERT INTO t (id, a) VALUES (DEFAULT, 1), (2, 3)": "INSERT INTO t (a) VALUES (1)",
     "INSERT INTO t VALUES ('a SET b', 1)": "INSERT INTO t VALUES ('a SET b', 1)",
     "INSERT INTO t (a) VALUES (1) ON CONFLICT DO UPDATE SET a = excluded.a":

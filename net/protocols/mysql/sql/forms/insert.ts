@@ -1,14 +1,15 @@
 /** Translates INSERT and REPLACE, including the MySQL forms that SQLite lacks. */
 import { syntaxFailure } from "../../failure.ts";
-import { tableText } from "../definition/table_text.ts";
-import { type Clause, clausesOf, listOf, NO_TOKENS } from "../grammar/clauses.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { type Clause, clausesOf, cutAt, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
 import { isName, type TableName, tableNameAt } from "../grammar/tables.ts";
-import { asName, inBackticks, plainName, toBinary } from "../literals.ts";
+import { asName, inBackticks, keyOf, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { assignmentsOf, assignmentsText, isDefault, withDefaults } from "./assignments.ts";
 import { NewRow, type RowName } from "./new_row.ts";
-import { rawText, resultColumns, resultText } from "./query.ts";
+import { returningText } from "./joined_rows.ts";
+import { queryOf } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -48,10 +49,17 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
   const table = writer.table(parsed.name.database, parsed.name.table);
   writer.tables.table(parsed.name.table.text, parsed.alias?.text);
   const alias = parsed.alias === undefined ? "" : ` AS ${parsed.alias.text}`;
+  writer.failsOnWarnings = !parsed.verb.endsWith("IGNORE");
+  const { source } = writer.tableFacts(parsed.name);
+  const name = keyOf((parsed.alias ?? parsed.name.table).text);
+  writer.scope.sources.push({ name, columns: source }, { name: "excluded", columns: source });
   const start = `${parsed.verb} INTO ${table.trim()}${alias}`;
   if (rows === undefined) {
     const isAmbiguous = parsed.rest.some(({ name }) => name === "ON");
-    const query = resultText(writer, isAmbiguous ? withWhere(parsed.query) : parsed.query);
+    const query = writer.inScope(
+      () => queryOf(writer, isAmbiguous ? withWhere(parsed.query) : parsed.query, "subquery"),
+      null,
+    ).text();
     return writer.add(`${start}${columnsText(columns)}${spaced(query)}${restText(writer, parsed)}`);
   }
   const hasDefaults = rows.some((row) => row.some(isDefault));
@@ -68,12 +76,17 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
       if (values !== "") values += ", ";
       values += "(";
       for (let at = 0; at < row.length; at += 1) {
-        values += (at === 0 ? "" : ",") + writer.expression(row[at]!);
+        values += (at === 0 ? "" : ", ") + storedText(writer, row[at]!);
       }
       values += ")";
     }
     writer.add(`${start}${columnsText(kept)} VALUES ${values}${restText(writer, parsed)}`);
   }
+}
+
+function storedText(writer: SqlWriter, tokens: Tokens): string {
+  const value = writer.value(tokens);
+  return value.constant === undefined ? forSqlite(writer, value).sql : value.sql;
 }
 
 function columnsText(columns: Tokens | undefined): string {
@@ -154,20 +167,17 @@ function givenRows(
   return { columns, rows, row };
 }
 
-/**
- * Removes the values for generated columns, which MariaDB dumps include. This is possible only after the
- * table's definition is loaded. See `KnownTables.again`.
- */
+/** Removes the values for generated columns, which MariaDB dumps include. */
 function withoutGenerated(writer: SqlWriter, { name, rows }: Insert): Insert["rows"] {
-  const sql = rows === undefined ? undefined : writer.knownTable(name)?.schema[0]?.sql;
-  if (sql === undefined) return rows;
-  const isGiven = tableText(sql).columns.map(({ parts }) => !parts.some(({ kind }) => kind === "GENERATED"));
-  return rows!.map((row) => row.length === isGiven.length ? row.filter((_, at) => isGiven[at]) : row);
+  const isGiven = writer.tableFacts(name).columns.map(({ isGenerated }) => !isGenerated);
+  if (rows === undefined || !isGiven.includes(false)) return rows;
+  return rows.map((row) => row.length === isGiven.length ? row.filter((_, at) => isGiven[at]) : row);
 }
 
 /** Returns all columns of a table in order. */
 function columnsOf(writer: SqlWriter, name: TableName): readonly Token[] {
-  return writer.tableFacts(name).columns.map((column) => made("sqlite", inBackticks(toBinary(column))));
+  return writer.existingTable(name).columns.filter(({ isGenerated }) => !isGenerated)
+    .map((column) => made("sqlite", inBackticks(toBinary(column.name))));
 }
 
 interface Block {
@@ -207,10 +217,10 @@ function withWhere(query: Tokens): Tokens {
 function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: Insert): string {
   let text = "";
   for (const clause of rest) {
-    const { head, body } = clause;
+    const { body } = clause;
     if (clause.name === "RETURNING") {
       writer.isReturning = true;
-      text += rawText(head) + resultColumns(writer, body);
+      text += returningText(writer, [clause]);
       continue;
     }
     writer.updatesOthers = true;
@@ -221,7 +231,22 @@ function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: I
       writer.isUpsert = true;
       text += ` ON CONFLICT DO UPDATE SET${assignmentsText(writer, changes, [name.table])}`;
       writer.isUpsert = false;
-    } else text += rawText(head) + writer.expression(body);
+    } else text += conflictText(writer, body);
   }
   return text;
+}
+
+/** Translates SQLite's own `ON CONFLICT … DO UPDATE SET … WHERE …`, whose assignments are simultaneous. */
+function conflictText(writer: SqlWriter, tokens: Tokens): string {
+  const [head, action] = cutAt(tokens, "SET");
+  const start = ` ON ${writer.verbatim(head).trim()}`;
+  if (action === undefined) return start;
+  const [list, condition] = cutAt(action, "WHERE");
+  const assignments = listOf(list).map((part) => {
+    const [column, value = NO_TOKENS] = cutAt(part, "=");
+    return `${writer.verbatim(column).trim()} = ${storedText(writer, value)}`;
+  });
+  return `${start} SET ${assignments.join(", ")}${
+    condition === undefined ? "" : ` WHERE ${writer.value(condition).sql}`
+  }`;
 }

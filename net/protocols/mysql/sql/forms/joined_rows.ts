@@ -4,11 +4,13 @@
  */
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import type { Clause } from "../grammar/clauses.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { resultsOf } from "./results.ts";
 import type { Token } from "../grammar/statement.ts";
 import type { TableItem } from "../grammar/tables.ts";
-import { inBackticks, plainName } from "../literals.ts";
+import { asName, inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { rawText, tableText } from "./query.ts";
+import { conditionOf, limitText, orderingText } from "./select.ts";
 
 /** A scratch table that holds the matched rows of a multi-table write. It is dropped when the statement ends. */
 export const FOUND_ROWS_TABLE = inBackticks("walraft found rows");
@@ -35,23 +37,30 @@ export function targetOf(items: readonly TableItem[], name: Token | undefined): 
 }
 
 /** Returns a table reference such as `main.t AS x` without its join clauses. */
-export function aloneText(writer: SqlWriter, item: TableItem): string {
-  return tableText(writer, { ...item, join: [], rest: [] }).trim();
+export function aloneText(writer: SqlWriter, { database, table, alias }: TableItem): string {
+  return `${writer.table(database, table).trim()}${alias === undefined ? "" : ` AS ${asName(alias.text)}`}`;
 }
 
-/** Returns the FROM, WHERE, ORDER BY and LIMIT clauses that select the affected rows. */
-export function foundText(
-  writer: SqlWriter,
-  items: readonly TableItem[],
-  clauses: readonly Clause[],
-): string {
-  let text = ` FROM ${items.map((item) => tableText(writer, item)).join("").trim()}`;
-  for (const { name, head, body } of clauses) {
-    if (name === "WHERE" || name === "ORDER" || name === "LIMIT") {
-      text += rawText(head) + writer.expression(body);
-    }
-  }
-  return text;
+/**
+ * Returns the FROM, WHERE, ORDER BY and LIMIT clauses that select the affected rows.
+ * @param tables the translated table references
+ */
+export function foundText(writer: SqlWriter, tables: string, clauses: readonly Clause[]): string {
+  const order = orderingText(writer, clauses.find(({ name }) => name === "ORDER")).text;
+  return ` FROM ${tables}${whereText(writer, clauses)}${order}${limitText(writer, clauses)}`;
+}
+
+export function whereText(writer: SqlWriter, clauses: readonly Clause[]): string {
+  const where = clauses.find(({ name }) => name === "WHERE");
+  return where === undefined ? "" : ` WHERE ${conditionOf(writer, where.body).sql}`;
+}
+
+export function returningText(writer: SqlWriter, clauses: readonly Clause[]): string {
+  const returning = clauses.find(({ name }) => name === "RETURNING");
+  if (returning === undefined) return "";
+  return ` RETURNING ${
+    resultsOf(writer, returning.body, "result").text((value) => forSqlite(writer, value))
+  }`;
 }
 
 /** @throws MysqlFailure if SQLite's RETURNING is combined with a MySQL-only form */

@@ -1,5 +1,7 @@
 /** Translates table keys into separate indexes. */
 import type { KeyColumn, KeyDefinition } from "../grammar/key_definition.ts";
+import { compile } from "../expressions/compiler.ts";
+import type { Ordering } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { freeName, ownName } from "../definition/names.ts";
 import { asName, inBackticks, plainName } from "../literals.ts";
@@ -17,7 +19,9 @@ export function keyColumnsText(writer: SqlWriter, columns: readonly KeyColumn[])
 }
 
 export function keyColumnText(writer: SqlWriter, { column, rest }: KeyColumn): string {
-  return (asName(column?.text ?? "") + writer.expression(rest)).trim();
+  if (column !== undefined) return asName(column.text) + writer.verbatim(rest);
+  const [{ expression, direction }] = writer.parser.orderings(rest) as readonly [Ordering];
+  return `(${compile(writer, expression).sql})${direction}`;
 }
 
 /**
@@ -57,11 +61,13 @@ function indexText(
 /** Returns the key as a table constraint for CREATE TABLE. */
 export function constraintText(writer: SqlWriter, key: KeyDefinition): string {
   const name = key.name === undefined ? "" : `CONSTRAINT ${key.name.text} `;
-  if (key.kind === "CHECK") return `${name}CHECK${writer.expression(key.rest)}`;
+  if (key.kind === "CHECK") {
+    return `${name}CHECK (${writer.value(key.rest.slice(0, 1)).sql})${writer.verbatim(key.rest.slice(1))}`;
+  }
   const columns = keyColumnsText(writer, key.columns);
   if (key.kind !== "FOREIGN") {
     const kind = key.kind === "PRIMARY" ? "PRIMARY KEY" : "UNIQUE";
-    return `${name}${kind} (${columns})${writer.expression(key.rest)}`;
+    return `${name}${kind} (${columns})${writer.verbatim(key.rest)}`;
   }
   return `${name}FOREIGN KEY (${columns}) ${referencesText(writer, key.rest.slice(1))}`;
 }

@@ -58,9 +58,10 @@ export function maintain(writer: SqlWriter, tokens: Tokens): void {
 /** Translates CHECKSUM TABLE. The checksum is independent of row order, and differs from MySQL's. */
 export function checksum(writer: SqlWriter, tokens: Tokens): void {
   const rows = tablesOf(writer, tokens).map(({ title, token }) => {
-    const { columns } = writer.tableFacts({ database: databaseOf(tokens), table: token });
-    if (columns.length === 0) return `SELECT ${title} AS "Table", NULL AS "Checksum"`;
-    const row = columns.map((column) => `quote(${quotedName(toBinary(column))})`).join(" || ',' || ");
+    const { columns } = writer.existingTable({ database: databaseOf(tokens), table: token });
+    const row = columns.filter(({ isGenerated }) => !isGenerated).map(({ name }) =>
+      `quote(${quotedName(toBinary(name))})`
+    ).join(" || ',' || ");
     return `SELECT ${title} AS "Table", coalesce(sum(${PREFIX}crc32(${row})), 0) & 4294967295 AS "Checksum"
       FROM main.${quotedName(plainName(token.text))}`;
   });

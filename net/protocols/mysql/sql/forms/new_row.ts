@@ -51,7 +51,11 @@ export class NewRow {
       const column = value[at + 1]?.word === "." ? value[at + 2] : undefined;
       const found = this.#columnOf(token, column, value[at + 1]);
       if (found !== undefined) {
-        out.push(made("sqlite", "excluded.", token.gap), { ...found, gap: "" });
+        out.push(made("word", "excluded", token.gap), made("symbol", ".", ""), {
+          ...found,
+          word: "",
+          gap: "",
+        });
         if (column !== undefined) at += 2;
       } else if (token.kind === "group") out.push(grouped(this.in(token.inner), token.gap));
       else {

@@ -19,7 +19,7 @@ export function prepare(writer: SqlWriter, [, name, from, ...value]: Tokens): vo
     throw syntaxFailure("PREPARE needs a name, FROM, and a string or a variable");
   }
   writer.into = [preparedName(name.text)];
-  writer.add(`SELECT ${writer.expression(value)}`);
+  writer.add(`SELECT ${writer.value(value).sql}`);
 }
 
 /** Translates `DEALLOCATE PREPARE s` and `DROP PREPARE s`. */

@@ -1,53 +1,60 @@
 /** Translates queries: SELECT, UNION, WITH and VALUES. */
-import { syntaxFailure, unsupported } from "../../failure.ts";
-import { type Clause, clausesOf, isNext, listOf } from "../grammar/clauses.ts";
-import { isName, type TableItem, tablesOf } from "../grammar/tables.ts";
-import { asJson } from "../grammar/json_values.ts";
-import { aliasOf } from "../grammar/operators.ts";
+import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
+import { type MysqlType, UNKNOWN } from "../../values/types.ts";
+import { groupKey } from "../expressions/comparisons.ts";
+import { commonType, forSqlite, toCommonType } from "../expressions/conversions.ts";
+import type { Source, SourceColumn } from "../expressions/scope.ts";
+import type { Value } from "../expressions/value.ts";
+import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
+import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
-import { ownVariable, plainName, toText } from "../literals.ts";
+import { inBackticks, keyOf, ownVariable, plainName } from "../literals.ts";
 import { FOUND_ROWS, type SqlWriter } from "../sql_writer.ts";
-import { expressionTypes } from "./expression_types.ts";
-import { withoutHaving } from "./having.ts";
+import { limitText, orderingText, selectOf } from "./select.ts";
 
 type Tokens = readonly Token[];
+
+/** Replaces a result column. `at` is the column's position, or -1 if an earlier `*` hides the position. */
+export type ColumnMap = (value: Value, at: number) => Value;
+
+/** A translated query whose result columns can still be converted. */
+export interface Query {
+  /** The result columns. They are unknown if the query selects `*` from a source with unknown columns. */
+  readonly columns: readonly SourceColumn[] | undefined;
+  text(map?: ColumnMap): string;
+}
+
+/**
+ * What becomes of a query's rows. The client receives those of a `result`. A `table` also needs column names,
+ * whereas a `subquery` in an expression does not.
+ */
+export type QueryUse = "result" | "table" | "subquery";
 
 const CLAUSES: ReadonlySet<string> = new Set(
   "SELECT FROM WHERE GROUP HAVING WINDOW ORDER LIMIT UNION EXCEPT INTERSECT VALUES INTO FOR LOCK PROCEDURE"
     .split(" "),
 );
-/** MySQL execution hints that appear between SELECT and the column list. */
-const NEEDLESS_OPTIONS: ReadonlySet<string> = new Set(
-  ("ALL HIGH_PRIORITY SQL_BIG_RESULT SQL_BUFFER_RESULT SQL_CACHE SQL_CALC_FOUND_ROWS SQL_NO_CACHE SQL_SMALL_RESULT " +
-    "STRAIGHT_JOIN").split(" "),
-);
 const COMBINES: ReadonlySet<string> = new Set(["UNION", "EXCEPT", "INTERSECT"]);
-/** MySQL truncates longer column names. */
-const COLUMN_NAME_MAX = 256;
-const INTEGER_DIGITS = 18;
-
-/** Translates a subquery. */
-export function queryText(writer: SqlWriter, tokens: Tokens): string {
-  return written(writer, clausesOf(tokens, CLAUSES), false);
-}
-
-/** Translates a query whose rows are returned or inserted, preserving the column names that the client wrote. */
-export function resultText(writer: SqlWriter, tokens: Tokens): string {
-  return written(writer, clausesOf(tokens, CLAUSES), true);
-}
 
 /** Translates a top-level query. */
 export function query(writer: SqlWriter, tokens: Tokens): void {
   const clauses = clausesOf(tokens, CLAUSES);
   const { prefix } = writer;
-  writer.into = variablesOf(clauses);
-  writer.add(written(writer, clauses, true));
-  if (!clauses.some(({ name, body }) => name === "SELECT" && body[0]?.word === COUNTS_ALL)) return;
+  const into = writer.into = variablesOf(clauses);
+  const own = clauses.filter(({ name }) => name !== "INTO");
+  const result = combined(writer, own, "result");
+  writer.tables.resultTypes(result.columns);
+  writer.add(into === undefined ? result.text() : result.text((value) => forSqlite(writer, value)));
+  if (
+    !clauses.some(({ name, body }) =>
+      name === "SELECT" && body.slice(0, 4).some(({ word }) => word === COUNTS_ALL)
+    )
+  ) return;
   // Count the rows without the LIMIT for FOUND_ROWS().
   writer.prefix = prefix;
   writer.into = FOUND_ROWS;
-  const all = clauses.filter(({ name }) => name !== "LIMIT" && name !== "ORDER");
-  writer.add(`SELECT count(*) FROM (${written(writer, all, false).trim()})`);
+  const all = own.filter(({ name }) => name !== "LIMIT" && name !== "ORDER");
+  writer.add(`SELECT count(*) FROM (${combined(writer, all, "subquery").text()})`);
 }
 
 const COUNTS_ALL = "SQL_CALC_FOUND_ROWS";
@@ -62,45 +69,183 @@ function variablesOf(clauses: readonly Clause[]): readonly string[] | undefined 
   });
 }
 
-function written(writer: SqlWriter, clauses: readonly Clause[], isResponse: boolean): string {
-  let text = "";
-  for (const clause of withoutHaving(clauses)) text += clauseText(writer, clause, isResponse);
-  return text;
+/** @param onFirst receives the first SELECT before the others are translated, which may refer to it recursively */
+export function queryOf(
+  writer: SqlWriter,
+  tokens: Tokens,
+  use: QueryUse,
+  onFirst?: (first: Query) => void,
+): Query {
+  const clauses = clausesOf(tokens, CLAUSES);
+  const [first] = clauses;
+  if (first?.name !== "" || first.body[0]!.word !== "WITH") return combined(writer, clauses, use, onFirst);
+  // A parenthesized query that follows the definitions belongs to the main query.
+  const end = first.body.findIndex((token, at) => isQuery(token) && first.body[at - 1]!.kind === "group");
+  const definitions = end < 0 ? first.body : first.body.slice(0, end);
+  const prefix = withText(writer, definitions);
+  const main = queryOf(writer, tokens.slice(definitions.length), use);
+  return { columns: main.columns, text: (map) => `${prefix} ${main.text(map)}` };
 }
 
-function clauseText(writer: SqlWriter, clause: Clause, isResponse: boolean): string {
-  const { name, head, body } = clause;
-  switch (name) {
-    case "":
-      return body[0]?.word === "WITH" ? withText(writer, body) : combined(writer, body, isResponse);
-    case "SELECT":
-      return select(writer, clause, isResponse);
-    case "FROM":
-      if (body.length === 1 && body[0]!.word === "DUAL") return "";
-      return rawText(head) + fromText(writer, body, isResponse);
-    case "UNION":
-    case "EXCEPT":
-    case "INTERSECT":
-      if (isResponse) writer.tables.isCombined = true;
-      return rawText(head) + combined(writer, body, isResponse);
-    case "GROUP":
-      if (isNext(body, body.length - 2, "WITH", "ROLLUP")) {
-        throw unsupported("GROUP BY … WITH ROLLUP (add the totals with UNION ALL)");
-      }
-      break;
-    case "LIMIT":
-      return rawText(head) + writer.expression(body.map(withoutEnd));
-    case "INTO":
-      if (!isResponse) throw unsupported("SELECT … INTO in a subquery");
-      return "";
-    case "PROCEDURE":
-      throw unsupported("SELECT … PROCEDURE");
+/** One operand of UNION, EXCEPT or INTERSECT. */
+interface Member {
+  /** The keywords before the operand, such as ` UNION ALL `. */
+  readonly sign: string;
+  readonly clauses: Clause[];
+}
+
+function membersOf(clauses: readonly Clause[]): readonly Member[] {
+  const members: Member[] = [{ sign: "", clauses: [] }];
+  for (const clause of clauses) {
+    const { name, body } = clause;
+    if (name === "INTO") throw unsupported("SELECT … INTO in a subquery");
+    if (name === "PROCEDURE") throw unsupported("SELECT … PROCEDURE");
     // The session takes the lock before it runs the query. See `locking.ts`.
-    case "FOR":
-    case "LOCK":
-      return "";
+    if (name === "FOR" || name === "LOCK") continue;
+    if (!COMBINES.has(name)) members.at(-1)!.clauses.push(clause);
+    else {
+      const option = /^(?:ALL|DISTINCT)$/.exec(body[0]?.word ?? "")?.[0];
+      const rest = option === undefined ? body : body.slice(1);
+      const sign = ` ${name}${option === "ALL" ? " ALL" : ""} `;
+      members.push({ sign, clauses: rest.length === 0 ? [] : [{ name: "", head: [], body: rest }] });
+    }
   }
-  return rawText(head) + writer.expression(body);
+  return members;
+}
+
+function combined(
+  writer: SqlWriter,
+  clauses: readonly Clause[],
+  use: QueryUse,
+  onFirst?: (first: Query) => void,
+): Query {
+  const members = membersOf(clauses);
+  const last = members.at(-1)!.clauses;
+  if (members.length === 1 && last[0]?.name === "SELECT") return selectOf(writer, last, use);
+  if (use === "result" && members.length > 1) writer.tables.isCombined = true;
+  const tailAt = last.findIndex(({ name }) => name === "ORDER" || name === "LIMIT");
+  const tail = tailAt < 0 ? [] : last.splice(tailAt);
+  const queries = members.map(({ clauses: own }, at) => {
+    const member = memberOf(writer, own, use === "subquery" ? "table" : use);
+    if (at === 0) onFirst?.(member);
+    return member;
+  });
+  const columns = commonColumns(queries);
+  const isDistinct = members.some(({ sign }) => sign !== "" && !sign.includes("ALL"));
+  const text: Query["text"] = (map = (value) => value) => {
+    const common: ColumnMap = (value, at) => {
+      const type = columns?.[at]?.type ?? UNKNOWN;
+      const own = map(toCommonType(writer, value, type), at);
+      return isDistinct
+        ? groupKey(writer, own.type.kind === "text" ? { sql: `(${own.sql})`, type: own.type } : own)
+        : own;
+    };
+    return queries.map((each, at) => members[at]!.sign + each.text(common)).join("");
+  };
+  return tail.length === 0
+    ? { columns, text }
+    : sorted(writer, { columns, text }, tail, onFirst !== undefined);
+}
+
+function memberOf(writer: SqlWriter, clauses: readonly Clause[], use: QueryUse): Query {
+  const [first, extra] = clauses;
+  if (first?.name === "SELECT") return selectOf(writer, clauses, use);
+  if (first?.name === "VALUES" && extra === undefined) {
+    const rows = listOf(first.body).map((row) => forSqlite(writer, writer.value(row)));
+    return {
+      columns: undefined,
+      text: () => `VALUES ${rows.map(({ sql, items }) => items ? sql : `(${sql})`).join(", ")}`,
+    };
+  }
+  const [group, other] = first?.name === "" ? first.body : [];
+  if (group?.kind !== "group" || other !== undefined || extra !== undefined) {
+    throw syntaxFailure(`Unexpected ${(other ?? extra?.head[0] ?? group)?.text ?? "end"} in the query`);
+  }
+  // SQLite does not accept a parenthesized query as an operand, so it becomes a subquery.
+  const inner = writer.inScope(() => queryOf(writer, group.inner, use));
+  return { columns: inner.columns, text: (map) => `SELECT * FROM (${inner.text(map)})` };
+}
+
+function commonColumns(queries: readonly Query[]): Query["columns"] {
+  const first = queries[0]!.columns;
+  if (first === undefined || queries.some(({ columns }) => columns === undefined)) return undefined;
+  if (queries.some(({ columns }) => columns!.length !== first.length)) {
+    throw new MysqlFailure(1222, "21000", "The used SELECT statements have a different number of columns");
+  }
+  if (queries.length === 1) return first;
+  return first.map(({ name }, at) => ({
+    name,
+    type: commonType(queries.map(({ columns }) => columns![at]!.type)),
+  }));
+}
+
+/**
+ * Adds ORDER BY and LIMIT to a compound query. SQLite can sort such a query only by its result columns, so a query
+ * that is sorted by anything else is wrapped in another SELECT.
+ */
+function sorted(writer: SqlWriter, inner: Query, tail: readonly Clause[], isRecursive: boolean): Query {
+  const results = inner.columns?.map(({ name, type }, at) => ({
+    name,
+    position: at + 1,
+    value: { sql: inBackticks(name), type },
+  }));
+  const order = tail.find(({ name }) => name === "ORDER");
+  const { text: keys, isByResults } = writer.inScope(() => {
+    writer.scope.sources.push({ name: "", columns: sourceColumns(inner.columns) });
+    return orderingText(writer, order, results ?? []);
+  });
+  const end = keys + limitText(writer, tail);
+  const isWrapped = !isByResults && results !== undefined && !isRecursive;
+  return {
+    columns: inner.columns,
+    text: (map) => isWrapped ? `SELECT * FROM (${inner.text(map)})${end}` : inner.text(map) + end,
+  };
+}
+
+/**
+ * Returns a query's columns as those of a table.
+ * @param names the parenthesized list that renames the columns, if any
+ */
+export function sourceColumns(columns: Query["columns"], names?: Token): Source["columns"] {
+  const given = names && listOf(names.inner).map(([name]) => plainName(name?.text ?? ""));
+  const typeAt = (at: number): MysqlType => columns?.[at]?.type ?? UNKNOWN;
+  const all = given?.map((name, at) => ({ ...columns?.[at], name, type: typeAt(at) })) ?? columns;
+  const byName = all && new Map(all.map((column) => [keyOf(inBackticks(column.name)), column]));
+  // SQLite renames columns that have the same name.
+  return byName?.size === all?.length ? byName : undefined;
+}
+
+/** Translates `WITH a AS (…), b (c) AS (…)`. */
+export function withText(writer: SqlWriter, tokens: Tokens): string {
+  const isRecursive = tokens[1]?.word === "RECURSIVE";
+  const definitions = listOf(tokens.slice(isRecursive ? 2 : 1));
+  // Register all names first, because SQLite lets a definition refer to itself or to a later one.
+  for (const [name] of definitions) writer.queries.set(keyOf(name?.text ?? ""), undefined);
+  const texts = definitions.map((definition) => {
+    const [name, list] = definition;
+    const body = definition.at(-1);
+    if (name === undefined || definition.length < 3 || body!.kind !== "group") {
+      throw syntaxFailure("WITH needs a name, AS and a query");
+    }
+    const register = ({ columns }: Query): void => {
+      writer.queries.set(keyOf(name.text), sourceColumns(columns, list!.kind === "group" ? list : undefined));
+    };
+    let first: Query | undefined;
+    const own = queryOf(
+      writer,
+      body!.inner,
+      "table",
+      isRecursive ? (query) => register(first = query) : undefined,
+    );
+    // The first SELECT of a recursive query determines the column types, because the others were translated with them.
+    const types = first?.columns;
+    register(types === undefined ? own : first!);
+    const text = types === undefined
+      ? own.text()
+      : own.text((value, at) => toCommonType(writer, value, types[at]?.type ?? UNKNOWN));
+    return `${writer.verbatim(definition.slice(0, -1)).trim()} (${text})`;
+  });
+  return `WITH ${isRecursive ? "RECURSIVE " : ""}${texts.join(", ")}`;
 }
 
 /** Returns the tokens' text without translating it. */
@@ -108,119 +253,4 @@ export function rawText(tokens: Tokens): string {
   let text = "";
   for (const token of tokens) text += token.gap + token.text;
   return text;
-}
-
-/** MySQL's idiom for no limit, `LIMIT 5, 18446744073709551615`, becomes -1 in SQLite. */
-function withoutEnd(token: Token): Token {
-  return token.kind === "number" && token.text.length > INTEGER_DIGITS ? { ...token, text: "-1" } : token;
-}
-
-/**
- * Translates the query after UNION. SQLite does not accept a parenthesized query there, so such a query
- * becomes a subquery.
- */
-function combined(writer: SqlWriter, body: Tokens, isResponse: boolean): string {
-  let text = "";
-  for (const token of body) {
-    if (token.kind !== "group") {
-      if (token.word !== "DISTINCT") text += token.gap + token.text;
-      if (token.word !== "ALL" && token.word !== "DISTINCT") {
-        throw syntaxFailure(`Unexpected ${token.text} in the query`);
-      }
-      continue;
-    }
-    text += ` SELECT * FROM (${
-      isResponse ? resultText(writer, token.inner) : queryText(writer, token.inner)
-    })`;
-  }
-  return text;
-}
-
-/** Translates `WITH a AS (…), b (c) AS (…)`. */
-export function withText(writer: SqlWriter, tokens: Tokens): string {
-  const first = tokens[1]?.word === "RECURSIVE" ? 2 : 1;
-  const queries = listOf(tokens.slice(first));
-  // Register all names first, because a common table expression may refer to one that is defined later.
-  for (const [name] of queries) {
-    if (name !== undefined) writer.queries.add(plainName(name.text).toLowerCase());
-  }
-  const texts = queries.map((query) =>
-    query.map((token) => token.gap + (token.kind === "group" ? writer.group(token) : token.text)).join("")
-  );
-  return rawText(tokens.slice(0, first)) + texts.join();
-}
-
-function select(writer: SqlWriter, { head, body }: Clause, isResponse: boolean): string {
-  let start = 0;
-  let text = rawText(head);
-  for (;; start += 1) {
-    const token = body[start];
-    if (token === undefined) throw syntaxFailure("SELECT needs at least one column");
-    if (token.word === "DISTINCT" || token.word === "DISTINCTROW") text += `${token.gap}DISTINCT`;
-    else if (!NEEDLESS_OPTIONS.has(token.word)) break;
-  }
-  const all = start === 0 ? body : body.slice(start);
-  return text + (isResponse ? resultColumns(writer, all) : writer.expression(all));
-}
-
-/**
- * Translates the result columns. MySQL names a column after the expression as the client wrote it, so
- * rewritten expressions get an alias.
- */
-export function resultColumns(writer: SqlWriter, tokens: Tokens): string {
-  const columns = listOf(tokens);
-  writer.tables.columns(
-    columns.map(qualifierOf),
-    columns.some((column) => column.at(-1)?.word === "*"),
-    expressionTypes(columns),
-  );
-  let text = "";
-  for (const [at, column] of columns.entries()) {
-    const [first, last] = [column[0], column.at(-1)];
-    if (first === undefined) throw syntaxFailure("A column is missing between two commas");
-    const own = writer.expression(asJson(column) ?? column);
-    text += at === 0 ? own : `,${own}`;
-    const isColumn = column.every((token, at) => at % 2 === 0 ? isName(token) : token.word === ".");
-    if (isColumn || last!.word === "*" || aliasOf(column) !== undefined) continue;
-    const isText = column.length === 1 && first.kind === "string" && first.text !== "";
-    const name = isText ? first.text : writer.statement.textOf(first.start, last!.end);
-    const canBeName = name.length <= COLUMN_NAME_MAX && !name.includes("\0") && toText(name) !== undefined;
-    if (canBeName && name !== own.trim()) text += ` AS \`${name.replaceAll("`", "``")}\``;
-  }
-  return text;
-}
-
-/**
- * Returns a column's table qualifier. Returns an empty string for a parenthesized expression, and undefined
- * in all other cases.
- */
-function qualifierOf(column: Tokens): string | undefined {
-  const [first, point, , next] = column;
-  if (first?.kind === "group") return "";
-  const isColumn = point?.word === "." &&
-    (next === undefined || next.word === "AS" || next.kind !== "symbol");
-  return isColumn && isName(first!) ? first!.text : undefined;
-}
-
-export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false): string {
-  let text = "";
-  for (const item of tablesOf(tokens)) text += tableText(writer, item, isResponse);
-  return text;
-}
-
-/** @param isResponse whether the table's columns are returned to the client */
-export function tableText(writer: SqlWriter, item: TableItem, isResponse = false): string {
-  const { join, database, table, values, alias, rest } = item;
-  let text = "";
-  for (const token of join) text += token.gap + (token.word === "STRAIGHT_JOIN" ? "JOIN" : token.text);
-  if (table.kind === "group") {
-    const isQuery = /^(?:SELECT|WITH|VALUES)$/.test(table.inner[0]?.word ?? "");
-    const isUnion = table.inner[0]?.kind === "group" && table.inner.some(({ word }) => COMBINES.has(word));
-    const inner = isQuery || isUnion ? queryText(writer, table.inner) : fromText(writer, table.inner);
-    text += `${table.gap}(${inner})`;
-  } else if (values !== undefined) text += table.gap + table.text + values.gap + writer.group(values);
-  else text += writer.table(database, table);
-  if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
-  if (alias !== undefined) text += ` AS ${writer.expression([{ ...alias, gap: "" }]).trim()}`;
-  return rest.length === 0 ? text : text + writer.expression(rest);
 }

@@ -9,7 +9,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
-import { rawText, resultText } from "./query.ts";
+import { queryOf, rawText } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -65,7 +65,11 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     ? tokens.findLastIndex(({ word }) => word === "WITH")
     : undefined;
   const body = tokens.slice(as + 1, option);
-  const query = resultText(writer, body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body);
+  const query = queryOf(
+    writer,
+    body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body,
+    "table",
+  ).text();
   if (isReplacing) writer.add(`DROP VIEW IF EXISTS ${name}`);
   writer.add(`CREATE VIEW ${isConditional ? "IF NOT EXISTS " : ""}${name}${columns} AS ${query.trim()}`);
 }
@@ -75,7 +79,9 @@ function triggerText(writer: SqlWriter, tokens: Tokens, statement: (tokens: Toke
   if (begin < 0) return writer.plain(tokens);
   const body = listOf(tokens.slice(begin + 1), ";");
   const texts = body.map((each) => each.length === 1 && each[0]!.word === "END" ? " END" : statement(each));
-  return writer.plain(tokens.slice(0, begin + 1)) + texts.join(";");
+  const when = tokens.findIndex(({ word }, at) => at < begin && word === "WHEN");
+  const condition = when < 0 ? "" : ` WHEN ${writer.value(tokens.slice(when + 1, begin)).sql}`;
+  return `${writer.plain(tokens.slice(0, when < 0 ? begin : when))}${condition} BEGIN${texts.join(";")}`;
 }
 
 /** Translates a statement such as `CREATE UNIQUE INDEX i USING BTREE ON t (a(10), b DESC)`. */
@@ -90,7 +96,7 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   if (columns?.kind !== "group") throw syntaxFailure(`CREATE INDEX needs columns after ${table.text}`);
   writer.table(database ?? name.database, table);
   const where = tokens.findIndex(({ word }, at) => at > end && word === "WHERE");
-  const condition = where < 0 ? "" : ` ${writer.expression(tokens.slice(where)).trim()}`;
+  const condition = where < 0 ? "" : ` WHERE ${writer.value(tokens.slice(where + 1)).sql}`;
   const kind = tokens[start]!.word === "UNIQUE" ? "UNIQUE" : "INDEX";
   const definition = { kind, name: name.table, columns: keyColumnsOf(columns), rest: NO_TOKENS } as const;
   const key = newKey(writer, definition, condition);

@@ -1,7 +1,8 @@
 /** Translates SET for system variables and user variables. */
 import { syntaxFailure } from "../../failure.ts";
 import { listOf } from "../grammar/clauses.ts";
-import { made, type Token } from "../grammar/statement.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { grouped, made, type Token } from "../grammar/statement.ts";
 import { ownVariable } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
@@ -15,7 +16,7 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
     const [first, sign] = part;
     if (first === undefined) throw syntaxFailure("SET needs a setting");
     if (first.kind !== "variable") {
-      writer.add(`SET${spaced(writer.expression(settable(writer, part)))}`);
+      writer.add(`SET ${settingText(writer, part)}`);
       continue;
     }
     if (sign?.word !== "=" && sign?.word !== ":=") {
@@ -25,10 +26,10 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
     const own = ownVariable(first.text);
     if (own === undefined) {
       const name = first.text.replace(/^@@(?:\w+\.)?/, "");
-      writer.add(`SET ${name} =${spaced(writer.expression(settable(writer, value)))}`);
+      writer.add(`SET ${name} = ${settingText(writer, value)}`);
     } else {
       writer.into = [own];
-      writer.add(`SELECT${spaced(writer.expression(settable(writer, value, "NULL")))}`);
+      writer.add(`SELECT ${forSqlite(writer, writer.value(settable(writer, value, "NULL"))).sql}`);
     }
   }
 }
@@ -45,6 +46,10 @@ function settable(writer: SqlWriter, tokens: Tokens, missing = "DEFAULT"): Token
   });
 }
 
-function spaced(text: string): string {
-  return /^\s/.test(text) ? text : ` ${text}`;
+/** Writes a setting or its value. A computed value is parenthesized, which `Variables.set` ignores. */
+function settingText(writer: SqlWriter, tokens: Tokens): string {
+  const own = settable(writer, tokens);
+  const call = own.findIndex((token, at) => token.kind === "word" && own[at + 1]?.kind === "group");
+  const text = writer.verbatim(call < 0 ? own : [...own.slice(0, call), grouped(own.slice(call), " ")]);
+  return text.trim();
 }

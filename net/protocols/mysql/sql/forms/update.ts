@@ -18,9 +18,11 @@ import {
   FOUND_ROWS_TABLE,
   foundText,
   rejectReturning,
+  returningText,
   targetOf,
+  whereText,
 } from "./joined_rows.ts";
-import { fromText, rawText, resultColumns } from "./query.ts";
+import { fromText, joinedText } from "./from.ts";
 
 type Tokens = readonly Token[];
 
@@ -40,26 +42,23 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
   }
   const [first, set, ...clauses] = clausesOf(tokens.slice(start), CLAUSES);
   if (first?.name !== "" || set?.name !== "SET") throw syntaxFailure("UPDATE needs a table and SET");
+  writer.failsOnWarnings = verb === "UPDATE";
   const items = tablesOf(first.body);
   const [table] = items;
   if (items.length > 1) return joined(writer, verb, items, assignmentsOf(set.body), clauses);
   const names = [table!.table, ...(table!.alias === undefined ? [] : [table!.alias])];
-  let text = `${verb}${fromText(writer, first.body, true)} SET${
+  const target = joinedText(writer, items, true);
+  const from = clauses.find(({ name }) => name === "FROM");
+  const others = from === undefined ? "" : ` FROM ${fromText(writer, from.body)}`;
+  const text = `${verb} ${target} SET${
     assignmentsText(writer, withDefaults(writer, table!, assignmentsOf(set.body)), names)
   }`;
   if (clauses.some(({ name }) => name === "LIMIT")) {
     rejectReturning(clauses);
-    const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, items, clauses)}`;
+    const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, target, clauses)}`;
     return writer.add(`${text} WHERE _rowid_ IN (${rows})`);
   }
-  for (const { name, head, body } of clauses) {
-    if (name === "FROM") text += rawText(head) + fromText(writer, body);
-    else if (name === "RETURNING") text += rawText(head) + resultColumns(writer, body);
-    // ORDER BY is dropped. It would only determine which row fails first, and that does not matter because
-    // any failure undoes the whole statement.
-    else if (name !== "ORDER") text += rawText(head) + writer.expression(body);
-  }
-  writer.add(text);
+  writer.add(text + others + whereText(writer, clauses) + returningText(writer, clauses));
 }
 
 /** Computes all new values first, then writes them to each table in turn. */
@@ -72,6 +71,7 @@ function joined(
 ): void {
   rejectReturning(clauses);
   if (clauses.some(({ name }) => name === "FROM")) throw unsupported("UPDATE with several tables and FROM");
+  const tables = joinedText(writer, items);
   const targets = new Map<TableItem, Assignment[]>();
   for (const assignment of assignments) {
     const target = targetOf(items, assignment.table);
@@ -87,7 +87,7 @@ function joined(
     });
     return { target, set: set.join(", "), place };
   });
-  const rows = `SELECT ${found.join(", ")}${foundText(writer, items, clauses)}`;
+  const rows = `SELECT ${found.join(", ")}${foundText(writer, tables, clauses)}`;
   const write = ({ target, set, place }: typeof writes[number], from: string): void =>
     writer.add(
       `${verb} ${aloneText(writer, target)} SET ${set} FROM ${from} AS f WHERE ${

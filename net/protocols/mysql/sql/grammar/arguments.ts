@@ -1,104 +1,127 @@
 /**
- * Parses calls whose arguments are separated by keywords: `EXTRACT(MONTH FROM a)`, `TRIM(BOTH 'x' FROM a)`,
- * `CAST(a AS CHAR)`.
+ * Parses the arguments of a call. Calls with keywords between their arguments, such as `EXTRACT(MONTH FROM a)`
+ * or `TRIM(BOTH 'x' FROM a)`, become ordinary calls.
  */
 import { syntaxFailure } from "../../failure.ts";
 import { cutAt, listOf, NO_TOKENS } from "./clauses.ts";
-import { made, type Token } from "./statement.ts";
+import { call, type Expression, type Parser, word } from "./expression_tree.ts";
+import type { Token } from "./statement.ts";
 
 type Tokens = readonly Token[];
+type Form = (parser: Parser, inner: Tokens, name: string) => Expression;
 
-export interface Call {
-  /** The uppercase function name. */
-  readonly name: string;
-  readonly values: readonly Tokens[];
-}
-
-const FORMS: ReadonlyMap<string, (inner: Tokens) => Call> = new Map<string, (inner: Tokens) => Call>([
-  ["CAST", (inner) => ({ name: "CAST", values: around("AS", inner) })],
+const FORMS: ReadonlyMap<string, Form> = new Map<string, Form>([
+  ["CAST", cast],
   ["CHAR", characters],
   ["CONVERT", convert],
   ["EXTRACT", extract],
-  ["GROUP_CONCAT", groupConcat],
-  ["MID", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
-  ["POSITION", (inner) => ({ name: "LOCATE", values: around("IN", inner) })],
-  ["SUBSTR", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
-  ["SUBSTRING", (inner) => ({ name: "SUBSTRING", values: chunks(inner) })],
+  ["MID", substring],
+  ["POSITION", position],
+  ["SUBSTR", substring],
+  ["SUBSTRING", substring],
+  ["TIMESTAMPADD", withUnit],
+  ["TIMESTAMPDIFF", withUnit],
   ["TRIM", trim],
 ]);
 
-/**
- * Normalizes a call with keyword-separated arguments to a function name and an argument list. Returns
- * undefined for ordinary functions.
- * @param name the uppercase function name
- */
-export function callOf(name: string, inner: Tokens): Call | undefined {
-  return FORMS.get(name)?.(inner);
+/** @param name the uppercase function name */
+export function callOf(parser: Parser, name: string, inner: Tokens): Expression {
+  return (FORMS.get(name) ?? ordinary)(parser, inner, name);
 }
 
-function around(word: string, inner: Tokens): readonly Tokens[] {
-  const [before, behind] = cutAt(inner, word);
-  return behind === undefined ? listOf(inner) : [before, behind];
+/** Parses `[DISTINCT] a, b [ORDER BY c] [SEPARATOR d]`. A lone `*`, as in `COUNT(*)`, means no arguments. */
+function ordinary(parser: Parser, inner: Tokens, name: string): Expression {
+  if (inner.length === 1 && inner[0]!.word === "*") return call(name);
+  if (inner[0]?.word === "SELECT") throw syntaxFailure(`A subquery in ${name}() needs parentheses`);
+  const isDistinct = inner[0]?.word === "DISTINCT";
+  const own = isDistinct || inner[0]?.word === "ALL" ? inner.slice(1) : inner;
+  const [sorted, separator] = name === "GROUP_CONCAT" ? cutAt(own, "SEPARATOR") : [own, undefined];
+  const [values, order = NO_TOKENS] = cutAt(sorted, "ORDER");
+  return {
+    kind: "call",
+    name,
+    values: parser.list(values),
+    isDistinct,
+    order: parser.orderings(order.slice(1)),
+    separator: separator && parser.whole(separator),
+  };
 }
 
-/**
- * The character set in `CONVERT(a USING utf8mb4)` is ignored unless it is `binary`. `CONVERT(a, CHAR)` is a
- * CAST.
- */
-function convert(inner: Tokens): Call {
+function cast(parser: Parser, inner: Tokens): Expression {
+  const [value, type] = cutAt(inner, "AS");
+  if (type === undefined) throw syntaxFailure("CAST needs a value, AS and a type");
+  return { kind: "cast", value: parser.whole(value), type: typeText(type) };
+}
+
+function typeText(tokens: Tokens): string {
+  return tokens.map(({ kind, text, word, inner }) => {
+    if (kind === "group") return `(${typeText(inner).replaceAll(" ", "")})`;
+    if (kind === "number" || word === "," || /^\w+$/.test(text)) return ` ${text.toUpperCase()}`;
+    throw syntaxFailure("CAST needs a type such as CHAR or DECIMAL(10, 2)");
+  }).join("").trim();
+}
+
+/** Parses `CONVERT(a, CHAR)` and `CONVERT(a USING utf8mb4)`. Every character set except `binary` is treated as UTF-8. */
+function convert(parser: Parser, inner: Tokens): Expression {
   const [value, charset] = cutAt(inner, "USING");
-  const values = charset === undefined ? listOf(inner) : [value];
-  if (values.length === 2) return { name: "CAST", values };
-  return { name: "CONVERT", values: /^binary$/i.test(charset?.[0]?.text ?? "") ? [value, charset!] : values };
+  if (charset !== undefined) return inCharset(parser.whole(value), charset);
+  const [first, type] = cutAt(inner, ",");
+  if (type === undefined) throw syntaxFailure("CONVERT needs a type, or USING and a character set");
+  return { kind: "cast", value: parser.whole(first), type: typeText(type) };
 }
 
-/**
- * In `CHAR(77, 121 USING utf8mb4)`, the numbers are bytes. Without USING, `CHAR(…)` could be a type name
- * rather than a call.
- */
-function characters(inner: Tokens): Call {
+function inCharset(value: Expression, [charset]: Tokens): Expression {
+  return { kind: "cast", value, type: /^binary$/i.test(charset?.text ?? "") ? "BINARY" : "CHAR" };
+}
+
+/** Parses `CHAR(77, 121 USING utf8mb4)`, whose numbers are bytes. */
+function characters(parser: Parser, inner: Tokens): Expression {
   const [numbers, charset] = cutAt(inner, "USING");
-  return { name: charset === undefined ? "CHAR" : "CHAR_OF_BYTES", values: listOf(numbers) };
+  const values = parser.list(numbers);
+  return charset === undefined
+    ? { ...call("CHAR"), values }
+    : inCharset({ ...call("CHAR_OF_BYTES"), values }, charset);
 }
 
-/** `EXTRACT(MONTH FROM a)` is `MONTH(a)`. */
-function extract(inner: Tokens): Call {
+/** `EXTRACT(MONTH FROM a)` becomes `EXTRACT('MONTH', a)`. */
+function extract(parser: Parser, inner: Tokens): Expression {
   const [unit, value] = cutAt(inner, "FROM");
   if (value === undefined || unit.length !== 1) throw syntaxFailure("EXTRACT needs a unit, FROM and a value");
-  const { word } = unit[0]!;
-  if (word.includes("_")) return { name: "EXTRACT", values: [[made("sqlite", `'${word}'`)], value] };
-  return { name: word, values: [value] };
+  return call("EXTRACT", word(unit[0]!.word), parser.whole(value));
 }
 
-/**
- * Splits a GROUP_CONCAT call into three arguments: the values (including DISTINCT, if present), the ordering
- * and the separator. The last two may be empty.
- */
-function groupConcat(inner: Tokens): Call {
-  const [all, separator = NO_TOKENS] = cutAt(inner, "SEPARATOR");
-  const [texts, order = NO_TOKENS] = cutAt(all, "ORDER");
-  return { name: "GROUP_CONCAT", values: [texts, order.slice(1), separator] };
+/** Parses a call whose first argument is a unit such as DAY. */
+function withUnit(parser: Parser, inner: Tokens, name: string): Expression {
+  const [unit, ...values] = listOf(inner);
+  if (unit?.length !== 1 || unit[0]!.kind !== "word") throw syntaxFailure(`${name} needs a unit such as DAY`);
+  return {
+    ...call(name),
+    values: [word(unit[0]!.word.replace("SQL_TSI_", "")), ...values.map((each) => parser.whole(each))],
+  };
 }
 
-/** Splits the arguments of `SUBSTRING(a FROM 2 FOR 3)`. */
-function chunks(inner: Tokens): readonly Tokens[] {
+/** `POSITION(a IN b)` becomes `LOCATE(a, b)`. */
+function position(parser: Parser, inner: Tokens): Expression {
+  const [part, text] = cutAt(inner, "IN");
+  if (text === undefined) throw syntaxFailure("POSITION needs a substring, IN and a string");
+  return call("LOCATE", parser.whole(part), parser.whole(text));
+}
+
+/** Parses `SUBSTRING(a FROM 2 FOR 3)` and `SUBSTRING(a, 2, 3)`. */
+function substring(parser: Parser, inner: Tokens): Expression {
   const [text, start] = cutAt(inner, "FROM");
-  if (start === undefined) return listOf(inner);
-  const [from, count] = cutAt(start, "FOR");
-  return count === undefined ? [text, from] : [text, from, count];
+  const parts = start === undefined ? listOf(inner) : [text, ...listOf(start, "FOR")];
+  return { ...call("SUBSTRING"), values: parts.map((part) => parser.whole(part)) };
 }
 
 const SIDES: Readonly<Record<string, string>> = { LEADING: "LTRIM", TRAILING: "RTRIM", BOTH: "TRIM" };
 
-function trim(inner: Tokens): Call {
+/** `TRIM(LEADING 'x' FROM a)` becomes `TRIM_TEXT('LTRIM', 'x', a)`, or `LTRIM(a)` if it removes spaces. */
+function trim(parser: Parser, inner: Tokens, name: string): Expression {
   const [what, text] = cutAt(inner, "FROM");
-  if (text === undefined) return { name: "TRIM", values: listOf(inner) };
+  if (text === undefined) return ordinary(parser, inner, name);
   const side = SIDES[what[0]?.word ?? ""];
   const removed = side === undefined ? what : what.slice(1);
-  if (removed.length === 0) return { name: side ?? "TRIM", values: [text] };
-  // Use SQLite's trim() only to remove a single character, because trim() treats a longer string as a set of
-  // characters.
-  const isOne = removed.length === 1 && removed[0]!.kind === "string" && removed[0]!.text.length === 1;
-  if (!isOne) return { name: "TRIM_TEXT", values: [[made("sqlite", `'${side ?? "TRIM"}'`)], removed, text] };
-  return { name: side ?? "TRIM", values: [text, removed] };
+  if (removed.length === 0) return call(side ?? "TRIM", parser.whole(text));
+  return call("TRIM_TEXT", word(side ?? "TRIM"), parser.whole(removed), parser.whole(text));
 }

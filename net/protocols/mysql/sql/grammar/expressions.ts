@@ -1,13 +1,15 @@
 /**
- * Parses expressions with MySQL's operator precedence. It adds parentheses where SQLite would group the operands differently, and
- * replaces the operators that SQLite lacks. All other tokens pass through unchanged.
+ * Parses expressions into trees, with MySQL's operator precedence. The parser also accepts the SQLite operators
+ * that MySQL lacks: `==`, GLOB, MATCH, ISNULL, NOTNULL and IS followed by any value.
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
-import { tooLong, unsupported } from "../../failure.ts";
-import { searched } from "./full_text.ts";
-import { isPath, unquoted, unquotedParts } from "./json_values.ts";
-import { isOperandEnd, primaryEnd, UNIT } from "./operators.ts";
-import { called, grouped, made, type Token } from "./statement.ts";
+import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
+import { callOf } from "./arguments.ts";
+import { listOf } from "./clauses.ts";
+import { call, type Expression, operator, type Ordering, type Parser, word } from "./expression_tree.ts";
+import { INTRODUCER, isQuery, UNIT } from "./operators.ts";
+import type { Token } from "./statement.ts";
+import { isName } from "./tables.ts";
 
 type Tokens = readonly Token[];
 
@@ -24,378 +26,351 @@ const Level = {
   shift: 9,
   sum: 10,
   product: 11,
-  concatenation: 12,
-  operand: 13,
+  bitXor: 12,
+  concatenation: 13,
+  operand: 14,
 } as const;
 
-/**
- * The precedence of each operator. It includes SQLite-only syntax that clients may also send: `==`, GLOB,
- * MATCH, ISNULL, NOTNULL and arrows without a path.
- */
 const LEVELS: ReadonlyMap<string, number> = new Map(([
   [Level.or, "OR"],
   [Level.xor, "XOR"],
-  [Level.and, "AND &&"],
-  [Level.comparison, "= == <=> <> != < <= > >= IS ISNULL NOTNULL"],
-  [Level.predicate, "BETWEEN IN LIKE REGEXP RLIKE GLOB MATCH"],
+  [Level.and, "AND"],
+  [Level.comparison, "= <=> <> < <= > >= IS ISNULL NOTNULL"],
+  [Level.predicate, "BETWEEN IN LIKE REGEXP GLOB MATCH MEMBER"],
   [Level.bitOr, "|"],
   [Level.bitAnd, "&"],
   [Level.shift, "<< >>"],
   [Level.sum, "+ -"],
-  [Level.product, "* / % DIV MOD"],
-  [Level.concatenation, "|| -> ->>"],
+  [Level.product, "* / % DIV"],
+  [Level.bitXor, "^"],
+  [Level.concatenation, "||"],
 ] as const).flatMap(([level, names]) => names.split(" ").map((name) => [name, level] as const)));
 
-/** Keywords that can precede an expression. They are never operands or function names. */
-const KEYWORDS: ReadonlySet<string> = new Set(
-  "ALL AS BY DISTINCT ELSE FROM HAVING INTERVAL LIMIT ON RETURNING SELECT SEPARATOR SET THEN WHEN WHERE"
-    .split(
-      " ",
-    ),
-);
-const SIGNS: ReadonlySet<string> = new Set(["-", "+", "~"]);
-const QUANTIFIERS: ReadonlySet<string> = new Set(["ALL", "ANY", "SOME"]);
+const SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ["&&", "AND"],
+  ["==", "="],
+  ["!=", "<>"],
+  ["MOD", "%"],
+  ["RLIKE", "REGEXP"],
+]);
+/** Keywords that end an expression. They cannot be operands. */
+const NO_OPERAND = /^(?:AND|AS|ELSE|FROM|OR|SELECT|THEN|WHEN|WHERE)$/;
+/** Functions that can be called without parentheses. */
+const BARE_CALL =
+  /^(?:CURRENT_(?:DATE|TIME|TIMESTAMP|USER)|LOCALTIME(?:STAMP)?|UTC_(?:DATE|TIME|TIMESTAMP))$/;
 
-interface Operator {
+interface Infix {
   readonly name: string;
   readonly level: number;
-  /** Number of tokens: `<<` and `NOT IN` have two. */
+  /** The number of tokens. `<<` and `NOT IN` have two. */
   readonly length: number;
+  readonly isNegated: boolean;
 }
 
-/** @param pipesConcatenate whether `||` concatenates strings in the client's SQL mode; otherwise it means OR */
-export function withSqliteOperators(tokens: Tokens, pipesConcatenate: () => boolean): Tokens {
-  return tokens.length < 2 ? tokens : new ExpressionParser(tokens, pipesConcatenate).parse();
-}
-
-/**
- * A precedence-climbing parser. It treats a parenthesized group as a single token. The group's contents are
- * parsed later, when the group is written as SQL.
- */
-class ExpressionParser {
-  readonly #tokens: Tokens;
+/** A precedence-climbing parser. One instance serves a whole statement. */
+export class ExpressionParser implements Parser {
   readonly #pipesConcatenate: () => boolean;
-  readonly #out: Token[] = [];
+  #tokens: Tokens = [];
   #at = 0;
   #depth = 0;
-  /** Input position of the most recent number with a decimal point. */
-  #decimalAt = -1;
 
-  constructor(tokens: Tokens, pipesConcatenate: () => boolean) {
-    this.#tokens = tokens;
+  /** @param pipesConcatenate whether `||` concatenates strings in the client's SQL mode; otherwise it means OR */
+  constructor(pipesConcatenate: () => boolean) {
     this.#pipesConcatenate = pipesConcatenate;
   }
 
-  parse(): Tokens {
-    let isInSet = false;
-    while (this.#at < this.#tokens.length) {
-      const previous = this.#word(-1);
-      isInSet = previous === "SET" || (isInSet && !/^(?:FROM|WHERE|RETURNING)$/.test(previous));
-      // In `SET a = b < c`, the first `=` is an assignment, not a comparison.
-      if (isInSet && (previous === "SET" || previous === ",") && this.#word(1) === "=") this.#copy(2);
-      else this.#item();
+  leading(tokens: Tokens): readonly [expression: Expression, rest: Tokens] {
+    const [outer, outerAt] = [this.#tokens, this.#at];
+    [this.#tokens, this.#at] = [tokens, 0];
+    const expression = this.#expression(Level.or);
+    const rest = tokens.slice(this.#at);
+    [this.#tokens, this.#at] = [outer, outerAt];
+    return [expression, rest];
+  }
+
+  whole(tokens: Tokens): Expression {
+    const [expression, [extra]] = this.leading(tokens);
+    if (extra === undefined) return expression;
+    if (extra.word === ":=") {
+      throw unsupported("Assigning a variable in a query with `@a := …` (use SET @a = …)");
     }
-    return this.#out;
+    throw unexpected(extra);
   }
 
-  /** Parses an expression, or copies a token that does not begin one. */
-  #item(): void {
-    const start = this.#at;
-    if (!KEYWORDS.has(this.#word())) this.#expression(Level.or);
-    if (this.#at === start) this.#copy(1);
+  list(tokens: Tokens): readonly Expression[] {
+    return listOf(tokens).map((part) => this.whole(part));
   }
 
-  /**
-   * Parses an operand and all following operators whose precedence is at least `levelMin`.
-   * @returns the level of the outermost operator
-   */
-  #expression(levelMin: number): number {
+  orderings(tokens: Tokens): readonly Ordering[] {
+    return listOf(tokens).map((part) => {
+      const [expression, rest] = this.leading(part);
+      const direction = rest.map((token) => ` ${token.word}`).join("");
+      if (!/^(?: ASC| DESC)?(?: NULLS (?:FIRST|LAST))?$/.test(direction)) throw unexpected(rest[0]);
+      return { expression, direction };
+    });
+  }
+
+  /** Parses an operand and all following operators whose precedence is at least `levelMin`. */
+  #expression(levelMin: number): Expression {
     if (++this.#depth > LIMITS.parserDepthMax) throw tooLong();
-    const start = this.#out.length;
-    const inputStart = this.#at;
-    let level = this.#operand();
-    while (this.#at > inputStart) {
-      const operator = this.#operator();
-      if (operator === undefined || operator.level < levelMin) break;
-      if (operator.level > Level.not && isComparison(level)) this.#group(start);
-      this.#operation(operator, start, inputStart);
-      level = operator.level;
+    let left = this.#operand();
+    for (let infix = this.#infix(); infix !== undefined && infix.level >= levelMin; infix = this.#infix()) {
+      this.#at += infix.length;
+      left = this.#operation(left, infix);
+      if (infix.isNegated) left = operator("NOT", left);
     }
     this.#depth -= 1;
-    return level;
+    return left;
   }
 
-  #operator(): Operator | undefined {
-    const [word, next] = [this.#word(), this.#word(1)];
-    if (word === "NOT") {
-      const level = LEVELS.get(next);
-      return level === Level.predicate ? { name: next, level, length: 2 } : undefined;
+  #infix(): Infix | undefined {
+    const first = this.#word();
+    if (first === "") return undefined;
+    const second = this.#word(1);
+    if (first === "NOT" && second === "NULL") {
+      return { name: "NOTNULL", level: Level.comparison, length: 2, isNegated: false };
     }
-    if (word === "||" && !this.#pipesConcatenate()) return { name: word, level: Level.or, length: 1 };
-    const isDoubled = word === next && LEVELS.has(word + next) && this.#tokens[this.#at + 1]!.gap === "";
-    const name = isDoubled ? word + next : word;
+    const isNegated = first === "NOT";
+    const isDoubled = first === second && "<>=".includes(first) && this.#tokens[this.#at + 1]!.gap === "";
+    const written = isNegated ? second : isDoubled ? first + second : first;
+    const name = written === "||" && !this.#pipesConcatenate() ? "OR" : SYNONYMS.get(written) ?? written;
     const level = LEVELS.get(name);
-    return level === undefined ? undefined : { name, level, length: isDoubled ? 2 : 1 };
+    if (level === undefined || (isNegated && level !== Level.predicate)) return undefined;
+    if (name === "MEMBER" && second !== "OF") return undefined;
+    return { name, level, length: isNegated || isDoubled || name === "MEMBER" ? 2 : 1, isNegated };
   }
 
-  /** Parses an operator and its right operand. The left operand is already in the output, beginning at `start`. */
-  #operation({ name, level, length }: Operator, start: number, inputStart: number): void {
-    if (name === "XOR") return this.#xor(start);
-    if (name === "DIV") return this.#integerDivision(start);
-    if (name === "%" || name === "MOD") return this.#remainder(start, inputStart);
-    if (level === Level.sum && this.#word(1) === "INTERVAL") return this.#interval(start);
-    if (level === Level.comparison && QUANTIFIERS.has(this.#word(1)) && this.#isSubquery(2)) {
-      return this.#quantified();
+  #operation(left: Expression, { name, level }: Infix): Expression {
+    switch (name) {
+      case "AND":
+      case "OR": {
+        // Keep a chain flat, because generated queries can have thousands of terms.
+        const operands = [left, this.#expression(level + 1)];
+        while (this.#infix()?.name === name) {
+          this.#at += 1;
+          operands.push(this.#expression(level + 1));
+        }
+        return { kind: "operator", name, operands };
+      }
+      case "IS":
+        return this.#is(left);
+      case "ISNULL":
+      case "NOTNULL":
+        return operator(name === "ISNULL" ? "IS NULL" : "IS NOT NULL", left);
+      case "IN":
+        return this.#in(left, this.#next());
+      case "BETWEEN": {
+        const low = this.#expression(Level.comparison);
+        this.#expect("AND");
+        return operator(name, left, low, this.#expression(Level.predicate));
+      }
+      case "MEMBER":
+        return call("MEMBER OF", left, this.#operand());
     }
-    // The empty token separates OR from an operand that follows without a space.
-    if (name === "||" && level === Level.or) this.#replace(made("word", "OR"), made("sqlite", ""));
-    else this.#copy(length);
-    if (name === "IS") return this.#is();
-    if (name === "IN") return this.#copy(primaryEnd(this.#tokens, this.#at) - this.#at);
-    if (name === "BETWEEN") return this.#bounds();
-    if (name === "ISNULL" || name === "NOTNULL") return;
-    const right = this.#out.length;
-    this.#rightSide(level, level + 1);
-    if (name === "<=>") this.#booleanAsNumber(right);
-    if (level === Level.predicate && this.#word() === "ESCAPE") {
-      this.#copy(1);
-      this.#expression(Level.concatenation);
+    if (level === Level.sum && this.#word() === "INTERVAL") {
+      this.#at += 1;
+      return call(name === "+" ? "DATE_ADD" : "DATE_SUB", left, this.#interval());
     }
-  }
-
-  /**
-   * Parses a right operand, adding parentheses if SQLite would group it differently. Unlike MySQL, SQLite
-   * gives all bitwise operators the same precedence. The two also rank comparison operators differently.
-   */
-  #rightSide(operatorLevel: number, levelMin: number): void {
-    const start = this.#out.length;
-    const level = this.#expression(levelMin);
-    const isAmbiguous = (isComparison(level) && operatorLevel > Level.not) ||
-      (isBitwise(level) && isBitwise(operatorLevel));
-    if (isAmbiguous) this.#group(start);
-  }
-
-  #bounds(): void {
-    this.#rightSide(Level.predicate, Level.comparison);
-    if (this.#word() !== "AND") return;
-    this.#copy(1);
-    this.#rightSide(Level.predicate, Level.predicate);
-  }
-
-  #is(): void {
-    if (this.#word() === "NOT") this.#copy(1);
-    if (this.#word() === "DISTINCT") this.#copy(2);
-    this.#rightSide(Level.comparison, Level.bitOr);
-  }
-
-  /**
-   * Replaces a TRUE or FALSE operand with 1 or 0. `<=>` is translated to IS, and SQLite's `2 IS TRUE` would
-   * test for truth instead of comparing with 1.
-   */
-  #booleanAsNumber(start: number): void {
-    if (this.#out.length !== start + 1) return;
-    let token = this.#out[start]!;
-    while (token.inner.length === 1) token = token.inner[0]!;
-    const value = ["FALSE", "TRUE"].indexOf(token.word);
-    if (value >= 0) this.#out[start] = made("sqlite", String(value));
-  }
-
-  #xor(start: number): void {
-    const sides = [this.#out.splice(start), this.#takeRight(Level.xor)];
-    this.#out.push(grouped([negated(sides[0]!), made("symbol", "<>"), negated(sides[1]!)], " "));
-  }
-
-  #integerDivision(start: number): void {
-    const left = grouped(this.#out.splice(start));
-    const quotient = [left, made("sqlite", "/"), grouped(this.#takeRight(Level.product))];
-    for (const token of called("CAST", [...quotient, made("word", "AS"), made("word", "INTEGER")])) {
-      this.#out.push(token);
+    if (
+      level === Level.comparison && /^(?:ALL|ANY|SOME)$/.test(this.#word()) &&
+      isQuery(this.#tokens[this.#at + 1])
+    ) {
+      return this.#quantified(left, name);
     }
+    const right = this.#expression(level + 1);
+    if (level !== Level.predicate || !this.#accept("ESCAPE")) return operator(name, left, right);
+    return operator(name, left, right, this.#expression(Level.concatenation));
   }
 
-  /**
-   * Translates the remainder operator. SQLite's `%` truncates its operands to integers, and its `mod()` never
-   * returns an integer, so MOD is used only if an operand contains a number with a decimal point.
-   */
-  #remainder(start: number, inputStart: number): void {
-    const sign = this.#out.length;
-    this.#replace(made("symbol", "%", this.#tokens[this.#at]!.gap));
-    this.#rightSide(Level.product, Level.concatenation);
-    if (this.#decimalAt < inputStart) return;
-    const right = this.#out.splice(sign).slice(1);
-    for (const token of called("MOD", this.#out.splice(start), right)) this.#out.push(token);
-  }
-
-  /** `a - INTERVAL 1 DAY` is `DATE_SUB(a, INTERVAL 1 DAY)`. */
-  #interval(start: number): void {
-    const tokens = this.#tokens;
-    // The amount can be a call to a function that is named like a unit, as in `INTERVAL QUARTER(a) QUARTER`.
-    let unit = this.#at + 3;
-    const isUnit = (): boolean => UNIT.test(tokens[unit]!.word) && tokens[unit + 1]?.kind !== "group";
-    while (unit < tokens.length && !isUnit()) unit += 1;
-    if (unit >= tokens.length) throw unsupported("INTERVAL without a unit such as DAY");
-    const name = this.#word() === "+" ? "DATE_ADD" : "DATE_SUB";
-    for (const token of called(name, this.#out.splice(start), tokens.slice(this.#at + 1, unit + 1))) {
-      this.#out.push(token);
+  #is(left: Expression): Expression {
+    const not = this.#accept("NOT") ? " NOT" : "";
+    const truth = this.#word() === "UNKNOWN" ? "NULL" : this.#word();
+    if (/^(?:NULL|TRUE|FALSE)$/.test(truth)) {
+      this.#at += 1;
+      return operator(`IS${not} ${truth}`, left);
     }
-    this.#at = unit + 1;
+    const isDistinct = this.#accept("DISTINCT") && this.#accept("FROM");
+    const isSame = operator("<=>", left, this.#expression(Level.bitOr));
+    return isDistinct === (not === "") ? operator("NOT", isSame) : isSame;
   }
 
-  /** `a = ANY (SELECT …)` and `a <> ALL (SELECT …)` */
-  #quantified(): void {
-    const [sign, quantifier] = [this.#word(), this.#word(1)];
-    const isAll = quantifier === "ALL";
-    if (isAll ? sign !== "<>" && sign !== "!=" : sign !== "=") {
+  #in(value: Expression, list: Token): Expression {
+    if (isQuery(list)) return { kind: "in query", value, query: list.inner };
+    // SQLite also accepts a table name here.
+    if (isName(list)) return operator("IN TABLE", value, { kind: "sqlite", text: list.text });
+    if (list.kind !== "group") throw unexpected(list);
+    if (list.inner.length === 1 && isQuery(list.inner[0])) return this.#in(value, list.inner[0]!);
+    return { kind: "operator", name: "IN", operands: [value, ...this.list(list.inner)] };
+  }
+
+  /** Parses the rest of `a = ANY (SELECT …)` or `a <> ALL (SELECT …)`. */
+  #quantified(value: Expression, sign: string): Expression {
+    const quantifier = this.#next().word;
+    if (sign !== (quantifier === "ALL" ? "<>" : "=")) {
       throw unsupported(`${sign} ${quantifier} (compare with the MIN or the MAX of the subquery)`);
     }
-    this.#at += 1;
-    this.#replace(made("sqlite", isAll ? "NOT IN" : "IN"));
-    this.#copy(1);
+    const found = this.#in(value, this.#next());
+    return quantifier === "ALL" ? operator("NOT", found) : found;
   }
 
-  /** Parses a value with its prefix and postfix operators. Consumes nothing if no value begins here. @returns its level */
-  #operand(): number {
-    const token = this.#tokens[this.#at];
-    if (token === undefined) return Level.operand;
-    if (token.word === "NOT") {
-      this.#copy(1);
-      this.#expression(Level.not);
-      return Level.not;
-    }
-    if (SIGNS.has(token.word)) {
-      this.#copy(1);
-      this.#expression(Level.operand);
-    } else if (token.word === "!") this.#out.push(negated(this.#takeRight(Level.concatenation), token.gap));
-    else if (token.word === "BINARY" && this.#isBinaryOperator()) this.#binary();
-    else if (token.kind !== "symbol") this.#value();
-    return Level.operand;
+  /** Parses the amount and unit after INTERVAL. */
+  #interval(): Expression {
+    const amount = this.#expression(Level.or);
+    if (!UNIT.test(this.#word())) throw unsupported("INTERVAL without a unit such as DAY");
+    return { kind: "interval", amount, unit: this.#next().word };
   }
 
-  #value(): void {
-    const start = this.#out.length;
-    const { gap, word, kind, text } = this.#tokens[this.#at]!;
-    const [first, , second] = this.#tokens.slice(this.#at + 1, this.#at + 4);
-    const parts = word === "JSON_UNQUOTE" ? unquotedParts(first?.inner ?? []) : undefined;
-    if (kind === "number" && text.includes(".")) this.#decimalAt = this.#at;
-    if (word === "CASE") this.#case();
-    else if (parts !== undefined) this.#unquoted(parts[0]!, parts[1]!);
-    else if (word === "MATCH" && this.#word(2) === "AGAINST" && second?.kind === "group") {
-      this.#out.push(searched(first!, second, gap));
-      this.#at += 4;
-    } else this.#copy(primaryEnd(this.#tokens, this.#at) - this.#at);
-    while (/^->>?$/.test(this.#word()) && isPath(this.#tokens[this.#at + 1])) {
-      const [document, path] = [this.#out.splice(start), [this.#tokens[this.#at + 1]!]];
-      if (this.#word() === "->>") this.#unquoted(document, path);
-      else {
-        for (const token of called("JSON_EXTRACT", document, path)) this.#out.push(token);
-        this.#at += 2;
+  /** Parses a value with its prefix and postfix operators. */
+  #operand(): Expression {
+    const token = this.#next();
+    switch (token.word) {
+      case "NOT":
+        return operator("NOT", this.#expression(Level.not));
+      case "!":
+        return operator("NOT", this.#expression(Level.concatenation));
+      case "+":
+        return this.#expression(Level.operand);
+      case "-":
+      case "~":
+        return operator(token.word === "-" ? "NEGATE" : "~", this.#expression(Level.operand));
+      case "BINARY":
+        if (this.#at === this.#tokens.length) break;
+        return { kind: "collate", value: this.#expression(Level.operand), collation: "BINARY" };
+      case "INTERVAL": {
+        if (this.#tokens[this.#at]?.inner.some(({ word }) => word === ",") !== false) break;
+        const interval = this.#interval();
+        return this.#accept("+") ? call("DATE_ADD", this.#expression(Level.sum + 1), interval) : interval;
       }
     }
-    while (this.#word() === "COLLATE") this.#copy(2);
-  }
-
-  /**
-   * Outputs the unquoted value at `path` in place of two input tokens: `->>` and its path, or JSON_UNQUOTE
-   * and its argument.
-   */
-  #unquoted(document: Tokens, path: Tokens): void {
-    this.#at += 2;
-    const following = this.#tokens.slice(this.#at, this.#at + 2);
-    for (const token of unquoted(document, path, following)) this.#out.push(token);
-  }
-
-  #case(): void {
-    this.#copy(1);
-    // END is not a reserved word. Where an operand is expected, END is a column name.
-    const isEnd = (): boolean => this.#word() === "END" && !/^(?:CASE|WHEN|THEN|ELSE)$/.test(this.#word(-1));
-    while (this.#at < this.#tokens.length && !isEnd()) this.#item();
-    this.#copy(1);
-  }
-
-  /** Whether BINARY is used as an operator here, rather than as a type or a column attribute. */
-  #isBinaryOperator(): boolean {
-    const before = this.#out.at(-1);
-    const isValueExpected = !isOperandEnd(before) || KEYWORDS.has(before!.word);
-    return isValueExpected && before?.word !== "AS" && this.#at + 1 < this.#tokens.length;
-  }
-
-  #binary(): void {
-    const before = this.#out.at(-1)?.word;
-    const pattern = this.#tokens[this.#at + 1]!;
-    const isLiteral = pattern.kind === "string" && !/^(?:ESCAPE|COLLATE)$/.test(this.#word(2));
-    if (before === "LIKE" && isLiteral) {
-      // Use GLOB for LIKE BINARY, because SQLite's LIKE ignores case.
-      this.#out.splice(-1, 1, made("sqlite", "GLOB"), { ...pattern, text: globOf(pattern.text) });
-      this.#at += 2;
-      return;
+    let value = this.#primary(token);
+    for (;;) {
+      if (this.#accept("COLLATE")) value = { kind: "collate", value, collation: this.#next().text };
+      else if (this.#word() === "->" || this.#word() === "->>") value = this.#arrow(value);
+      else return value;
     }
-    this.#at += 1;
-    const start = this.#out.length;
-    this.#expression(Level.operand);
-    if (before === "REGEXP" || before === "RLIKE") {
-      // Cast the value to bytes, so that functions compare it case-sensitively. A COLLATE clause would not
-      // work, because collations are not passed to functions.
-      const value = this.#out.splice(start);
-      for (const token of called("CAST", [...value, made("word", "AS"), made("word", "BINARY")])) {
-        this.#out.push(token);
+  }
+
+  /** Parses `->` or `->>`. If no MySQL path follows, the operator has SQLite's meaning. */
+  #arrow(document: Expression): Expression {
+    const arrow = this.#next().word;
+    const path = this.#primary(this.#next());
+    if (path.kind !== "string" || !path.text.startsWith("$")) return operator(arrow, document, path);
+    const extracted = call("JSON_EXTRACT", document, path);
+    return arrow === "->" ? extracted : call("JSON_UNQUOTE", extracted);
+  }
+
+  #primary(token: Token): Expression {
+    const { kind, text } = token;
+    switch (kind) {
+      case "number":
+        // The tokenizer splits `1e-5` at its sign.
+        if (!/[\d.]e$/i.test(text) || !/^[+-]$/.test(this.#word())) return { kind, text };
+        return { kind, text: text + this.#next().text + this.#next().text };
+      case "string":
+        return { kind, text: text + this.#adjacentStrings() };
+      case "blob":
+      case "parameter":
+      case "variable":
+      case "sqlite":
+        return { kind, text };
+      case "group": {
+        if (isQuery(token)) return { kind: "subquery", query: token.inner };
+        const items = this.list(token.inner);
+        if (items.length === 0) throw unexpected(token);
+        return items.length === 1 ? items[0]! : { kind: "row", items };
       }
-    } else if (before !== "LIKE") this.#out.push(made("word", "COLLATE"), made("word", "BINARY"));
+      case "symbol":
+        throw unexpected(token);
+      default:
+        return this.#named(token);
+    }
   }
 
-  /**
-   * Skips an operator with precedence `level`, parses its right operand, and returns that operand instead of
-   * adding it to the output.
-   */
-  #takeRight(level: number): Tokens {
-    const start = this.#out.length;
-    this.#at += 1;
-    this.#expression(level + 1);
-    return this.#out.splice(start);
+  /** MySQL concatenates adjacent strings. */
+  #adjacentStrings(): string {
+    let text = "";
+    while (this.#tokens[this.#at]?.kind === "string") text += this.#next().text;
+    return text;
   }
 
-  #isSubquery(offset: number): boolean {
-    return this.#tokens[this.#at + offset]?.inner[0]?.word === "SELECT";
+  /** Parses an operand that begins with a word or a quoted name. */
+  #named(token: Token): Expression {
+    const { word: name } = token;
+    const next = this.#tokens[this.#at];
+    if (name === "CASE") return this.#case();
+    if (NO_OPERAND.test(name)) throw unexpected(token);
+    if (next?.kind === "group") return this.#call(token, this.#next());
+    if ((next?.kind === "string" || next?.kind === "blob") && INTRODUCER.test(name)) {
+      const value = this.#primary(this.#next());
+      const type = /^(?:DATE|TIME|TIMESTAMP|_BINARY)$/.test(name) ? name.replace("_", "") : "CHAR";
+      return type === "CHAR" && value.kind === "string" ? value : { kind: "cast", value, type };
+    }
+    if (name === "NULL" || name === "TRUE" || name === "FALSE") return { kind: "keyword", text: name };
+    if (BARE_CALL.test(name)) return call(name);
+    const path = [token];
+    while (this.#accept(".")) path.push(this.#next());
+    if (path.length > 3 || !path.every(isName)) throw unexpected(path.at(-1));
+    return { kind: "column", path };
+  }
+
+  #call(token: Token, group: Token): Expression {
+    const name = token.word || token.text;
+    if (name === "EXISTS") return { kind: "exists", query: group.inner };
+    if (name === "ROW") return { kind: "row", items: this.list(group.inner) };
+    if (name === "MATCH" && this.#accept("AGAINST")) return this.#match(group, this.#next());
+    const parsed = callOf(this, name, group.inner);
+    if (parsed.kind !== "call") return parsed;
+    const isFiltered = this.#tokens[this.#at + 1]?.inner[0]?.word === "WHERE" && this.#accept("FILTER");
+    const filter = isFiltered ? this.whole(this.#next().inner.slice(1)) : undefined;
+    const window = this.#at + 1 < this.#tokens.length && this.#accept("OVER") ? this.#next() : undefined;
+    return { ...parsed, filter, window };
+  }
+
+  /** Parses `MATCH (a, b) AGAINST ('words' IN BOOLEAN MODE)`. */
+  #match(columns: Token, { inner }: Token): Expression {
+    const mode = inner.findIndex((token) => token.word === "IN" || token.word === "WITH");
+    const isBoolean = mode >= 0 && inner.slice(mode).some((token) => token.word === "BOOLEAN");
+    const text = call("CONCAT_WS", word(" "), ...this.list(columns.inner));
+    const terms = this.whole(mode < 0 ? inner : inner.slice(0, mode));
+    return call("MATCH_AGAINST", text, terms, { kind: "number", text: isBoolean ? "1" : "0" });
+  }
+
+  #case(): Expression {
+    const subject = this.#word() === "WHEN" ? undefined : this.#expression(Level.or);
+    const branches: (readonly [Expression, Expression])[] = [];
+    do {
+      this.#expect("WHEN");
+      const condition = this.#expression(Level.or);
+      this.#expect("THEN");
+      branches.push([condition, this.#expression(Level.or)]);
+    } while (this.#word() === "WHEN");
+    const otherwise = this.#accept("ELSE") ? this.#expression(Level.or) : undefined;
+    this.#expect("END");
+    return { kind: "case", subject, branches, otherwise };
   }
 
   #word(offset = 0): string {
     return this.#tokens[this.#at + offset]?.word ?? "";
   }
 
-  #copy(count: number): void {
-    const end = Math.min(this.#at + count, this.#tokens.length);
-    while (this.#at < end) this.#out.push(this.#tokens[this.#at++]!);
+  #next(): Token {
+    const token = this.#tokens[this.#at++];
+    if (token === undefined) throw unexpected(undefined);
+    return token;
   }
 
-  /** Skips the next input token and outputs `tokens` in its place. */
-  #replace(...tokens: Tokens): void {
-    for (const token of tokens) this.#out.push(token);
+  #accept(expected: string): boolean {
+    if (this.#word() !== expected) return false;
     this.#at += 1;
+    return true;
   }
 
-  /** Parenthesizes the output from `start`. */
-  #group(start: number): void {
-    const [first, ...rest] = this.#out.splice(start);
-    if (first !== undefined) this.#out.push(grouped([{ ...first, gap: "" }, ...rest], first.gap || " "));
+  #expect(expected: string): void {
+    if (!this.#accept(expected)) throw unexpected(this.#tokens[this.#at]);
   }
 }
 
-function isComparison(level: number): boolean {
-  return level >= Level.not && level <= Level.predicate;
-}
-
-function isBitwise(level: number): boolean {
-  return level >= Level.bitOr && level <= Level.shift;
-}
-
-function negated(value: Tokens, gap = " "): Token {
-  return grouped([made("word", "NOT", ""), grouped(value, " ")], gap);
-}
-
-/** Converts a LIKE pattern to a GLOB pattern. */
-function globOf(pattern: string): string {
-  return pattern.replace(/\\([^])|[^]/g, (letter, escaped?: string) => {
-    if (escaped === undefined && (letter === "%" || letter === "_")) return letter === "%" ? "*" : "?";
-    const own = escaped ?? letter;
-    return /[*?[]/.test(own) ? `[${own}]` : own;
-  });
+export function unexpected(token: Token | undefined): Error {
+  if (token === undefined) return syntaxFailure("Syntax error: an expression is incomplete");
+  return syntaxFailure(`Syntax error near '${token.text.slice(0, 64).replace(/[\x80-\xff]+/g, "?")}'`);
 }

@@ -4,28 +4,24 @@ import { isName } from "./tables.ts";
 
 type Tokens = readonly Token[];
 
-/** Keywords that are followed by an operand. */
-const BEFORE_OPERANDS: ReadonlySet<string> = new Set(
-  ("ALL AND AS BETWEEN BINARY BY CASE COLLATE DISTINCT DIV ELSE ESCAPE EXISTS GLOB IN INTERVAL IS LIKE MATCH MOD NOT OR " +
-    "REGEXP RLIKE THEN WHEN XOR").split(" "),
-);
 const SIGNS: ReadonlySet<string> = new Set(["-", "+", "~", "!"]);
 export const UNIT = /^(?:MICROSECOND|SECOND|MINUTE|HOUR|DAY|WEEK|MONTH|QUARTER|YEAR)(?:_[A-Z]+)?$/;
 /** A type or a character set before a literal: `DATE '2020-01-02'`, `_utf8mb4'a'`. */
-const INTRODUCER = /^(?:N|DATE|TIME|TIMESTAMP|_(?:BINARY|UTF8|UTF8MB3|UTF8MB4|LATIN1|ASCII))$/;
+export const INTRODUCER = /^(?:N|DATE|TIME|TIMESTAMP|_(?:BINARY|UTF8|UTF8MB3|UTF8MB4|LATIN1|ASCII))$/;
 
-/** Returns the alias of a result column, as in `a + b AS c` or `a + b c`. */
-export function aliasOf(column: Tokens): Token | undefined {
-  const [before, last] = column.slice(-2);
-  if (last === undefined || !(isName(last) || last.kind === "string")) return undefined;
-  // The unit in `a - INTERVAL 1 DAY` is not an alias.
-  if (UNIT.test(last.word) && column.at(-3)?.word === "INTERVAL") return undefined;
-  const isAlone = isOperandEnd(before) && !/^(?:END|OVER)$/.test(last.word) && before!.word !== "OVER";
-  return before!.word === "AS" || isAlone ? last : undefined;
-}
+const COMBINES = /^(?:UNION|EXCEPT|INTERSECT|ORDER|LIMIT)$/;
 
-export function isOperandEnd(token: Token | undefined): boolean {
-  return token !== undefined && (token.kind !== "symbol") && !BEFORE_OPERANDS.has(token.word);
+/** Whether the token is a parenthesized query. */
+export function isQuery(token: Token | undefined): boolean {
+  const [first, second] = token?.inner ?? [];
+  if (first === undefined) return false;
+  if (first.kind === "group") return COMBINES.test(second?.word ?? "");
+  // In ON DUPLICATE KEY UPDATE, `VALUES(a)` with a column name is a function call.
+  if (first.word === "VALUES") {
+    return !(second?.inner.length === 1 && /^(?:word|name)$/.test(second.inner[0]!.kind) &&
+      second.inner[0]!.word !== "NULL");
+  }
+  return first.word === "SELECT" || first.word === "WITH";
 }
 
 /**
@@ -50,7 +46,7 @@ export function operandEnd(tokens: Tokens, start: number): number {
 }
 
 /** End of the literal, column, call or parenthesized group that begins at `start`. */
-export function primaryEnd(tokens: Tokens, start: number): number {
+function primaryEnd(tokens: Tokens, start: number): number {
   const first = tokens[start];
   if (first === undefined) return start + 1;
   let at = start + 1;

@@ -1,7 +1,6 @@
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong } from "../../failure.ts";
 import { type MysqlToken, type MysqlTokens, NOTHING_INSIDE } from "../mysql_tokens.ts";
-import { mayBeDateTime } from "../stored_date_times.ts";
 
 export type Token = MysqlToken;
 
@@ -11,8 +10,6 @@ export interface Statement {
   /** Whether `?` placeholders are allowed. */
   readonly isPrepared: boolean;
   readonly parameterCount: number;
-  /** Whether the statement contains a date or datetime literal, or a parameter that could be one. */
-  readonly hasDateTimes: boolean;
   /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string;
 }
@@ -37,7 +34,6 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
-  let hasDateTimes = false;
   let isTrigger = false;
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
@@ -70,14 +66,13 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         list.push({ ...token, kind: "parameter", text: String(parameterCount++), word: "" });
         continue;
       }
-    } else if (kind === "string") hasDateTimes ||= mayBeDateTime(token.text);
+    }
     // A word after a dot, as in `t.order`, is never a keyword.
     list.push(kind === "word" && list.at(-1)?.word === "." ? { ...token, word: "" } : token);
   }
   if (open.length > 0) throw syntaxFailure('The statement has an unclosed "("');
   const textOf = (start: number, end: number): string => source.textOf(start, end);
-  hasDateTimes ||= parameterCount > 0;
-  return { tokens, isPrepared, parameterCount, hasDateTimes, textOf };
+  return { tokens, isPrepared, parameterCount, textOf };
 }
 
 /** A trigger body contains semicolons, so the statement ends only after `; END`. */
@@ -95,10 +90,4 @@ export function made(kind: "sqlite" | "word" | "symbol", text: string, gap = " "
 export function grouped(inner: readonly Token[], gap = ""): Token {
   const [start, end] = [inner[0]?.start ?? 0, inner.at(-1)?.end ?? 0];
   return { kind: "group", text: "(", word: "", gap, start, end, inner };
-}
-
-/** Creates the tokens of a function call. */
-export function called(name: string, ...values: readonly (readonly Token[])[]): readonly Token[] {
-  const inner = values.flatMap((value, at) => at === 0 ? value : [made("symbol", ",", ""), ...value]);
-  return [made("word", name), grouped(inner)];
 }

@@ -1,0 +1,96 @@
+/** Functions behind conversions and operators. Clients cannot call them by a MySQL name. */
+import type { SqlValue } from "../../../../core/sql/values.ts";
+import { MysqlFailure } from "../failure.ts";
+import { convertValue, unsignedValue } from "../values/convert.ts";
+import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.ts";
+import type { MysqlType } from "../values/types.ts";
+import { bitsOf, flag, type Functions, type Given, lenient, strict, textOf, wholeOf } from "./arguments.ts";
+
+/** Caches parsed type arguments, because a statement passes the same types for every row. */
+const types = new Map<string, MysqlType>();
+const TYPES_MAX = 200;
+
+/** Parses a type argument that `typeArgument` in `sql/expressions/conversions.ts` wrote. */
+export function typeOfArgument(argument: SqlValue | undefined): MysqlType {
+  const text = textOf(argument);
+  let type = types.get(text);
+  if (type === undefined) {
+    const [kind, scale, ...flags] = text.split(" ");
+    type = {
+      kind,
+      scale: scaleArgument(scale),
+      ...Object.fromEntries(flags.map((name) => [name, true])),
+    } as MysqlType;
+    if (types.size >= TYPES_MAX) types.clear();
+    types.set(text, type);
+  }
+  return type;
+}
+
+/** Bounds a scale, because any client can call these functions with arguments of its own. */
+function scaleArgument(scale: SqlValue | undefined): number {
+  return Math.max(0, Math.min(wholeOf(scale), 81));
+}
+
+/** Defines an exact operator. Its third argument is the scale of the result. */
+function exact(operate: (a: Decimal, b: Decimal) => Decimal): Functions[string] {
+  return strict(3, ([a, b, scale]) => digitsOf(operate(decimalOf(a!), decimalOf(b!)), scaleArgument(scale)));
+}
+
+/** Defines an exact operator that returns NULL for a zero divisor, and truncates its result. */
+function dividing(operate: (a: Decimal, b: Decimal) => Decimal): Functions[string] {
+  return strict(3, ([a, b, scale]) => {
+    const divisor = decimalOf(b!);
+    return divisor.isZero() ? null : digitsOf(operate(decimalOf(a!), divisor), scaleArgument(scale), true);
+  });
+}
+
+function shifted(value: Given, count: Given, shift: (bits: bigint, count: bigint) => bigint): SqlValue {
+  return bitsOf(count) >= 64n ? 0 : BigInt.asIntN(64, shift(bitsOf(value), bitsOf(count)));
+}
+
+/** Rejects the result of integer arithmetic if it is out of range. SQLite signals an overflow by returning a double. */
+function checkedInteger(value: Given, isUnsigned: boolean): SqlValue {
+  const isNegative = typeof value === "string" ? value.startsWith("-") : (value as number) < 0;
+  const hasOverflowed = typeof value === "string"
+    ? !isInt64(BigInt(value))
+    : typeof value === "number" && Math.abs(value) >= 2 ** 63;
+  if (!hasOverflowed && !(isUnsigned && isNegative)) return typeof value === "string" ? BigInt(value) : value;
+  if (isUnsigned && !isNegative && Number(value) < 2 ** 64) {
+    throw new MysqlFailure(
+      1235,
+      "42000",
+      "Unsigned arithmetic beyond 63 bits is not supported; cast to DECIMAL",
+    );
+  }
+  throw new MysqlFailure(
+    1690,
+    "22003",
+    `BIGINT${isUnsigned ? " UNSIGNED" : ""} value is out of range: ${value}`,
+  );
+}
+
+export const VALUE_FUNCTIONS: Functions = {
+  convert: lenient(
+    [3, 4],
+    ([value = null, from, to, isStrict]) =>
+      convertValue(value, typeOfArgument(from), typeOfArgument(to), isStrict === 1),
+  ),
+  decimal_add: exact((a, b) => a.plus(b)),
+  decimal_subtract: exact((a, b) => a.minus(b)),
+  decimal_multiply: exact((a, b) => a.times(b)),
+  decimal_divide: dividing((a, b) => a.dividedBy(b)),
+  decimal_remainder: dividing((a, b) => a.modulo(b)),
+  decimal_compare: strict(2, ([a, b]) => decimalOf(a!).comparedTo(decimalOf(b!))),
+  /** Adds up a comma-separated list of numbers. */
+  decimal_sum: strict(2, ([list, scale]) => {
+    const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
+    return digitsOf(sum, scaleArgument(scale));
+  }),
+  integer: strict(2, ([value, isUnsigned]) => checkedInteger(value!, isUnsigned === flag(true))),
+  unsigned: strict(1, ([value]) => unsignedValue(bitsOf(value!))),
+  signed: strict(1, ([value]) => BigInt.asIntN(64, bitsOf(value!))),
+  bits_xor: strict(2, ([a, b]) => BigInt.asIntN(64, bitsOf(a!) ^ bitsOf(b!))),
+  shift_left: strict(2, ([value, count]) => shifted(value!, count!, (bits, by) => bits << by)),
+  shift_right: strict(2, ([value, count]) => shifted(value!, count!, (bits, by) => bits >> by)),
+};

@@ -1,0 +1,89 @@
+/** Translates function calls. A function that has no translation is passed to SQLite. */
+import { syntaxFailure, unsupported } from "../../failure.ts";
+import { PREFIX } from "../../functions/mysql_functions.ts";
+import { BIGINT, UNKNOWN } from "../../values/types.ts";
+import { compile } from "../expressions/compiler.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { stringLiteral } from "../expressions/literal_values.ts";
+import { builtIn, notInSchema, type Value } from "../expressions/value.ts";
+import type { Call, Expression } from "../grammar/expression_tree.ts";
+import { toBinary, toText } from "../literals.ts";
+import type { LockCall } from "../parameter_sources.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { isAggregate, translateAggregate } from "./aggregates.ts";
+import { type CallForm, wrongCount } from "./call_form.ts";
+import { CONTROL_CALLS } from "./control.ts";
+import { UNTYPED_CALLS } from "./untyped.ts";
+
+const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
+  ...UNTYPED_CALLS,
+  ...CONTROL_CALLS,
+}));
+
+const LOCK = /^(?:GET_LOCK|RELEASE_LOCK|IS_FREE_LOCK|IS_USED_LOCK|RELEASE_ALL_LOCKS)$/;
+/** No SQLite build accepts more arguments than this. Several times as many would overflow the stack. */
+const ARGUMENTS_MAX = 32_767;
+
+export function translateCall(writer: SqlWriter, call: Call): Value {
+  const { name } = call;
+  if (call.values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${call.values.length} arguments`);
+  const value = connectionCall(writer, call) ??
+    (isAggregate(call) ? translateAggregate(writer, call) : scalarCall(writer, call));
+  if (writer.isDefinition && value.sql.includes(PREFIX)) throw notInSchema(name);
+  return value;
+}
+
+function scalarCall(writer: SqlWriter, { name, values: nodes }: Call): Value {
+  const values = nodes.flatMap((node) =>
+    node.kind === "interval"
+      ? [compile(writer, node.amount), stringLiteral(writer, node.unit)]
+      : [compile(writer, node)]
+  );
+  const form = FORMS.get(name);
+  if (form === undefined) {
+    return builtIn(
+      UNKNOWN,
+      sqliteName(name),
+      ...values.map((value) => forSqlite(writer, value)),
+    );
+  }
+  if (values.length < form.count[0] || values.length > form.count[1]) throw wrongCount(name);
+  return form.translate(writer, values);
+}
+
+/** Lowercases ASCII letters only, because the name is a binary string. */
+export function sqliteName(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** Translates a function that depends on the connection or the statement. Returns undefined for other functions. */
+function connectionCall(writer: SqlWriter, { name, values }: Call): Value | undefined {
+  const [first] = values;
+  if (name === "VALUES" && writer.isUpsert) {
+    if (first?.kind !== "column" || values.length > 1) throw syntaxFailure("VALUES() takes a column name");
+    return { sql: `excluded.${first.path.at(-1)!.text}`, type: compile(writer, first).type };
+  }
+  if (LOCK.test(name)) {
+    if (writer.isDefinition) throw notInSchema(name);
+    return {
+      sql: writer.placeholder({ lock: name, values: values.map((value) => lockArgument(name, value)) }),
+      type: BIGINT,
+    };
+  }
+  if (name === "LAST_INSERT_ID" && first !== undefined) {
+    throw unsupported("LAST_INSERT_ID with an argument, except in SET column = LAST_INSERT_ID(value),");
+  }
+  if (first !== undefined) return undefined;
+  // The database name can be a literal, because a prepared statement stays bound to its database.
+  if (name === "DATABASE" || name === "SCHEMA") return stringLiteral(writer, toBinary(writer.facts.database));
+  return writer.fact(name);
+}
+
+function lockArgument(name: string, node: Expression): LockCall["values"][number] {
+  if (node.kind === "string") return toText(node.text) ?? node.text;
+  if (node.kind === "number") return Number(node.text);
+  if (node.kind === "parameter") return { value: Number(node.text) };
+  const negated = node.kind === "operator" && node.name === "NEGATE" ? node.operands[0] : undefined;
+  if (negated?.kind === "number") return -Number(negated.text);
+  throw unsupported(`${name} with an argument other than a string, a number or a parameter`);
+}

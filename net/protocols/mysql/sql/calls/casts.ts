@@ -1,0 +1,70 @@
+/** Translates CAST, CONVERT and typed literals such as `DATE '2026-01-02'`. */
+import {
+  BIGINT,
+  BINARY,
+  Coercibility,
+  DATE,
+  digitsType,
+  DOUBLE,
+  JSON_TYPE,
+  TEMPORAL_SCALE_MAX,
+  TEXT,
+  UNKNOWN,
+  UNSIGNED,
+} from "../../values/types.ts";
+import { unrounded } from "../expressions/arithmetic.ts";
+import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
+import { builtIn, type Context, type Value } from "../expressions/value.ts";
+
+const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
+
+/** @param target the uppercase type, such as `DECIMAL(10,2)` */
+export function translateCast(context: Context, given: Value, target: string): Value {
+  const [, name = "", size, scale = "0"] = TYPE.exec(target) ?? [];
+  const value = unrounded(given);
+  switch (name) {
+    case "SIGNED":
+      return convert(context, value.type.kind === "integer" ? value.intermediate ?? value : value, BIGINT);
+    case "UNSIGNED":
+      return convert(context, value, UNSIGNED);
+    case "DEC":
+    case "DECIMAL":
+      return convert(context, value, digitsType(Number(scale)));
+    case "DOUBLE":
+    case "FLOAT":
+    case "REAL":
+      return convert(context, value, DOUBLE);
+    case "CHAR":
+    case "NCHAR":
+    case "BINARY": {
+      const isBinary = name === "BINARY" || / BINARY$/.test(target) && /CHARSET|SET/.test(target);
+      const string = asString(context, given);
+      const isAscii = string.type.kind === "text" && string.type.isAscii === true;
+      const type = isBinary ? BINARY : { ...TEXT, coercibility: Coercibility.column, isAscii };
+      const { sql, level, constant } = convert(context, string, type);
+      const whole = {
+        sql,
+        type,
+        ...level === undefined ? {} : { level },
+        ...constant === undefined ? {} : { constant },
+      };
+      return size === undefined ? whole : builtIn(type, "substr", whole, 1, size);
+    }
+    case "JSON":
+      return value.type.kind === "text" || value.type.kind === "unknown"
+        ? builtIn(JSON_TYPE, "json", value)
+        : convert(context, value, JSON_TYPE);
+    case "DATE":
+      return convert(context, value, DATE);
+    case "DATETIME":
+    case "TIME":
+    case "TIMESTAMP": {
+      // A TIMESTAMP literal keeps the fractional digits that it was written with.
+      const written = name === "TIMESTAMP" ? /\.(\d+)/.exec(String(value.constant))?.[1]?.length : undefined;
+      const digits = Math.min(Number(size ?? written ?? 0), TEMPORAL_SCALE_MAX);
+      return convert(context, value, { kind: name === "TIME" ? "time" : "datetime", scale: digits });
+    }
+  }
+  // The type is one of SQLite's, such as TEXT or INTEGER.
+  return cast(forSqlite(context, given), target, UNKNOWN);
+}

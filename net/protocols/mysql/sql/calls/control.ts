@@ -1,0 +1,84 @@
+/** Translates the functions that choose one of their arguments, and those that are operators in disguise. */
+import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
+import { calculate } from "../expressions/arithmetic.ts";
+import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
+import { asCondition, concatenate } from "../expressions/compiler.ts";
+import {
+  asSqliteNumber,
+  asString,
+  commonType,
+  convert,
+  textTypeOf,
+  unify,
+} from "../expressions/conversions.ts";
+import { builtIn, type Context, infix, Level, operand, type Value } from "../expressions/value.ts";
+import { type CallForm, type CallForms, form, typesOf } from "./call_form.ts";
+
+function coalesce(context: Context, given: readonly Value[]): Value {
+  const [type, values] = unify(context, given);
+  return values.length === 1 ? values[0]! : builtIn(type, "coalesce", ...values);
+}
+
+/** Defines GREATEST or LEAST. */
+function extreme(name: "max" | "min"): CallForm {
+  return form([2, Infinity], (context, given) => {
+    const common = commonType(typesOf(given));
+    const temporal = typesOf(given).filter(isTemporal);
+    if (isNumeric(common)) {
+      const type: MysqlType = isDigits(common) ? { kind: "decimal", scale: common.scale } : common;
+      return builtIn(type, name, ...given.map((value) => asSqliteNumber(context, value)));
+    }
+    if (temporal.length > 0 && temporal.every(({ kind }) => kind !== "time")) {
+      const type = commonType(temporal);
+      return builtIn(type, name, ...given.map((value) => convert(context, value, type)));
+    }
+    const [type, values] = unify(context, given);
+    // SQLite compares all arguments with the collation of the first.
+    return builtIn(type, name, groupKey(context, { sql: operand(values[0]!), type }), ...values.slice(1));
+  });
+}
+
+export const CONTROL_CALLS: CallForms = {
+  ANY_VALUE: form(1, (_, [value]) => value!),
+  COALESCE: form([1, Infinity], coalesce),
+  CONCAT: form([1, Infinity], concatenate),
+  FIELD: form([2, Infinity], (context, given) => {
+    const isText = given.every(({ type }) => !isNumeric(type));
+    const numbers = (): readonly Value[] =>
+      given.map((value) => isNumeric(value.type) ? value : convert(context, value, DOUBLE));
+    const [subject, ...values] = comparable(context, isText ? given : numbers(), false);
+    return {
+      sql: `CASE ${subject!.sql}${
+        values.map(({ sql }, at) => ` WHEN ${sql} THEN ${at + 1}`).join("")
+      } ELSE 0 END`,
+      type: INT,
+    };
+  }),
+  GREATEST: extreme("max"),
+  IF: form(3, (context, [test, ...results]) => {
+    const [type, values] = unify(context, results);
+    return builtIn(type, "iif", asCondition(context, test!), ...values);
+  }),
+  IFNULL: form(2, coalesce),
+  ISNULL: form(
+    1,
+    (_, [value]) => ({
+      sql: `${operand(value!, Level.bitwise)} IS NULL`,
+      type: BOOLEAN,
+      level: Level.comparison,
+    }),
+  ),
+  LEAST: extreme("min"),
+  MOD: form(2, (context, [a, b]) => calculate(context, a!, "%", b!)),
+  NULLIF: form(2, (context, [a, b]) => {
+    const type = a!.type.kind === "text" ? textTypeOf([a!.type]) : a!.type;
+    const [left, right] = comparable(context, [a!, b!], false);
+    // SQLite's own function evaluates its argument only once, but returns that argument after conversion.
+    if (left!.sql === a!.sql) return builtIn(type, "nullif", a!, right!);
+    return builtIn(type, "iif", compare(context, a!, "=", b!), "NULL", a!);
+  }),
+  STRCMP: form(2, (context, values) => {
+    const [a, b] = values.map((value) => asString(context, value));
+    return infix(INT, compare(context, a!, ">", b!), "-", compare(context, a!, "<", b!), Level.sum);
+  }),
+};

@@ -1,0 +1,187 @@
+/** Translates arithmetic and bit operators. */
+import { decimalOf, digitsOf } from "../../values/decimals.ts";
+import {
+  BIGINT,
+  digitsType,
+  DOUBLE,
+  type IntegerType,
+  isDigits,
+  type MysqlType,
+  scaleOf,
+  UNKNOWN,
+  UNSIGNED,
+} from "../../values/types.ts";
+import { asNumber, asSqliteNumber, cast, convert } from "./conversions.ts";
+import { added, builtIn, constant, type Context, infix, Level, operand, type Value } from "./value.ts";
+
+/** The number of digits that a division adds to the scale of the dividend, MySQL's `div_precision_increment`. */
+const QUOTIENT_DIGITS = 4;
+/** MySQL computes decimals in words of nine digits, and a quotient fills its last word. */
+const WORD_DIGITS = 9;
+const SIGNED_BITS = 63;
+
+const DECIMAL_FUNCTIONS: Readonly<Record<string, string>> = {
+  "+": "decimal_add",
+  "-": "decimal_subtract",
+  "*": "decimal_multiply",
+  "/": "decimal_divide",
+  "%": "decimal_remainder",
+};
+
+/** Translates `+`, `-`, `*`, `/` or `%`. */
+export function calculate(context: Context, left: Value, sign: string, right: Value): Value {
+  const [a, b] = [asNumber(context, left), asNumber(context, right)];
+  const has = (kind: MysqlType["kind"]): boolean => a.type.kind === kind || b.type.kind === kind;
+  if (has("double") || has("unknown") || has("null")) {
+    const [x, y] = [a, b].map((value) => asSqliteNumber(context, unrounded(value)));
+    const type = has("double") ? DOUBLE : UNKNOWN;
+    // SQLite's `%` truncates its operands to integers.
+    const hasFraction = has("double") || has("decimal");
+    return sign === "%" && hasFraction ? builtIn(type, "mod", x!, y!) : inSqlite(type, x!, sign, y!);
+  }
+  if (sign === "/" || a.type.kind !== "integer" || b.type.kind !== "integer") {
+    return exactly(context, a, sign, b);
+  }
+  const bits = sign === "*"
+    ? a.type.bits + b.type.bits
+    : sign === "%"
+    ? a.type.bits
+    : Math.max(a.type.bits, b.type.bits) + 1;
+  const isUnsigned = a.type.isUnsigned || (b.type.isUnsigned && sign !== "%");
+  const result = inSqlite({ kind: "integer", bits: Math.min(bits, SIGNED_BITS), isUnsigned }, a, sign, b);
+  const mayBeNegative = sign !== "%" && (sign === "-" || !isNatural(a) || !isNatural(b));
+  return bits >= SIGNED_BITS && sign !== "%" || (isUnsigned && mayBeNegative)
+    ? checked(context, result)
+    : result;
+}
+
+function inSqlite(type: MysqlType, a: Value, sign: string, b: Value): Value {
+  const level = sign === "+" || sign === "-" ? Level.sum : Level.product;
+  // SQLite truncates when it divides integers.
+  return infix(type, a, sign === "/" ? "* 1.0 /" : sign, b, level);
+}
+
+/** Whether a value is known not to be negative. */
+function isNatural({ type, constant }: Value): boolean {
+  const isCounted = type.kind === "integer" && (type.isUnsigned || type.isBoolean === true);
+  return isCounted || ((typeof constant === "number" || typeof constant === "bigint") && constant >= 0);
+}
+
+/** Makes an integer result fail if it is out of range. SQLite would return a double or a negative number. */
+function checked(context: Context, result: Value): Value {
+  return context.isPortable
+    ? result
+    : added(result.type, "integer", result, (result.type as IntegerType).isUnsigned ? 1 : 0);
+}
+
+/** Returns a decimal with all the digits that MySQL computed, which can be more than MySQL prints. */
+export function unrounded(value: Value): Value {
+  return value.type.kind === "decimal" ? value.intermediate ?? value : value;
+}
+
+function exactly(context: Context, left: Value, sign: string, right: Value): Value {
+  const [a, b] = [unrounded(left), unrounded(right)];
+  const shown = digitsType(
+    sign === "/" ? scaleOf(left.type) + QUOTIENT_DIGITS : resultScale(left, sign, right),
+  );
+  const scale = resultScale(a, sign, b);
+  if (context.isPortable) {
+    const [x, y] = [asSqliteNumber(context, a), asSqliteNumber(context, b)];
+    const inexact = sign === "%" ? builtIn(DOUBLE, "mod", x, y) : inSqlite(DOUBLE, x, sign, y);
+    const intermediate = { ...inexact, type: { kind: "decimal", scale } as const };
+    return { ...convert(context, inexact, shown), intermediate };
+  }
+  const intermediate = added(
+    { kind: "decimal", scale, isDigits: true },
+    DECIMAL_FUNCTIONS[sign]!,
+    a,
+    b,
+    scale,
+  );
+  return scale === shown.scale ? intermediate : { ...convert(context, intermediate, shown), intermediate };
+}
+
+/** Returns the number of decimal places that MySQL computes. */
+function resultScale(left: Value, sign: string, right: Value): number {
+  const [a, b] = [scaleOf(left.type), scaleOf(right.type)];
+  if (sign !== "/") return sign === "*" ? a + b : Math.max(a, b);
+  const filled = (digits: number): number => Math.ceil(digits / WORD_DIGITS) * WORD_DIGITS;
+  return Math.max(filled(a) + filled(b), filled(a + b + QUOTIENT_DIGITS));
+}
+
+/** Translates DIV. */
+export function divideWhole(context: Context, left: Value, right: Value): Value {
+  const [a, b] = [asNumber(context, left), asNumber(context, right)];
+  const isUnsigned = [a, b].some(({ type }) => type.kind === "integer" && type.isUnsigned);
+  const type = isUnsigned ? UNSIGNED : BIGINT;
+  if (a.type.kind === "integer" && b.type.kind === "integer") {
+    const quotient = infix({ ...type, bits: a.type.bits }, a, "/", b, Level.product);
+    return isUnsigned && !(isNatural(a) && isNatural(b)) ? checked(context, quotient) : quotient;
+  }
+  if (!context.isPortable) {
+    return checked(context, added(type, "decimal_divide", unrounded(a), unrounded(b), 0));
+  }
+  return cast(
+    infix(type, asSqliteNumber(context, a), "/", asSqliteNumber(context, b), Level.product),
+    "INTEGER",
+    type,
+  );
+}
+
+export function negate(context: Context, given: Value): Value {
+  const value = asNumber(context, given);
+  const type = value.type.kind === "integer" ? { ...BIGINT, bits: value.type.bits } : value.type;
+  const known = value.constant;
+  if (typeof known === "number" || typeof known === "bigint") return constant(context, -known, type);
+  if (!isDigits(type)) return { sql: `-${operand(value)}`, type, level: Level.unary };
+  if (typeof known !== "string") return exactly(context, constant(context, 0, BIGINT), "-", value);
+  const digits = digitsOf(decimalOf(known).negated(), type.scale);
+  return digits === String(-(2n ** 63n))
+    ? constant(context, BigInt(digits), BIGINT)
+    : constant(context, digits, type);
+}
+
+const BIT_FUNCTIONS: Readonly<Record<string, string>> = {
+  "^": "bits_xor",
+  "<<": "shift_left",
+  ">>": "shift_right",
+};
+
+/** Translates `&`, `|`, `^`, `<<` or `>>`. */
+export function combineBits(context: Context, left: Value, sign: string, right: Value): Value {
+  const [a, b] = [asBits(context, left), asBits(context, right)];
+  const name = BIT_FUNCTIONS[sign];
+  let bits: Value;
+  if (name !== undefined && !context.isPortable) bits = added(BIGINT, name, a, b);
+  else if (sign !== "^") bits = infix(BIGINT, a, sign, b, Level.bitwise);
+  else {bits = infix(
+      BIGINT,
+      infix(BIGINT, a, "|", b, Level.bitwise),
+      "-",
+      infix(BIGINT, a, "&", b, Level.bitwise),
+      Level.sum,
+    );}
+  const isSmall = sign === "&" ? isNatural(a) || isNatural(b) : sign !== "<<" && isNatural(a) && isNatural(b);
+  return isSmall ? { ...bits, type: UNSIGNED } : asUnsigned(context, bits);
+}
+
+export function invertBits(context: Context, value: Value): Value {
+  return asUnsigned(context, {
+    sql: `~${operand(asBits(context, value))}`,
+    type: BIGINT,
+    level: Level.unary,
+  });
+}
+
+/** Converts an operand to a 64-bit integer, of which only the bits matter. */
+function asBits(context: Context, value: Value): Value {
+  const { type, intermediate } = value;
+  if (type.kind === "integer" || type.kind === "unknown") return intermediate ?? value;
+  return context.isPortable
+    ? convert(context, value, BIGINT)
+    : added(BIGINT, "signed", convert(context, value, UNSIGNED));
+}
+
+function asUnsigned(context: Context, bits: Value): Value {
+  return context.isPortable ? bits : { ...added(UNSIGNED, "unsigned", bits), intermediate: bits };
+}

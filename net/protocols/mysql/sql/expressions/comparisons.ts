@@ -1,0 +1,278 @@
+/**
+ * Translates comparisons, sorting and grouping. Wherever MySQL's rules allow it, a column is left as it is and
+ * the other operand is converted, so that SQLite can use the column's indexes.
+ */
+import { COLLATION } from "../../functions/mysql_functions.ts";
+import { MysqlFailure } from "../../failure.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { convertValue } from "../../values/convert.ts";
+import { numberOfDigits } from "../../values/decimals.ts";
+import {
+  BINARY,
+  BOOLEAN,
+  DOUBLE,
+  INT,
+  isDigits,
+  isNumeric,
+  isTemporal,
+  type MysqlType,
+  type TemporalType,
+  TEXT,
+  type TextType,
+  UNKNOWN,
+} from "../../values/types.ts";
+import { asNumber, asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
+import { added, type Context, infix, isGiven, Level, operand, precomputed, type Value } from "./value.ts";
+
+/** The kind of values that MySQL compares after it has converted the operands. */
+type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
+
+/** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
+export function compare(context: Context, left: Value, sign: string, right: Value): Value {
+  const [subject, other] = [left, right].map((value) => value.type);
+  if ((isDigits(subject!) || isDigits(other!)) && sign !== "<=>" && [left, right].every(isComputedExact)) {
+    return condition(added(INT, "decimal_compare", left, right), sign, { sql: "0", type: INT });
+  }
+  if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
+  if (
+    sign === "=" && left.type.kind === "text" && left.intermediate !== undefined &&
+    /^(?!true|false|null)[a-z]/i.test(String(right.constant ?? 0))
+  ) {
+    return condition(left.intermediate, sign, right);
+  }
+  const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
+  const [a, b] = comparable(context, [left, right], isOrdered);
+  const exact = condition(a!, sign === "<=>" ? "IS" : sign, b!);
+  if (!isOrdered) return exact;
+  const isAbove = sign.startsWith(">");
+  if (left.column === undefined) {
+    return withRange(context, exact, right, isAbove ? undefined : left, isAbove ? left : undefined);
+  }
+  return withRange(context, exact, left, isAbove ? right : undefined, isAbove ? undefined : right);
+}
+
+export function between(context: Context, value: Value, low: Value, high: Value): Value {
+  const [subject, from, to] = comparable(context, [value, low, high], true).map((each) =>
+    operand(each, Level.bitwise)
+  );
+  const exact = { sql: `${subject} BETWEEN ${from} AND ${to}`, type: BOOLEAN, level: Level.comparison };
+  return withRange(context, exact, value, low, high);
+}
+
+/** Translates IN with a list. MySQL chooses a comparison for each item, so items of different kinds are tested apart. */
+export function among(context: Context, value: Value, list: readonly Value[]): Value {
+  const groups = Map.groupBy(list, (item) => isString(value) ? domainOf([value, item]) : "unknown");
+  if (list.length === 0) groups.set("unknown", []);
+  const tests = [...groups].map(([domain, items]) => {
+    const [subject, ...others] = domain === "binary" && isLegacyBinary(value)
+      ? [value, ...items.flatMap((item) => [convert(context, item, BINARY), cast(item, "TEXT", TEXT)])]
+      : comparable(context, [value, ...items], false);
+    const sql = `${operand(subject!, Level.bitwise)} IN (${others.map((each) => each.sql).join(", ")})`;
+    return { sql, type: BOOLEAN, level: Level.comparison };
+  });
+  return tests.reduce<Value>(
+    (all, test) => all === test ? all : infix(BOOLEAN, all, "OR", test, Level.or),
+    tests[0]!,
+  );
+}
+
+function condition(left: Value, sign: string, right: Value): Value {
+  return infix(BOOLEAN, left, sign, right, Level.comparison);
+}
+
+/** Whether a value is an exact number that no index covers. Two such values can be compared digit by digit. */
+function isComputedExact({ type, column }: Value): boolean {
+  return (type.kind === "decimal" || type.kind === "integer") && column?.isIndexed !== true;
+}
+
+/** A binary column of an unmarked table may hold the same bytes as a string or as a blob. */
+function isLegacyBinary({ type, column }: Value): boolean {
+  return type.kind === "binary" && column?.isMarked === false;
+}
+
+function isString({ type }: Value): boolean {
+  return type.kind === "text" || type.kind === "binary";
+}
+
+/**
+ * Converts values so that SQLite compares the first with the others as MySQL would.
+ * @param isOrdered whether the comparison tests order, not just equality
+ */
+export function comparable(context: Context, values: readonly Value[], isOrdered: boolean): readonly Value[] {
+  const width = values[0]!.items?.length;
+  if (width !== undefined && values.every(({ items }) => items !== undefined)) {
+    return comparableRows(context, values, width, isOrdered);
+  }
+  const domain = domainOf(values);
+  switch (domain) {
+    case "number":
+      return values.map((value) => comparedNumber(context, value));
+    case "text":
+      return comparableTexts(context, values, isOrdered);
+    case "binary":
+      return values.map((value) => comparedBytes(context, value, values));
+    case "json":
+      return values.map((value) =>
+        value.type.kind === "json" ? jsonScalar(value) : forSqlite(context, value)
+      );
+    case "unknown":
+      return values.map((value) =>
+        value.type.kind === "json" ? jsonScalar(value) : forSqlite(context, value)
+      );
+    default: {
+      const converted = values.map((value) =>
+        convert(context, value, { kind: domain, scale: 0, isCompared: true })
+      );
+      return domain === "time" && isOrdered ? converted.map((value) => sortKey(context, value)) : converted;
+    }
+  }
+}
+
+function comparableRows(
+  context: Context,
+  rows: readonly Value[],
+  width: number,
+  isOrdered: boolean,
+): readonly Value[] {
+  if (rows.some(({ items }) => items!.length !== width)) {
+    throw new MysqlFailure(1241, "21000", `Operand should contain ${width} column(s)`);
+  }
+  const columns = Array.from(
+    { length: width },
+    (_, at) => comparable(context, rows.map(({ items }) => items![at]!), isOrdered),
+  );
+  return rows.map((_, at) => row(columns.map((column) => column[at]!)));
+}
+
+export function row(items: readonly Value[]): Value {
+  return items.length === 1
+    ? items[0]!
+    : { sql: `(${items.map(({ sql }) => sql).join(", ")})`, type: UNKNOWN, items };
+}
+
+function domainOf(all: readonly Value[]): Domain {
+  const values = all.filter(({ type }) => type.kind !== "null");
+  const has = (kind: MysqlType["kind"]): boolean => values.some(({ type }) => type.kind === kind);
+  if (has("unknown") || values.length === 0) return "unknown";
+  if (has("json")) return "json";
+  if (values.every(isString)) return has("binary") ? "binary" : "text";
+  const numbers = values.filter(({ type }) => isNumeric(type));
+  const temporals = values.filter(({ type }) => isTemporal(type));
+  if (temporals.length === 0) return "number";
+  // A column of an unmarked table may hold Unix times, which SQLite compares with numbers correctly.
+  if (numbers.length > 0 && temporals.some(({ column }) => column?.isMarked === false)) return "unknown";
+  if (!numbers.every(isGiven)) return "number";
+  if (!has("date") && !has("datetime")) return "time";
+  // A datetime column stays as it is. Otherwise, prefer dates, because any datetime can be compared with them.
+  return has("date") &&
+      !temporals.some(({ type, column }) => type.kind === "datetime" && column !== undefined)
+    ? "date"
+    : "datetime";
+}
+
+function comparedNumber(context: Context, value: Value): Value {
+  const { type } = value;
+  if (type.kind !== "text" || type.members !== undefined) return asSqliteNumber(context, value);
+  // Drivers send 64-bit ids as strings, and a double would lose their last digits.
+  return precomputed(context, value, DOUBLE, (given) => {
+    const text = textOf(given);
+    return /^-?\d{1,19}$/.test(text)
+      ? numberOfDigits(text)
+      : convertValue(given, type, DOUBLE, context.isStrictWrite);
+  }) ?? asNumber(context, value);
+}
+
+function comparedBytes(context: Context, value: Value, all: readonly Value[]): Value {
+  if (all.some(({ type, column }) => type.kind === "text" && column !== undefined)) {
+    // Compare as strings, so that the text column can use an index.
+    return collate(value.type.kind === "text" ? value : cast(value, "TEXT", TEXT), "BINARY");
+  }
+  return isLegacyBinary(value) ? cast(value, "BLOB", BINARY) : convert(context, value, BINARY);
+}
+
+/** Returns the SQL value of a JSON scalar. */
+function jsonScalar(value: Value): Value {
+  return { sql: `${operand(value, Level.concatenation)} ->> '$'`, type: UNKNOWN, level: Level.concatenation };
+}
+
+function comparableTexts(context: Context, values: readonly Value[], isOrdered: boolean): readonly Value[] {
+  const type = textTypeOf(values.map((value) => value.type));
+  const name = collationName(context, type, isOrdered || needsUnicode(values));
+  // SQLite uses a column's own collation unless the comparison names another.
+  const isImplied = values.some(({ column }) => column !== undefined) &&
+    values.every((value) => isGiven(value) || (value.column !== undefined && ownCollation(value) === name));
+  return isImplied ? values : values.with(0, collate(values[0]!, name));
+}
+
+/** Whether a test for equality should fold all of Unicode, at the price of not using an index. */
+function needsUnicode([subject, ...others]: readonly Value[]): boolean {
+  const isAscii = ({ type }: Value): boolean => type.kind !== "text" || type.isAscii === true;
+  if (isAscii(subject!) || others.every(isAscii)) return false;
+  const values = [subject!, ...others];
+  if (values.some((value) => isGiven(value) && !isAscii(value))) return true;
+  // The other operand is known only at run time. Joins and indexed lookups must not turn into nested scans.
+  const columns = values.flatMap(({ column }) => column === undefined ? [] : [column]);
+  const isJoin = columns.some(({ table }) => table !== columns[0]!.table);
+  return !isJoin && !columns.some(({ isIndexed }) => isIndexed);
+}
+
+function collationName(context: Context, type: TextType, foldsUnicode: boolean): string {
+  if (type.collation !== "insensitive") return "BINARY";
+  return foldsUnicode && type.isAscii !== true && !context.isPortable ? COLLATION : "NOCASE";
+}
+
+function ownCollation({ column }: Value): string {
+  return column?.type.kind === "text" && column.type.collation === "insensitive" ? "NOCASE" : "BINARY";
+}
+
+function collate(value: Value, name: string): Value {
+  return { sql: `${operand(value, Level.collate)} COLLATE ${name}`, type: value.type, level: Level.collate };
+}
+
+/**
+ * Lets an index narrow a range of case-insensitive strings. The index has NOCASE order, in which accented letters
+ * follow `z`. The added condition therefore also accepts every string that begins with such a letter.
+ */
+function withRange(
+  context: Context,
+  exact: Value,
+  subject: Value,
+  low: Value | undefined,
+  high: Value | undefined,
+): Value {
+  const bounds = [low, high].filter((bound) => bound !== undefined);
+  const isUsable = subject.column?.isIndexed === true && ownCollation(subject) === "NOCASE" &&
+    !context.isPortable &&
+    bounds.every(({ type }) =>
+      type.kind === "text" && type.isAscii === true && type.collation === "insensitive"
+    );
+  if (!isUsable) return exact;
+  const tests = [low && condition(subject, ">=", low), high && condition(subject, "<=", high)];
+  const range = tests.flatMap((test) => test?.sql ?? []).join(" AND ");
+  const indexed = high === undefined ? range : `(${range} OR ${subject.sql} >= char(128))`;
+  return { sql: `${indexed} AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
+}
+
+/** Returns an expression that SQLite groups and deduplicates as MySQL does the value. Both yield the same result. */
+export function groupKey(context: Context, value: Value): Value {
+  const { type } = value;
+  if (isLegacyBinary(value)) return cast(value, "BLOB", type);
+  if (type.kind !== "text" || isGiven(value)) return value;
+  const name = collationName(context, type, true);
+  return value.column !== undefined && ownCollation(value) === name ? value : collate(value, name);
+}
+
+/** Whether `sortKey` adds at most a collation to a value of this type. */
+export function sortsAsItIs(type: MysqlType): boolean {
+  return type.kind === "text"
+    ? type.members === undefined
+    : type.kind !== "time" && type.kind !== "json" && !isDigits(type);
+}
+
+/** Returns an expression that SQLite sorts as MySQL does the value. */
+export function sortKey(context: Context, value: Value): Value {
+  if (sortsAsItIs(value.type)) return groupKey(context, value);
+  if (value.type.kind === "json") return jsonScalar(value);
+  if (value.type.kind === "time") return context.isPortable ? value : convert(context, value, DOUBLE);
+  return asSqliteNumber(context, value);
+}

@@ -1,0 +1,231 @@
+/** Translates an expression tree to SQLite, inferring the MySQL type of each node. */
+import { LIMITS } from "../../../../../core/base/limits.ts";
+import { MysqlFailure, syntaxFailure, tooLong } from "../../failure.ts";
+import { BOOLEAN, Coercibility, type MysqlType, NULL, TEXT, UNKNOWN } from "../../values/types.ts";
+import { translateCall } from "../calls/calls.ts";
+import { translateCast } from "../calls/casts.ts";
+import type { Case, Expression } from "../grammar/expression_tree.ts";
+import type { Token } from "../grammar/statement.ts";
+import { asName, keyOf } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
+import { among, between, comparable, compare, row } from "./comparisons.ts";
+import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
+import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
+import { like, regexp } from "./patterns.ts";
+import { type Context, infix, Level, operand, type Value } from "./value.ts";
+
+type Tokens = readonly Token[];
+
+/** @throws MysqlFailure, or TableNeeded */
+export function compile(writer: SqlWriter, expression: Expression): Value {
+  if (++writer.depth > LIMITS.parserDepthMax) throw tooLong();
+  const value = compileNode(writer, expression);
+  // Some translations repeat an operand, so nesting can make the SQL grow exponentially.
+  if (value.sql.length > LIMITS.statementBytesMax) throw tooLong();
+  writer.depth -= 1;
+  return value;
+}
+
+function compileNode(writer: SqlWriter, node: Expression): Value {
+  switch (node.kind) {
+    case "number":
+      return numberLiteral(writer, node.text);
+    case "string":
+      return stringLiteral(writer, node.text);
+    case "blob":
+      return hexLiteral(writer, node.text);
+    case "keyword":
+      return keywordLiteral(writer, node.text);
+    case "parameter":
+      return writer.parameter(Number(node.text));
+    case "variable":
+      return writer.variable(node.text);
+    case "sqlite":
+      return { sql: node.text, type: UNKNOWN };
+    case "column":
+      return column(writer, node.path);
+    case "operator":
+      return operation(writer, node.name, node.operands.map((each) => compile(writer, each)));
+    case "call":
+      return translateCall(writer, node);
+    case "cast":
+      return translateCast(writer, compile(writer, node.value), node.type);
+    case "collate":
+      return collated(writer, compile(writer, node.value), node.collation);
+    case "interval":
+      throw syntaxFailure("INTERVAL can only be added to or subtracted from a date");
+    case "case":
+      return choice(writer, node);
+    case "row":
+      return row(node.items.map((each) => compile(writer, each)));
+    case "subquery":
+      return subquery(writer, node.query);
+    case "exists":
+      return { sql: `EXISTS (${writer.query(node.query).text()})`, type: BOOLEAN };
+    case "in query":
+      return inQuery(writer, compile(writer, node.value), node.query);
+  }
+}
+
+function column(writer: SqlWriter, path: Tokens): Value {
+  const { scope } = writer;
+  const name = keyOf(path.at(-1)!.text);
+  const table = path.length > 1 ? keyOf(path.at(-2)!.text) : undefined;
+  const result = table === undefined ? scope.results.get(name) : undefined;
+  if (result !== undefined && (scope.prefersResults || scope.ownColumn(table, name) === undefined)) {
+    return result;
+  }
+  const sql = path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join(".");
+  const found = scope.column(table, name);
+  return found?.column === undefined
+    ? { sql, type: found?.type ?? UNKNOWN }
+    : { sql, type: found.type, column: found.column };
+}
+
+export function columnName({ text, word }: Token): string {
+  if (text.startsWith("$")) throw syntaxFailure(`The name ${text} needs backticks`);
+  // `information_schema.ts` treats this word as a reference to its tables unless it is quoted.
+  return word === "INFORMATION_SCHEMA" ? `\`${text}\`` : asName(text);
+}
+
+function operation(context: Context, name: string, values: readonly Value[]): Value {
+  const [a, b, c] = values as readonly [Value, Value, Value];
+  switch (name) {
+    case "AND":
+    case "OR": {
+      const level = name === "AND" ? Level.and : Level.or;
+      return {
+        sql: values.map((each) => operand(asCondition(context, each), level)).join(` ${name} `),
+        type: BOOLEAN,
+        level,
+      };
+    }
+    case "XOR":
+      return infix(
+        BOOLEAN,
+        operation(context, "NOT", [a]),
+        "<>",
+        operation(context, "NOT", [b]),
+        Level.comparison,
+      );
+    case "NOT":
+      return { sql: `NOT ${operand(asCondition(context, a))}`, type: BOOLEAN, level: Level.not };
+    case "IN":
+      return among(context, a, values.slice(1));
+    case "BETWEEN":
+      return between(context, a, b, c);
+    case "LIKE":
+      return like(context, a, b, c);
+    case "REGEXP":
+      return regexp(context, a, b);
+    case "NEGATE":
+      return negate(context, a);
+    case "~":
+      return invertBits(context, a);
+    case "DIV":
+      return divideWhole(context, a, b);
+    case "||":
+      return concatenate(context, values);
+    // These operators exist only in SQLite.
+    case "GLOB":
+    case "MATCH":
+    case "IN TABLE":
+      return infix(BOOLEAN, a, name.replace(" TABLE", ""), b, Level.comparison);
+    case "->":
+    case "->>":
+      return infix(UNKNOWN, a, name, b, Level.concatenation);
+  }
+  if (name.startsWith("IS ")) {
+    const tested = name.endsWith("NULL") ? a : asCondition(context, a);
+    return { sql: `${operand(tested, Level.bitwise)} ${name}`, type: BOOLEAN, level: Level.comparison };
+  }
+  if ("+-*/%".includes(name)) return calculate(context, a, name, b);
+  return /^(?:[&|^]|<<|>>)$/.test(name) ? combineBits(context, a, name, b) : compare(context, a, name, b);
+}
+
+/** Converts a value that is tested for truth. */
+export function asCondition(context: Context, value: Value): Value {
+  return value.type.kind === "integer" ? value : asNumber(context, value);
+}
+
+export function concatenate(context: Context, values: readonly Value[]): Value {
+  const type = stringTypeOf(values.map((value) => value.type));
+  const parts = values.map((value) => operand(asString(context, value), Level.concatenation));
+  const text = {
+    sql: parts.length === 1 ? `${parts[0]} || ''` : parts.join(" || "),
+    type: TEXT,
+    level: Level.concatenation,
+  };
+  return convert(context, text, type);
+}
+
+/** The collation is recorded in the type. Comparisons and sorting choose the SQLite collation from it. */
+function collated(context: Context, given: Value, name: string): Value {
+  const isMysql = /^(?:utf8|utf8mb3|utf8mb4|latin1|ascii)_\w+$/i.test(name);
+  if (!isMysql && !/^(?:BINARY|NOCASE|RTRIM)$/i.test(name)) {
+    throw new MysqlFailure(
+      1273,
+      "HY000",
+      `Unknown collation: '${name.slice(0, 64).replace(/[^ -~]+/g, "?")}'`,
+    );
+  }
+  const ignoresCase = /_ci$|^NOCASE$/i.test(name);
+  const value = asString(context, given);
+  const sql = `${operand(value, Level.collate)} COLLATE ${
+    ignoresCase ? "NOCASE" : isMysql ? "BINARY" : name
+  }`;
+  if (value.type.kind === "binary") return value;
+  const collation = ignoresCase ? "insensitive" : "sensitive";
+  const text = value.type.kind === "text" ? value.type : TEXT;
+  const type: MysqlType = /^RTRIM$/i.test(name)
+    ? UNKNOWN
+    : { ...text, collation, coercibility: Coercibility.explicit };
+  return { sql, type, level: Level.collate };
+}
+
+function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Value {
+  const tests = branches.map(([test]) => compile(writer, test));
+  const tested = subject && compile(writer, subject);
+  const conditions = tests.map((test) =>
+    tested === undefined ? asCondition(writer, test) : compare(writer, tested, "=", test)
+  );
+  const last = otherwise === undefined ? { sql: "NULL", type: NULL } : compile(writer, otherwise);
+  const [type, results] = unify(writer, [...branches.map(([, result]) => compile(writer, result)), last]);
+  // Evaluate the subject only once, unless it is simple enough to repeat. It may be a call such as RAND().
+  const isRepeated = tested === undefined || subject!.kind === "column";
+  const [head, ...whens] = isRepeated
+    ? [undefined, ...conditions]
+    : comparable(writer, [tested, ...tests], false);
+  const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
+  const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
+  return { sql: `CASE${head === undefined ? "" : ` ${head.sql}`}${body}${end}`, type };
+}
+
+function subquery(writer: SqlWriter, tokens: Tokens): Value {
+  const query = writer.query(tokens);
+  return { sql: `(${query.text()})`, type: query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN };
+}
+
+/** Translates IN with a subquery. The subquery's columns are converted inside the subquery. */
+function inQuery(writer: SqlWriter, value: Value, tokens: Tokens): Value {
+  const query = writer.query(tokens);
+  const items = [...value.items ?? [value]];
+  const original = [...items];
+  const text = query.text((result, at) => {
+    if (original[at] === undefined) return result;
+    // Hide the column, so that the collation is always written out on the left.
+    const [left, right] = comparable(
+      writer,
+      [original[at], { sql: operand(result), type: result.type }],
+      false,
+    );
+    items[at] = left!;
+    return right!.sql === operand(result) ? result : right!;
+  });
+  return {
+    sql: `${operand(row(items), Level.bitwise)} IN (${text})`,
+    type: BOOLEAN,
+    level: Level.comparison,
+  };
+}

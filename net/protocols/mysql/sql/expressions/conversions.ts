@@ -1,0 +1,261 @@
+/** Inserts the conversions that MySQL performs implicitly. Every operator, function and assignment uses them. */
+import { bytesOf } from "../../functions/arguments.ts";
+import { convertValue } from "../../values/convert.ts";
+import {
+  ASCII_TEXT,
+  BIGINT,
+  BINARY,
+  Coercibility,
+  DATETIME,
+  digitsType,
+  DOUBLE,
+  INT,
+  isDigits,
+  isNumeric,
+  isTemporal,
+  JSON_TYPE,
+  type MysqlType,
+  NULL,
+  scaleOf,
+  type TemporalType,
+  TEXT,
+  type TextType,
+  UNKNOWN,
+  UNSIGNED,
+} from "../../values/types.ts";
+import { quoted, toBinary } from "../literals.ts";
+import { added, builtIn, type Context, Level, operand, precomputed, type Value } from "./value.ts";
+
+/** Converts a value to another type. An expression of unknown type is left for SQLite to convert. */
+export function convert(context: Context, given: Value, to: MysqlType): Value {
+  const value = isNumeric(to) ? withoutLabel(context, given) : given;
+  const from = value.type;
+  if (from.kind === "null" || to.kind === "unknown" || to.kind === "null") return value;
+  if (isSameForm(from, to)) return { ...value, type: to };
+  const isStrict = context.isStrictWrite && isNumeric(to) && (from.kind === "text" || from.kind === "binary");
+  const known = precomputed(context, value, to, (each) => convertValue(each, from, to, isStrict));
+  if (known !== undefined) return known;
+  const exact = isStrict && !context.isPortable ? undefined : exactSql(value, to);
+  if (exact !== undefined) return exact;
+  if (context.isPortable) return approximateSql(value, to);
+  return added(to, "convert", value, typeArgument(from), typeArgument(to), ...isStrict ? [1] : []);
+}
+
+/** Encodes a type as a SQL string for one of walraft's functions. `typeOfArgument` decodes it. */
+export function typeArgument(type: MysqlType): string {
+  const flags = (["isUnsigned", "isBoolean", "isDigits", "isCompared"] as const)
+    .filter((name) => (type as unknown as Record<string, unknown>)[name] === true);
+  return quoted([type.kind, scaleOf(type), ...flags].join(" "));
+}
+
+/** Whether SQLite represents a value the same way in both types. */
+function isSameForm(from: MysqlType, to: MysqlType): boolean {
+  if (to.kind === "decimal") {
+    if (to.isDigits === true) return isDigits(from) && from.scale === to.scale;
+    return from.kind === "integer" || (from.kind === "decimal" && !isDigits(from) && from.scale <= to.scale);
+  }
+  if (isTemporal(to)) return from.kind === to.kind && (to.isCompared === true || scaleOf(from) <= to.scale);
+  if (to.kind === "integer") return from.kind === "integer" && (from.isUnsigned || !to.isUnsigned);
+  if (to.kind === "double") return from.kind === "double" || (from.kind === "decimal" && !isDigits(from));
+  return from.kind === to.kind;
+}
+
+/** Returns the conversion in built-in SQL if that gives MySQL's result. Built-in SQL is faster than a function of ours. */
+function exactSql(value: Value, to: MysqlType): Value | undefined {
+  const from = value.type;
+  const printsAlike = from.kind === "integer" || from.kind === "text" || from.kind === "binary" ||
+    from.kind === "unknown" || isDigits(from) || (isTemporal(from) && from.scale === 0);
+  switch (to.kind) {
+    case "double":
+      return printsAlike && !isTemporal(from) ? cast(value, "REAL", to) : undefined;
+    case "decimal":
+      return isDigits(from) && to.isDigits !== true && from.scale <= to.scale
+        ? cast(value, "NUMERIC", to)
+        : undefined;
+    case "text":
+      return printsAlike || from.kind === "json" ? cast(value, "TEXT", to) : undefined;
+    case "binary":
+      return printsAlike ? cast(value, "BLOB", to) : undefined;
+    case "date":
+      if (from.kind !== "datetime") return undefined;
+      return to.isCompared === true
+        ? builtIn(to, "replace", value, "' 00:00:00'", "''")
+        : builtIn(to, "substr", value, 1, 10);
+    case "datetime":
+      if (from.kind !== "date") return undefined;
+      return {
+        sql: `${operand(value, Level.concatenation)} || ' 00:00:00'`,
+        type: to,
+        level: Level.concatenation,
+      };
+    default:
+      return undefined;
+  }
+}
+
+/** Returns the closest built-in SQL for a conversion. See `Context.isPortable`. */
+function approximateSql(given: Value, to: MysqlType): Value {
+  const from = given.type;
+  const value = from.kind === "json" && to.kind !== "binary"
+    ? { sql: `${operand(given)} ->> '$'`, type: UNKNOWN, level: Level.concatenation }
+    : isTemporal(from) && isNumeric(to)
+    ? builtIn(TEXT, "strftime", DIGIT_FORMATS[from.kind], given)
+    : given;
+  switch (to.kind) {
+    case "integer":
+      if (from.kind === "decimal" || from.kind === "double") {
+        return cast(builtIn(to, "round", value), "INTEGER", to);
+      }
+      if (from.kind !== "unknown") return cast(value, "INTEGER", to);
+      return cast(
+        builtIn(to, "iif", `typeof(${value.sql}) = 'real'`, `round(${value.sql})`, value),
+        "INTEGER",
+        to,
+      );
+    case "decimal": {
+      const type = { kind: "decimal", scale: to.scale } as const;
+      return from.kind === "integer" ? { ...value, type } : builtIn(type, "round", value, to.scale);
+    }
+    case "double":
+      return cast(value, "REAL", to);
+    case "text":
+      if (from.kind !== "decimal") return cast(value, "TEXT", to);
+      return builtIn(
+        to,
+        "iif",
+        `${operand(value)} IS NULL`,
+        "NULL",
+        `format('%.${from.scale}f', ${value.sql})`,
+      );
+    case "binary":
+      return cast(value, "BLOB", to);
+    case "json":
+      return builtIn(to, "json_quote", value);
+    default:
+      return (to as TemporalType).isCompared === true ? { ...value, type: to } : builtIn(to, to.kind, value);
+  }
+}
+
+const DIGIT_FORMATS = { date: "'%Y%m%d'", datetime: "'%Y%m%d%H%M%S'", time: "'%H%M%S'" };
+
+export function cast({ sql }: Value, sqliteType: string, type: MysqlType): Value {
+  return { sql: `CAST(${sql} AS ${sqliteType})`, type };
+}
+
+/** Replaces an ENUM value with its position, and a hexadecimal literal with its number. Both look like strings. */
+function withoutLabel(context: Context, value: Value): Value {
+  const { type, isHex } = value;
+  if (isHex === true) {
+    return precomputed(
+      context,
+      value,
+      UNSIGNED,
+      (bytes) => BigInt(`0x0${bytesOf(bytes!).subarray(-8).toHex()}`),
+    )!;
+  }
+  if (type.kind !== "text" || type.members === undefined) return value;
+  const cases = type.members.map((member, at) => ` WHEN ${quoted(toBinary(member))} THEN ${at + 1}`);
+  const subject = type.collation === "insensitive" ? `${operand(value)} COLLATE NOCASE` : value.sql;
+  return { sql: `CASE ${subject}${cases.join("")} WHEN '' THEN 0 END`, type: INT };
+}
+
+/** Converts an operand of arithmetic. Strings become doubles, and dates become their digits. */
+export function asNumber(context: Context, given: Value): Value {
+  const value = withoutLabel(context, given);
+  const { type } = value;
+  if (isNumeric(type) || type.kind === "unknown" || type.kind === "null") return value;
+  if (!isTemporal(type)) return convert(context, value, DOUBLE);
+  return convert(context, value, type.scale === 0 ? { ...BIGINT, bits: 47 } : digitsType(type.scale));
+}
+
+/** Like `asNumber`, but the result is never a string of digits, so SQLite can compare it. */
+export function asSqliteNumber(context: Context, given: Value): Value {
+  const value = asNumber(context, given);
+  return isDigits(value.type) ? convert(context, value, { kind: "decimal", scale: value.type.scale }) : value;
+}
+
+/** Converts an argument of a string function. Binary strings stay binary. */
+export function asString(context: Context, value: Value): Value {
+  const { kind } = value.type;
+  if (kind === "text" || kind === "binary" || kind === "unknown") return value;
+  return convert(context, value, kind === "json" ? JSON_TEXT : ASCII_TEXT);
+}
+
+/** The type of strings that come from JSON. */
+export const JSON_TEXT: TextType = {
+  kind: "text",
+  collation: "sensitive",
+  coercibility: Coercibility.literal - 1,
+};
+const UNKNOWN_TEXT: TextType = { kind: "text", collation: "sqlite", coercibility: Coercibility.literal - 1 };
+
+/** Returns the type of a string that is built from values of these types, ignoring any binary ones. */
+export function textTypeOf(types: readonly MysqlType[]): TextType {
+  let { collation, coercibility } = TEXT;
+  let isAscii = true;
+  for (const type of types) {
+    const own = type.kind === "text"
+      ? type
+      : type.kind === "json"
+      ? JSON_TEXT
+      : type.kind === "unknown"
+      ? UNKNOWN_TEXT
+      : undefined;
+    isAscii &&= own === undefined ? type.kind !== "binary" : own.isAscii === true;
+    if (own === undefined || own.coercibility > coercibility) continue;
+    // Between equal coercibilities, the case-sensitive collation wins.
+    if (own.coercibility < coercibility || own.collation !== "insensitive") {
+      ({ collation, coercibility } = own);
+    }
+  }
+  return { kind: "text", collation, coercibility, isAscii };
+}
+
+/** Like `textTypeOf`, but the string is binary if any of the values is. */
+export function stringTypeOf(types: readonly MysqlType[]): MysqlType {
+  return types.some(({ kind }) => kind === "binary") ? BINARY : textTypeOf(types);
+}
+
+/** Returns the type of an expression that may return any of several values, as CASE and UNION do. */
+export function commonType(all: readonly MysqlType[]): MysqlType {
+  const types = all.filter(({ kind }) => kind !== "null");
+  const [first] = types;
+  if (first === undefined) return NULL;
+  const has = (kind: MysqlType["kind"]): boolean => types.some((type) => type.kind === kind);
+  const scale = types.reduce((most, type) => Math.max(most, scaleOf(type)), 0);
+  if (has("unknown")) return UNKNOWN;
+  if (types.every((type) => type.kind === "integer")) {
+    return {
+      kind: "integer",
+      bits: types.reduce((most, { bits }) => Math.max(most, bits), 0),
+      isUnsigned: types.every(({ isUnsigned }) => isUnsigned),
+      isBoolean: types.every(({ isBoolean }) => isBoolean === true),
+    };
+  }
+  if (types.every(isNumeric)) {
+    return has("double") ? DOUBLE : types.some(isDigits) ? digitsType(scale) : { kind: "decimal", scale };
+  }
+  if (types.every(isTemporal)) {
+    return { ...types.every(({ kind }) => kind === first.kind) ? first as TemporalType : DATETIME, scale };
+  }
+  return types.every(({ kind }) => kind === "json") ? JSON_TYPE : stringTypeOf(types);
+}
+
+/** Converts alternative results to their common type. */
+export function unify(
+  context: Context,
+  values: readonly Value[],
+): readonly [type: MysqlType, values: readonly Value[]] {
+  const type = commonType(values.map((value) => value.type));
+  return [type, values.map((value) => toCommonType(context, value, type))];
+}
+
+/** Converts one of several alternative results to the type that `commonType` chose. */
+export function toCommonType(context: Context, value: Value, type: MysqlType): Value {
+  return type.kind === "unknown" ? forSqlite(context, value) : convert(context, value, type);
+}
+
+/** Prepares a value for SQL that knows nothing about MySQL's types. */
+export function forSqlite(context: Context, value: Value): Value {
+  return isDigits(value.type) ? asSqliteNumber(context, value) : value;
+}

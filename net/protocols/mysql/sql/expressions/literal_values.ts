@@ -1,0 +1,62 @@
+/** Gives literals their MySQL types. */
+import { Buffer } from "node:buffer";
+import { decimalOf, digitsOf, fitsNumber, isInt64, numberOfDigits } from "../../values/decimals.ts";
+import {
+  ASCII_TEXT,
+  BINARY,
+  BOOLEAN,
+  DECIMAL_SCALE_MAX,
+  digitsType,
+  DOUBLE,
+  isAscii,
+  NULL,
+  TEXT,
+  UNKNOWN,
+} from "../../values/types.ts";
+import { toText } from "../literals.ts";
+import { constant, type Context, type Value } from "./value.ts";
+
+const NUMBER = /^\d*(?:\.(\d*))?(e[+-]?\d+)?$/i;
+
+export function numberLiteral(context: Context, text: string): Value {
+  if (/^0b[01]{1,63}$/.test(text)) return numberLiteral(context, String(BigInt(text)));
+  const [isNumber, fraction, exponent] = NUMBER.exec(text) ?? [];
+  // SQLite reports the error, or accepts a form of its own such as 1_000.
+  if (isNumber === undefined) return { sql: text, type: UNKNOWN };
+  if (exponent !== undefined) return { sql: text, type: DOUBLE, constant: Number(text) };
+  if (fraction === undefined && (text.length < 19 || isInt64(BigInt(text)))) {
+    const value = numberOfDigits(text);
+    const bits = Math.min(Math.ceil(Math.log2(Number(value) + 1)), 63);
+    return { sql: text, type: { kind: "integer", bits, isUnsigned: false }, constant: value };
+  }
+  const scale = Math.min(fraction?.length ?? 0, DECIMAL_SCALE_MAX);
+  if (!fitsNumber(text)) return constant(context, digitsOf(decimalOf(text), scale), digitsType(scale));
+  const value = numberOfDigits(text);
+  // SQLite would read 12345678901234567.00 as a double and change its last digit.
+  return {
+    sql: typeof value === "bigint" ? String(value) : text,
+    type: { kind: "decimal", scale },
+    constant: value,
+  };
+}
+
+/** @param binary the unescaped literal as a binary string */
+export function stringLiteral(context: Context, binary: string): Value {
+  if (isAscii(binary)) return constant(context, binary, ASCII_TEXT);
+  const text = toText(binary);
+  // Some clients send binary data in a string literal.
+  return text === undefined
+    ? constant(context, Buffer.from(binary, "latin1"), BINARY)
+    : constant(context, text, TEXT);
+}
+
+export function hexLiteral(context: Context, digits: string): Value {
+  return { ...constant(context, Buffer.from(digits, "hex"), BINARY), isHex: true };
+}
+
+/** TRUE and FALSE are written as numbers, because `a IS TRUE` in SQLite tests for truth instead of comparing with 1. */
+export function keywordLiteral(context: Context, keyword: string): Value {
+  return keyword === "NULL"
+    ? constant(context, null, NULL)
+    : constant(context, keyword === "TRUE" ? 1 : 0, BOOLEAN);
+}

@@ -1,0 +1,55 @@
+/** Resolves column names, to find their types. SQLite resolves the names again, and reports any that are wrong. */
+import type { MysqlType } from "../../values/types.ts";
+import type { Column } from "../table_facts.ts";
+import type { Value } from "./value.ts";
+
+/** A column of a table, or of a subquery in FROM. */
+export interface SourceColumn {
+  /** The name as a binary string. */
+  readonly name: string;
+  readonly type: MysqlType;
+  /** Set if the source is a table. */
+  readonly column?: Column;
+}
+
+/** A table or subquery in FROM. */
+export interface Source {
+  /** The alias or table name, as a key. */
+  readonly name: string;
+  /** The quoted name that qualifies the columns. A subquery may have none. */
+  readonly alias?: string | undefined;
+  /** The columns by key, in order. It is undefined if they are not known, as for a table-valued function. */
+  readonly columns: ReadonlyMap<string, SourceColumn> | undefined;
+  /** The keys of the columns that USING or NATURAL merges with those of an earlier source. */
+  readonly merged?: ReadonlySet<string> | undefined;
+}
+
+/** The names that one SELECT, or one write, can refer to. Names are looked up by their `keyOf`. */
+export class Scope {
+  readonly sources: Source[] = [];
+  /** The result columns by name. GROUP BY, HAVING and ORDER BY can refer to them. */
+  readonly results = new Map<string, Value>();
+  /** Whether a result column hides a table column with the same name, as it does in HAVING. */
+  prefersResults = false;
+  hasAggregate = false;
+
+  constructor(readonly outer: Scope | undefined) {}
+
+  /** Finds a column in the tables of this scope only. */
+  ownColumn(table: string | undefined, name: string): SourceColumn | undefined {
+    for (const source of this.sources) {
+      const found = table === undefined || table === source.name ? source.columns?.get(name) : undefined;
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */
+  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column"> | undefined {
+    const found = this.ownColumn(table, name) ?? (table === undefined ? this.results.get(name) : undefined);
+    const mayBeHere = this.sources.some((source) =>
+      table === undefined ? source.columns === undefined : source.name === table
+    );
+    return found ?? (mayBeHere ? undefined : this.outer?.column(table, name));
+  }
+}

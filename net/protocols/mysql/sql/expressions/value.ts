@@ -1,0 +1,142 @@
+/** Translated expressions, and the helpers that build them. */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
+import { unsupported } from "../../failure.ts";
+import { PREFIX } from "../../functions/mysql_functions.ts";
+import { isAscii, type MysqlType } from "../../values/types.ts";
+import { blob, quoted, toBinary } from "../literals.ts";
+import type { ClientValue, ParameterSource } from "../parameter_sources.ts";
+import type { Column } from "../table_facts.ts";
+
+/** SQLite's precedence levels, from loosest to tightest. */
+export const Level = {
+  or: 1,
+  and: 2,
+  not: 3,
+  comparison: 4,
+  bitwise: 5,
+  sum: 6,
+  product: 7,
+  concatenation: 8,
+  collate: 9,
+  unary: 10,
+  atom: 11,
+} as const;
+
+/** A SQLite expression with its MySQL type. */
+export interface Value {
+  /** The SQL as a binary string. Use `operand` to place it next to an operator. */
+  readonly sql: string;
+  readonly type: MysqlType;
+  /** The precedence of the outermost operator. It is absent if the SQL never needs parentheses. */
+  readonly level?: number;
+  /** The value, if it is known during translation. */
+  readonly constant?: SqlValue;
+  /** Set if the expression is a client parameter. */
+  readonly parameter?: ClientValue;
+  /** Set if the expression is a column of a table. */
+  readonly column?: Column;
+  /** The items of a row such as `(a, b)`. */
+  readonly items?: readonly Value[];
+  /**
+   * The form that the next operator should use in place of `sql`. A quotient has more digits in this form than
+   * MySQL prints, and the result of a bit operator is still a signed integer.
+   */
+  readonly intermediate?: Value;
+  /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */
+  readonly isHex?: boolean;
+}
+
+/** The circumstances in which an expression is translated. */
+export interface Context {
+  /** Whether the SQL is stored in the schema, where it runs on behalf of every client. */
+  readonly isDefinition: boolean;
+  /**
+   * Whether the SQL may run where walraft's conversion functions and collation do not exist. That is the case in
+   * a schema, which stock SQLite must be able to use, and during an upgrade. The translation then approximates
+   * MySQL with built-in SQL.
+   */
+  readonly isPortable: boolean;
+  /** Whether the statement writes in strict mode, where a string that is not a number is an error in arithmetic. */
+  readonly isStrictWrite: boolean;
+  /** Adds a SQLite parameter and returns its placeholder. */
+  placeholder(source: ParameterSource): string;
+}
+
+/** Returns the value's SQL, in parentheses if its outermost operator is looser than `levelMin`. */
+export function operand({ sql, level = Level.atom }: Value, levelMin: number = Level.atom): string {
+  return level < levelMin ? `(${sql})` : sql;
+}
+
+/** Returns a left-associative operation such as `a + b`. */
+export function infix(type: MysqlType, left: Value, sign: string, right: Value, level: number): Value {
+  // MySQL and SQLite rank comparisons and bit operators differently, and clients read this SQL back from schemas.
+  const leftMin = level === Level.comparison || level === Level.bitwise ? level + 1 : level;
+  return { sql: `${operand(left, leftMin)} ${sign} ${operand(right, level + 1)}`, type, level };
+}
+
+/** Returns a call to a built-in SQLite function. */
+export function builtIn(
+  type: MysqlType,
+  name: string,
+  ...values: readonly (Value | string | number)[]
+): Value {
+  return {
+    sql: `${name}(${values.map((each) => typeof each === "object" ? each.sql : each).join(", ")})`,
+    type,
+  };
+}
+
+/** Returns a call to one of walraft's functions in `functions/`. A schema cannot contain such a call. */
+export function added(type: MysqlType, name: string, ...values: readonly (Value | string | number)[]): Value {
+  return builtIn(type, PREFIX + name, ...values);
+}
+
+/** Returns the error for using one of walraft's functions in a schema. */
+export function notInSchema(name: string): Error {
+  return unsupported(
+    `${name} in a view, trigger, key or column definition ` +
+      "(SQLite has no such function, so other programs that open the file would fail)",
+  );
+}
+
+/** Longer literals become parameters, because a SQLite statement is limited to 4 MiB. */
+const LITERAL_LENGTH_MAX = 64 * 1024;
+
+/** Returns a literal. */
+export function constant(context: Context, value: SqlValue, type: MysqlType): Value {
+  if (typeof value === "string" || value instanceof Uint8Array) {
+    const sql = value.length > LITERAL_LENGTH_MAX && !context.isDefinition
+      ? context.placeholder(value)
+      : typeof value === "string"
+      ? quoted(isAscii(value) ? value : toBinary(value))
+      : blob(value);
+    return { sql, type, constant: value };
+  }
+  const sql = value === null ? "NULL" : String(value);
+  return { sql, type, constant: value, level: sql.startsWith("-") ? Level.unary : Level.atom };
+}
+
+/**
+ * Applies a function to a literal now, or to a parameter when it is bound. SQLite then sees a plain value.
+ * @returns undefined for any other expression
+ */
+export function precomputed(
+  context: Context,
+  value: Value,
+  type: MysqlType,
+  compute: (value: SqlValue) => SqlValue,
+): Value | undefined {
+  if (value.constant !== undefined) return constant(context, compute(value.constant), type);
+  if (value.parameter === undefined) return undefined;
+  const { value: index, convert: before } = value.parameter;
+  const parameter = {
+    value: index,
+    convert: before === undefined ? compute : (given: SqlValue) => compute(before(given)),
+  };
+  return { sql: context.placeholder(parameter), type, parameter };
+}
+
+/** Whether the value is a literal or a parameter. */
+export function isGiven(value: Value): boolean {
+  return value.constant !== undefined || value.parameter !== undefined;
+}

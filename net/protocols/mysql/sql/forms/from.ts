@@ -1,0 +1,92 @@
+/** Translates table references, and adds their columns to the current scope. */
+import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { compile } from "../expressions/compiler.ts";
+import type { Source } from "../expressions/scope.ts";
+import { listOf } from "../grammar/clauses.ts";
+import { isQuery } from "../grammar/operators.ts";
+import type { Token } from "../grammar/statement.ts";
+import { type TableItem, tablesOf } from "../grammar/tables.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { queryOf, sourceColumns } from "./query.ts";
+import { conditionOf } from "./select.ts";
+
+type Tokens = readonly Token[];
+
+/** @param isResponse whether the tables' columns are returned to the client */
+export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false): string {
+  return joinedText(writer, tablesOf(tokens), isResponse);
+}
+
+export function joinedText(writer: SqlWriter, items: readonly TableItem[], isResponse = false): string {
+  // Add all tables to the scope first, because SQLite lets a join condition refer to a later table.
+  const tables = items.map((item) => tableText(writer, item, isResponse));
+  return items.map(({ join, rest }, at) => {
+    const words = join.map(({ word }) => word === "," ? word : ` ${word === "STRAIGHT_JOIN" ? "JOIN" : word}`)
+      .join("");
+    return `${words}${at === 0 ? "" : " "}${tables[at]}${joinCondition(writer, rest)}`;
+  }).join("");
+}
+
+function joinCondition(writer: SqlWriter, rest: Tokens): string {
+  const on = rest.findIndex(({ word }) => word === "ON");
+  const before = on < 0 ? rest : rest.slice(0, on);
+  const text = before.length === 0 ? "" : ` ${writer.verbatim(before).trim()}`;
+  return on < 0 ? text : `${text} ON ${conditionOf(writer, rest.slice(on + 1)).sql}`;
+}
+
+function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): string {
+  const { database, table, values, alias } = item;
+  if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
+  let text: string;
+  let columns: Source["columns"];
+  if (isQuery(table)) {
+    // A subquery in FROM cannot refer to the other tables there.
+    const query = writer.inScope(() => queryOf(writer, table.inner, "table"), writer.scope.outer ?? null);
+    [text, columns] = [`(${query.text()})`, sourceColumns(query.columns)];
+  } else if (table.kind === "group") {
+    text = `(${nested(writer, table.inner)})`;
+    if (alias === undefined) return text;
+  } else if (values !== undefined) {
+    text = `${table.text}(${
+      writer.parser.list(values.inner).map((each) => forSqlite(writer, compile(writer, each)).sql).join(", ")
+    })`;
+  } else {
+    text = writer.table(database, table).trim();
+    const isDefined = database === undefined && writer.queries.has(keyOf(table.text));
+    const facts = isDefined ? undefined : writer.tableFacts(item);
+    columns = facts === undefined
+      ? writer.queries.get(keyOf(table.text))
+      : facts.columns.length > 0
+      ? facts.source
+      : undefined;
+  }
+  const named = alias ?? (table.kind === "group" ? undefined : table);
+  const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));
+  const merged = mergedColumns(writer, item, columns);
+  writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged });
+  return alias === undefined ? text : `${text} AS ${alias.kind === "string" ? name : asName(alias.text)}`;
+}
+
+/** Translates a parenthesized join, whose tables belong to the enclosing scope. */
+function nested(writer: SqlWriter, tokens: Tokens): string {
+  const { scope } = writer;
+  return writer.inScope(() => {
+    writer.scope = scope;
+    return fromText(writer, tokens);
+  });
+}
+
+function mergedColumns(
+  writer: SqlWriter,
+  { join, rest }: TableItem,
+  columns: Source["columns"],
+): ReadonlySet<string> | undefined {
+  if (rest[0]?.word === "USING") {
+    return new Set(listOf(rest[1]?.inner ?? []).map(([name]) => keyOf(name?.text ?? "")));
+  }
+  if (!join.some(({ word }) => word === "NATURAL")) return undefined;
+  return new Set(
+    [...columns?.keys() ?? []].filter((key) => writer.scope.ownColumn(undefined, key) !== undefined),
+  );
+}

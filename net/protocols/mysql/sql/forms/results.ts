@@ -1,0 +1,138 @@
+/** Translates the column list of SELECT and RETURNING. */
+import { syntaxFailure } from "../../failure.ts";
+import { columnName, compile } from "../expressions/compiler.ts";
+import type { SourceColumn } from "../expressions/scope.ts";
+import type { Value } from "../expressions/value.ts";
+import { listOf } from "../grammar/clauses.ts";
+import type { Expression } from "../grammar/expression_tree.ts";
+import { unexpected } from "../grammar/expressions.ts";
+import type { Token } from "../grammar/statement.ts";
+import { isName } from "../grammar/tables.ts";
+import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import type { ColumnMap, Query, QueryUse } from "./query.ts";
+
+type Tokens = readonly Token[];
+
+export interface Result {
+  /** The column's name as a binary string. */
+  readonly name: string;
+  readonly value: Value;
+  /** Whether the client chose the name with an alias. */
+  readonly isAliased?: boolean;
+  /** The one-based position, by which ORDER BY must refer to a result of a compound query. */
+  readonly position?: number;
+}
+
+/** An entry of the list. `*` stands for several results, or for unknown ones. */
+interface Entry {
+  /** The entry's SQL, which is used unless a result is converted. */
+  readonly text: string;
+  readonly results: readonly Result[] | undefined;
+  /** The table name before the column, or an empty string for a parenthesized expression. */
+  readonly qualifier?: string | undefined;
+  readonly isStar?: boolean;
+}
+
+export interface Results extends Query {
+  /** The results up to the first unknown one. */
+  readonly positioned: readonly Result[];
+  readonly named: readonly Result[];
+}
+
+/** MySQL truncates longer column names. */
+const COLUMN_NAME_MAX = 256;
+
+export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Results {
+  const entries = listOf(tokens).map((part) => isStar(part) ? star(writer, part) : single(writer, part, use));
+  if (use === "result") {
+    writer.tables.columns(
+      entries.map(({ qualifier }) => qualifier),
+      entries.some(({ isStar }) => isStar),
+    );
+  }
+  const unknownAt = entries.findIndex(({ results }) => results === undefined);
+  const named = entries.flatMap(({ results }) => results ?? []);
+  const positioned = unknownAt < 0 ? named : entries.slice(0, unknownAt).flatMap(({ results }) => results!);
+  const text = (map?: ColumnMap): string => {
+    if (map === undefined) return entries.map((entry) => entry.text).join(", ");
+    let at = -1;
+    return entries.map(({ text, results = [] }) => {
+      const values = results.map(({ value }) => map(value, ++at < positioned.length ? at : -1));
+      if (values.every(({ sql }, place) => sql === results[place]!.value.sql)) return text;
+      return values.map(({ sql }, place) => aliased(sql, results[place]!.name)).join(", ");
+    }).join(", ");
+  };
+  return { columns: unknownAt < 0 ? named.map(sourceColumn) : undefined, positioned, named, text };
+}
+
+function sourceColumn({ name, value: { type, column } }: Result): SourceColumn {
+  return column === undefined ? { name, type } : { name, type, column };
+}
+
+function isStar(tokens: Tokens): boolean {
+  return tokens.at(-1)?.word === "*" && tokens.length % 2 === 1 && tokens.length <= 5 &&
+    tokens.slice(0, -1).every((token, at) => at % 2 === 0 ? isName(token) : token.word === ".");
+}
+
+function star(writer: SqlWriter, tokens: Tokens): Entry {
+  const path = tokens.filter((_, at) => at % 2 === 0);
+  const table = path.at(-2);
+  // SQLite accepts no database name before `table.*`. The name only determines where the statement runs.
+  if (path.length === 3) writer.qualifiedColumn(path);
+  const sources = writer.scope.sources.filter(({ name }) =>
+    table === undefined || name === keyOf(table.text)
+  );
+  const isKnown = sources.length > 0 && sources.every(({ columns }) => columns !== undefined);
+  const results = !isKnown
+    ? undefined
+    : sources.flatMap(({ alias, columns, merged }) =>
+      [...columns!].filter(([key]) => table !== undefined || merged?.has(key) !== true).map(
+        ([, { name, type, column }]) => {
+          const sql = alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`;
+          return { name, value: column === undefined ? { sql, type } : { sql, type, column } };
+        },
+      )
+    );
+  return { text: table === undefined ? "*" : `${columnName(table)}.*`, results, isStar: true };
+}
+
+/** MySQL names a column after the expression as the client wrote it, so a rewritten expression gets an alias. */
+function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
+  if (tokens.length === 0) throw syntaxFailure("A column is missing between two commas");
+  const [expression, rest] = writer.parser.leading(tokens);
+  const [alias, extra] = rest[0]?.word === "AS" ? rest.slice(1) : rest;
+  if (rest[0]?.word === ":=") writer.parser.whole(tokens);
+  if (
+    rest.length > 0 &&
+    (alias === undefined || extra !== undefined || !(isName(alias) || alias.kind === "string"))
+  ) {
+    throw unexpected(extra ?? alias);
+  }
+  const value = compile(writer, expression);
+  const given = alias && (alias.kind === "string" ? alias.text : plainName(alias.text));
+  const name = given ?? defaultName(writer, expression, tokens);
+  const isNamed = given !== undefined ||
+    (use !== "subquery" && expression.kind !== "column" && name !== value.sql);
+  const qualifier = tokens[0]!.kind === "group"
+    ? ""
+    : expression.kind === "column"
+    ? expression.path.at(-2)?.text
+    : undefined;
+  return {
+    text: isNamed ? aliased(value.sql, name) : value.sql,
+    results: [{ name, value, isAliased: given !== undefined }],
+    qualifier,
+  };
+}
+
+function defaultName(writer: SqlWriter, expression: Expression, tokens: Tokens): string {
+  if (expression.kind === "column") return plainName(expression.path.at(-1)!.text);
+  if (tokens.length === 1 && expression.kind === "string" && expression.text !== "") return expression.text;
+  return writer.statement.textOf(tokens[0]!.start, tokens.at(-1)!.end);
+}
+
+function aliased(sql: string, name: string): string {
+  const canBeName = name.length <= COLUMN_NAME_MAX && !name.includes("\0") && toText(name) !== undefined;
+  return canBeName ? `${sql} AS ${inBackticks(name)}` : sql;
+}

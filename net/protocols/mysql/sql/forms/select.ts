@@ -1,0 +1,173 @@
+/** Translates one SELECT. */
+import { syntaxFailure, unsupported } from "../../failure.ts";
+import { BOOLEAN, UNKNOWN } from "../../values/types.ts";
+import { windowText } from "../calls/aggregates.ts";
+import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
+import { asCondition, compile } from "../expressions/compiler.ts";
+import { infix, Level, operand, type Value } from "../expressions/value.ts";
+import { type Clause, isNext, listOf } from "../grammar/clauses.ts";
+import type { Expression } from "../grammar/expression_tree.ts";
+import { unexpected } from "../grammar/expressions.ts";
+import type { Token } from "../grammar/statement.ts";
+import { inBackticks, keyOf } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import { fromText } from "./from.ts";
+import type { Query, QueryUse } from "./query.ts";
+import { type Result, resultsOf } from "./results.ts";
+
+type Tokens = readonly Token[];
+
+/** MySQL execution hints that appear between SELECT and the column list. */
+const NEEDLESS_OPTIONS: ReadonlySet<string> = new Set(
+  ("ALL HIGH_PRIORITY SQL_BIG_RESULT SQL_BUFFER_RESULT SQL_CACHE SQL_CALC_FOUND_ROWS SQL_NO_CACHE SQL_SMALL_RESULT " +
+    "STRAIGHT_JOIN").split(" "),
+);
+const CLAUSE_ORDER = ["SELECT", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"];
+const INTEGER_DIGITS = 18;
+
+export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: QueryUse): Query {
+  const ranks = clauses.map(({ name }) => CLAUSE_ORDER.indexOf(name));
+  const misplaced = clauses.find((_, at) => ranks[at]! <= (ranks[at - 1] ?? -1));
+  if (misplaced !== undefined) throw unexpected(misplaced.head[0] ?? misplaced.body[0]);
+  const [select, from, where, group, having, window, order] = CLAUSE_ORDER.map((_, rank) =>
+    clauses[ranks.indexOf(rank)]
+  );
+  return writer.inScope(() => {
+    const { scope } = writer;
+    const isDual = from === undefined || (from.body.length === 1 && from.body[0]!.word === "DUAL");
+    const tables = isDual ? "" : ` FROM ${fromText(writer, from.body, use === "result")}`;
+    const start = select!.body.findIndex(({ word }) =>
+      !NEEDLESS_OPTIONS.has(word) && !/^DISTINCT(?:ROW)?$/.test(word)
+    );
+    if (start < 0) throw syntaxFailure("SELECT needs at least one column");
+    const isDistinct = select!.body.slice(0, start).some(({ word }) => word.startsWith("DISTINCT"));
+    const results = resultsOf(writer, select!.body.slice(start), use);
+    for (const { name, value } of results.named.toReversed()) {
+      scope.results.set(keyOf(inBackticks(name)), value);
+    }
+    let filter = where && conditionOf(writer, where.body);
+    const groups = group && groupingOf(writer, group.body, results.positioned);
+    let kept = having && havingOf(writer, having.body, groups?.names ?? []);
+    const windows = window === undefined ? "" : windowsText(writer, window.body);
+    const end = windows + orderingText(writer, order, results.positioned, results.named).text +
+      limitText(writer, clauses);
+    if (kept !== undefined && group === undefined && !scope.hasAggregate) {
+      // MySQL applies HAVING to the rows of a query without aggregates, but SQLite rejects it there.
+      filter = filter === undefined ? kept : infix(BOOLEAN, filter, "AND", kept, Level.and);
+      kept = undefined;
+    }
+    const rest = tables + (filter ? ` WHERE ${filter.sql}` : "") + (groups?.text ?? "") +
+      (kept ? ` HAVING ${kept.sql}` : "") + end;
+    return {
+      columns: results.columns,
+      text: (map) =>
+        isDistinct
+          ? `SELECT DISTINCT ${
+            results.text((value, at) => groupKey(writer, map?.(value, at) ?? value))
+          }${rest}`
+          : `SELECT ${results.text(map)}${rest}`,
+    };
+  });
+}
+
+export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
+  return asCondition(writer, writer.value(tokens));
+}
+
+/** Returns GROUP BY, and the keys of the plain columns in it. */
+function groupingOf(
+  writer: SqlWriter,
+  tokens: Tokens,
+  results: readonly Result[],
+): { readonly text: string; readonly names: readonly string[] } {
+  if (isNext(tokens, tokens.length - 2, "WITH", "ROLLUP")) {
+    throw unsupported("GROUP BY … WITH ROLLUP (add the totals with UNION ALL)");
+  }
+  const expressions = writer.parser.orderings(tokens).map(({ expression }) => expression);
+  const keys = expressions.map((expression) => {
+    if (expression.kind === "number") {
+      return groupKey(writer, {
+        sql: expression.text,
+        type: results[Number(expression.text) - 1]?.value.type ?? UNKNOWN,
+      });
+    }
+    return withoutPosition(groupKey(writer, compile(writer, expression)));
+  });
+  const names = expressions.flatMap((each) => each.kind === "column" ? [keyOf(each.path.at(-1)!.text)] : []);
+  return { text: ` GROUP BY ${keys.map(({ sql }) => sql).join(", ")}`, names };
+}
+
+/** Replaces a constant key, because SQLite would take an integer for the position of a result column. */
+function withoutPosition(key: Value): Value {
+  return key.constant === undefined ? key : { sql: "NULL", type: key.type };
+}
+
+/** In HAVING, a result column hides a table column with the same name, unless the query is grouped by that name. */
+function havingOf(writer: SqlWriter, tokens: Tokens, grouped: readonly string[]): Value {
+  const { scope } = writer;
+  for (const name of grouped) if (scope.ownColumn(undefined, name) !== undefined) scope.results.delete(name);
+  scope.prefersResults = true;
+  const condition = conditionOf(writer, tokens);
+  scope.prefersResults = false;
+  return condition;
+}
+
+function windowsText(writer: SqlWriter, tokens: Tokens): string {
+  const windows = listOf(tokens).map(([name, as, definition]) => {
+    if (as?.word !== "AS" || definition === undefined) {
+      throw syntaxFailure("WINDOW needs a name, AS and a definition");
+    }
+    return `${writer.verbatim([name!]).trim()} AS ${windowText(writer, definition)}`;
+  });
+  return ` WINDOW ${windows.join(", ")}`;
+}
+
+/**
+ * Translates ORDER BY, in which a name or number may refer to a result column.
+ * @param positioned the leading result columns, whose positions are known
+ * @param named all result columns whose names are known
+ * @returns the clause, and whether all its keys are result columns
+ */
+export function orderingText(
+  writer: SqlWriter,
+  order: Clause | undefined,
+  positioned: readonly Result[] = [],
+  named = positioned,
+): { readonly text: string; readonly isByResults: boolean } {
+  let isByResults = true;
+  if (order === undefined) return { text: "", isByResults };
+  const keys = writer.parser.orderings(order.body).map(({ expression, direction }) => {
+    const result = resultOf(expression, positioned, named);
+    if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
+      // Refer to the result instead of repeating its expression, which may be a call such as RAND().
+      const byName = result.isAliased === true ? inBackticks(result.name) : operand(result.value);
+      const sql = expression.kind === "number" ? expression.text : String(result.position ?? byName);
+      return sortKey(writer, { sql, type: result.value.type }).sql + direction;
+    }
+    if (result === undefined && expression.kind === "number") return expression.text + direction;
+    const value = result?.value ?? compile(writer, expression);
+    isByResults &&= value.type.kind === "unknown" && expression.kind === "column";
+    return withoutPosition(sortKey(writer, value)).sql + direction;
+  });
+  return { text: ` ORDER BY ${keys.join(", ")}`, isByResults };
+}
+
+function resultOf(
+  expression: Expression,
+  positioned: readonly Result[],
+  named: readonly Result[],
+): Result | undefined {
+  if (expression.kind === "number") return positioned[Number(expression.text) - 1];
+  if (expression.kind !== "column" || expression.path.length > 1) return undefined;
+  const key = keyOf(expression.path[0]!.text);
+  const found = named.filter(({ name }) => name.toLowerCase() === key);
+  return found.find(({ isAliased }) => isAliased) ?? found[0];
+}
+
+/** Returns the LIMIT clause, if there is one. MySQL's idiom for no limit, 18446744073709551615, becomes -1. */
+export function limitText(writer: SqlWriter, clauses: readonly Clause[]): string {
+  const tokens = clauses.find(({ name }) => name === "LIMIT")?.body.map((token) =>
+    token.kind === "number" && token.text.length > INTEGER_DIGITS ? { ...token, text: "-1" } : token
+  );
+  return tokens === undefined ? "" : ` LIMIT ${writer.verbatim(tokens).trim()}`;
+}

@@ -1,0 +1,69 @@
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { MysqlFailure, syntaxFailure } from "../failure.ts";
+import { type MysqlType, typeOfValue } from "../values/types.ts";
+import { type ClientStatement, toStatement } from "./client_statement.ts";
+import { Script } from "./script.ts";
+import type { ServerFacts } from "./sql_writer.ts";
+
+/**
+ * A statement with `?` placeholders. Its translation depends on the types of the parameters, on table definitions
+ * and on variables, so it is translated again when any of them changes.
+ */
+export class PreparedStatement {
+  /** The client's SQL as a binary string. */
+  readonly text: string;
+  /** The statement stays bound to the database in which it was prepared. */
+  readonly #database: string;
+  readonly #facts: ServerFacts;
+  #last: { readonly statement: ClientStatement; readonly checks: readonly (() => boolean)[] } | undefined;
+  #types: readonly MysqlType[] = [];
+
+  constructor(text: string, facts: ServerFacts) {
+    this.text = text;
+    this.#database = facts.database;
+    this.#facts = facts;
+  }
+
+  /**
+   * @param values the parameters, or an empty list when the client prepares the statement
+   * @throws MysqlFailure, or TableNeeded
+   */
+  translate(values: readonly SqlParameter[]): ClientStatement {
+    // NULL is valid for every type, so it does not force a new translation.
+    const types = values.map((value, at) =>
+      value === null && this.#types[at] ? this.#types[at] : typeOfValue(value)
+    );
+    const isSame = types.every((type, at) => type === this.#types[at]) &&
+      this.#last?.checks.every((check) => check());
+    if (isSame) return this.#last!.statement;
+    const checks: (() => boolean)[] = [];
+    const script = new Script(this.text, this.#recording(checks), types);
+    const translated = script.next();
+    if (translated === undefined) throw new MysqlFailure(1065, "42000", "Query was empty");
+    if (script.hasNext) throw syntaxFailure("Only one statement can be prepared");
+    const statement = toStatement({ ...translated, database: translated.database ?? this.#database });
+    [this.#last, this.#types] = [{ statement, checks }, types];
+    return statement;
+  }
+
+  /** Returns facts that add a check to `checks` for each thing that the translation reads. */
+  #recording(checks: (() => boolean)[]): ServerFacts {
+    const facts = this.#facts;
+    const seen = new Set<string>();
+    const record = <T>(key: string, read: () => T): T => {
+      const value = read();
+      if (!seen.has(key)) checks.push(() => read() === value);
+      seen.add(key);
+      return value;
+    };
+    return {
+      database: this.#database,
+      isUpgraded: record("upgraded", () => facts.isUpgraded),
+      variable: (name) => record(`@@${name}`, () => facts.variable(name)),
+      fact: (name) => facts.fact(name),
+      own: (name) => record(`@ ${name}`, () => facts.own(name)),
+      lock: (call) => facts.lock(call),
+      table: (database, name) => record(`${database}/${name}`, () => facts.table(database, name)),
+    };
+  }
+}

@@ -1,0 +1,50 @@
+/** What the translator knows about an existing table. */
+import type { MysqlType } from "../values/types.ts";
+import type { SourceColumn } from "./expressions/scope.ts";
+
+export interface Column {
+  readonly name: string;
+  /** The name of the column's table. */
+  readonly table: string;
+  /** The MySQL type as it was declared, in lowercase except for the values of an ENUM or SET. */
+  readonly declared: string;
+  readonly type: MysqlType;
+  /** Whether the column is an alias for the rowid, as an AUTO_INCREMENT column is. */
+  readonly isId: boolean;
+  readonly isGenerated: boolean;
+  readonly isNullable: boolean;
+  /** The default as a SQLite expression, if the column has one. */
+  readonly defaultSql: string | undefined;
+  /** Whether the column is part of any key. */
+  readonly isIndexed: boolean;
+  /**
+   * Whether the table carries `TABLE_MARKER`, and so stores each value in one canonical form. Older releases and
+   * other protocols create unmarked tables, which may hold any value in any form.
+   */
+  readonly isMarked: boolean;
+}
+
+export interface TableFacts {
+  /** The columns in order. The list is empty if the table does not exist. */
+  readonly columns: readonly Column[];
+  /** The same columns by `keyOf` their names. */
+  readonly source: ReadonlyMap<string, SourceColumn>;
+  /** False for a view, and for a table that is declared WITHOUT ROWID. */
+  readonly hasRowid: boolean;
+  /** The CREATE statements of the table, its indexes and its triggers, in that order. */
+  readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
+}
+
+/** The name of the constraint that marks a table as following MySQL's storage rules. It ends with a version. */
+export const TABLE_MARKER = "walraft mysql 1";
+
+export const NO_TABLE: TableFacts = { columns: [], source: new Map(), hasRowid: false, schema: [] };
+
+/** Thrown when translation needs a table's definition. The caller loads it and translates the statement again. */
+export class TableNeeded extends Error {
+  override readonly name = "TableNeeded";
+
+  constructor(readonly database: string, readonly table: string) {
+    super(`The definition of table ${table} is not loaded`);
+  }
+}

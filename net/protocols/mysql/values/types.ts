@@ -1,0 +1,181 @@
+/**
+ * MySQL's types, and how SQLite represents a value of each type. SQLite has only integers, doubles, strings
+ * and blobs, so the translator tracks the MySQL type of every expression.
+ */
+import type { SqlParameter } from "../../../../core/sql/values.ts";
+
+/**
+ * How strings compare. `sqlite` applies to columns that were declared without a MySQL collation. As in SQLite,
+ * such a column is case-sensitive in comparisons but case-insensitive in LIKE.
+ */
+export type Collation = "insensitive" | "sensitive" | "sqlite";
+
+/** MySQL's coercibility. When strings with different collations meet, the lowest value decides. */
+export const Coercibility = { explicit: 0, column: 2, literal: 4 } as const;
+
+export interface IntegerType {
+  readonly kind: "integer";
+  /** The magnitude is at most 2 to this power. Arithmetic that cannot overflow needs no range check. */
+  readonly bits: number;
+  readonly isUnsigned: boolean;
+  /** Whether the value is the result of a condition. JSON functions store such a value as `true` or `false`. */
+  readonly isBoolean?: boolean;
+}
+
+export interface DecimalType {
+  readonly kind: "decimal";
+  readonly scale: number;
+  /** The total number of digits, if a column declares it. */
+  readonly precision?: number;
+  /**
+   * If true, SQLite holds the value as a string of digits with exactly `scale` decimal places. Computed values
+   * use this form, because they can exceed the 15 digits of a double. Otherwise SQLite holds a number.
+   */
+  readonly isDigits?: boolean;
+}
+
+export interface TextType {
+  readonly kind: "text";
+  readonly collation: Collation;
+  readonly coercibility: number;
+  /** Whether the string is known to be pure ASCII, which SQLite can compare without case on its own. */
+  readonly isAscii?: boolean;
+  /** The values of an ENUM column, in declaration order. */
+  readonly members?: readonly string[];
+}
+
+/** SQLite holds `2026-01-02`, `2026-01-02 03:04:05` or `03:04:05`. A nonzero fraction has three or six digits. */
+export interface TemporalType {
+  readonly kind: "date" | "datetime" | "time";
+  /** The number of fractional digits that MySQL prints. */
+  readonly scale: number;
+  /**
+   * Marks the target of a conversion for a comparison. Such a conversion does not round, keeps a time of day
+   * other than midnight even for a date, and leaves a value unchanged if it cannot be parsed.
+   */
+  readonly isCompared?: boolean;
+}
+
+/**
+ * `unknown` is the type of expressions that only SQLite understands, such as an untyped column. They are never
+ * converted. SQLite holds `binary` as a blob, and `json` as JSON text or a number.
+ */
+export type MysqlType =
+  | { readonly kind: "unknown" | "null" | "double" | "binary" | "json" }
+  | IntegerType
+  | DecimalType
+  | TextType
+  | TemporalType;
+
+export const UNKNOWN: MysqlType = { kind: "unknown" };
+export const NULL: MysqlType = { kind: "null" };
+export const DOUBLE: MysqlType = { kind: "double" };
+export const BINARY: MysqlType = { kind: "binary" };
+export const JSON_TYPE: MysqlType = { kind: "json" };
+export const BIGINT: IntegerType = { kind: "integer", bits: 63, isUnsigned: false };
+export const UNSIGNED: IntegerType = { kind: "integer", bits: 63, isUnsigned: true };
+export const INT: IntegerType = { kind: "integer", bits: 31, isUnsigned: false };
+export const BOOLEAN: IntegerType = { kind: "integer", bits: 1, isUnsigned: false, isBoolean: true };
+export const TEXT: TextType = { kind: "text", collation: "insensitive", coercibility: Coercibility.literal };
+export const ASCII_TEXT: TextType = { ...TEXT, isAscii: true };
+export const DATE: TemporalType = { kind: "date", scale: 0 };
+export const DATETIME: TemporalType = { kind: "datetime", scale: 0 };
+export const TIME: TemporalType = { kind: "time", scale: 0 };
+
+/** The largest scales that MySQL allows. */
+export const DECIMAL_SCALE_MAX = 30;
+export const TEMPORAL_SCALE_MAX = 6;
+
+export function isTemporal(type: MysqlType): type is TemporalType {
+  return type.kind === "date" || type.kind === "datetime" || type.kind === "time";
+}
+
+export function isNumeric({ kind }: MysqlType): boolean {
+  return kind === "integer" || kind === "decimal" || kind === "double";
+}
+
+export function isDigits(type: MysqlType): type is DecimalType & { readonly isDigits: true } {
+  return type.kind === "decimal" && type.isDigits === true;
+}
+
+export function digitsType(scale: number): DecimalType {
+  return { kind: "decimal", scale: Math.min(scale, DECIMAL_SCALE_MAX), isDigits: true };
+}
+
+/** Returns the number of fractional digits of an exact number or a time, and 0 for other types. */
+export function scaleOf(type: MysqlType): number {
+  return "scale" in type ? type.scale : 0;
+}
+
+const NON_ASCII = /[^\0-\x7f]/;
+
+export function isAscii(text: string): boolean {
+  return !NON_ASCII.test(text);
+}
+
+/** Returns the type of a parameter or variable. Values that translate alike get the same object. */
+export function typeOfValue(value: SqlParameter): MysqlType {
+  if (value === null) return NULL;
+  if (typeof value === "string") return isAscii(value) ? ASCII_TEXT : TEXT;
+  if (value instanceof Uint8Array) return BINARY;
+  if (typeof value === "object") return DOUBLE;
+  return typeof value !== "number" || Number.isSafeInteger(value) ? BIGINT : DOUBLE;
+}
+
+const DECLARED = /^(\w*)[^(]*(?:\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/;
+const INTEGER_BITS: Readonly<Record<string, number>> = {
+  bool: 8,
+  boolean: 8,
+  tinyint: 8,
+  year: 16,
+  smallint: 16,
+  mediumint: 24,
+  int: 32,
+  integer: 32,
+  bit: 64,
+};
+const MEMBER = /'((?:[^']|'')*)'/g;
+
+/**
+ * Returns the type of a column. A type name that MySQL lacks follows SQLite's affinity rules.
+ * @param declared the declared type in lowercase, except for the values of an ENUM
+ */
+export function typeOfDeclared(declared: string, collation: Collation): MysqlType {
+  const [, name = "", size, scale = "0"] = DECLARED.exec(declared)!;
+  const text: TextType = { kind: "text", collation, coercibility: Coercibility.column };
+  switch (name) {
+    case "dec":
+    case "decimal":
+    case "fixed":
+    case "numeric":
+      return size === undefined
+        ? UNKNOWN
+        : { kind: "decimal", precision: Number(size), scale: Number(scale) };
+    case "date":
+      return DATE;
+    case "datetime":
+    case "timestamp":
+    case "time":
+      return {
+        kind: name === "time" ? name : "datetime",
+        scale: Math.min(Number(size ?? 0), TEMPORAL_SCALE_MAX),
+      };
+    case "json":
+      return JSON_TYPE;
+    case "enum":
+      return {
+        ...text,
+        members: Array.from(declared.matchAll(MEMBER), ([, own]) => own!.replaceAll("''", "'")),
+      };
+    case "set":
+      return text;
+  }
+  const bits = INTEGER_BITS[name] ?? (/int\d*$/.test(name) ? 64 : undefined);
+  if (bits !== undefined) {
+    const isUnsigned = declared.includes("unsigned");
+    return { kind: "integer", bits: Math.min(isUnsigned ? bits : bits - 1, 63), isUnsigned };
+  }
+  if (/char|clob|text/.test(name)) return text;
+  if (/blob|binary/.test(name)) return BINARY;
+  return /real|floa|doub/.test(name) ? DOUBLE : UNKNOWN;
+}

@@ -28,7 +28,7 @@ export interface Transcript {
 }
 
 /** The row in the table "Differences from MySQL" in docs/mysql.md that explains a `documentedError`. */
-export const CONCURRENCY_ROW = "Concurrent read-then-write transactions";
+export const CONCURRENCY_ROW = "Concurrent transactions";
 export const SETUP: readonly string[] = [
   "CREATE TABLE IF NOT EXISTS jobs (id INT PRIMARY KEY, n INT NOT NULL)",
   "DELETE FROM jobs",

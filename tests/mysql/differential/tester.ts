@@ -131,6 +131,10 @@ export class Tester {
       if (isRegression) return judged("failed", "unsupported, but correct in the older release");
       return judged("unsupported", actual.result.message);
     }
+    // An index lookup in MySQL can round the value that it searches for, so a table scan may find other rows.
+    if (differenceOf(statement, await outcomeOf(mysql, tested, withoutIndexes), actual) === undefined) {
+      return judged("discarded");
+    }
     const comparison = { text: textOf(statement), expected, actual };
     const row = Object.keys(DOCUMENTED).find((row) => DOCUMENTED[row]!(comparison));
     return row === undefined ? judged("failed", difference) : judged("documented", row);
@@ -221,14 +225,24 @@ export class Tester {
 }
 
 /** Restores the case's rows on the server if they differ, and runs the statement. */
-async function outcomeOf(server: Connection, { tables, statement }: Case): Promise<Outcome> {
+async function outcomeOf(
+  server: Connection,
+  { tables, statement }: Case,
+  rewrite = (sql: string): string => sql,
+): Promise<Outcome> {
   await server.load(tables);
   const parameters: Parameter[] = [];
   const sql = render(statement.tree, parameters);
-  const result = await server.query(sql, parameters);
+  const result = await server.query(rewrite(sql), parameters);
   if (!statement.writes) return { result };
   const table = tables.find(({ name }) => name === (sql.startsWith("INSERT INTO u") ? "u" : "t"))!;
   return { result, table: { ...table, rows: await server.read(table) } };
+}
+
+function withoutIndexes(sql: string): string {
+  return sql
+    .replace(/(?<!DELETE )(?:FROM|JOIN|UPDATE|,) (?:t|u s|u)\b(?!\.)/g, "$& USE INDEX ()")
+    .replace(/^DELETE/, "DELETE /*+ NO_INDEX(t) */");
 }
 
 function textOf({ tree }: Statement): string {

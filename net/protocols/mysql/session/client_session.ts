@@ -60,8 +60,6 @@ export interface ClientSessionDeps extends ClientTransactionsDeps {
 }
 
 const DONE: Done = { changes: 0, insertId: 0 };
-/** Statements that change only connection state. */
-const ONLY_SETS = /^(?:SET|PREPARE|DEALLOCATE)$/;
 /** MySQL commits an open transaction before these statements, and applications rely on that. */
 const CHANGES_SCHEMA = /^(?:CREATE|DROP|ALTER|TRUNCATE|RENAME)$/;
 
@@ -171,59 +169,62 @@ export class ClientSession implements ServerFacts {
     format: string,
     signal: CancelSignal,
   ): Promise<Result> {
-    const { account, command, kind, text } = statement;
-    if (account !== undefined) {
-      const shown = await this.#deps.accounts.run(account);
-      return shown === undefined
-        ? DONE
-        : await this.#runIn({ ...statement, ...only(shown) }, [], format, signal);
-    }
-    if (statement.locking !== undefined) await this.transactions.lock(statement, statement.locking, signal);
-    if (ONLY_SETS.test(command)) return await this.#setAll(statement, values, signal);
-    if (statement.sources.length > 0) {
-      await this.#locks.evaluate(statement.sources, values, this.database, signal);
-    }
-    const parameters = valuesOf(statement.sources, values, this);
-    switch (command) {
-      case "USE":
-        await this.transactions.use(text.replace(/^use\s+/i, "").replace(/^[`']|[`']$/g, ""));
+    const { action, locking, sources } = statement;
+    if (locking !== undefined) await this.transactions.lock(statement, locking, signal);
+    if (action.kind === "set") return await this.#setAll(statement, values, signal);
+    if (sources.length > 0) await this.#locks.evaluate(sources, values, this.database, signal);
+    const parameters = (): readonly SqlParameter[] => valuesOf(sources, values, this);
+    const respond = (sql: string): Promise<Result> =>
+      this.#runIn({ ...statement, ...only(sql) }, [], format, signal);
+    switch (action.kind) {
+      case "account": {
+        const shown = await this.#deps.accounts.run(action.account);
+        return shown === undefined ? DONE : await respond(shown);
+      }
+      case "warnings":
+        return await respond(
+          action.isCount
+            ? `SELECT ${this.#warnings.length} AS "@@session.warning_count"`
+            : warningsText(this.#warnings),
+        );
+      case "explain":
+        return await respond(
+          planText((await this.#rowsOf(statement, parameters(), signal)).map((step) => String(step[3]))),
+        );
+      case "execute":
+        return await this.#execute(action.name, parameters(), format, signal);
+      case "use":
+        await this.transactions.use(action.database);
         return DONE;
-      case "EXECUTE":
-        return await this.#execute(text, parameters, format, signal);
-      case "KILL":
+      case "kill":
         await killOther(
           this.#deps.node,
           this.database,
-          withValues(text, parameters),
+          action.id ?? String(parameters()[0]),
+          action.isQueryOnly,
           this.#deps.kill,
         );
         return DONE;
-      case "SAVEPOINT":
-        if (this.transactions.commitsEachStatement) return DONE;
-        break;
-      // Table locks were handled above. FLUSH and RESET have no effect.
-      case "LOCK":
-      case "UNLOCK":
-      case "FLUSH":
-      case "RESET":
+      case "begin":
+        await this.transactions.start(action);
         return DONE;
-      case "SHOW":
-      case "DESCRIBE":
-      case "DESC":
-      case "EXPLAIN":
-      case "SELECT":
-      // `(SELECT …) UNION (SELECT …)`
-      case "":
-      case "WITH": {
-        if (statement.into !== undefined || (command === "WITH" && kind === "write")) break;
-        const shown = await this.#shown(statement, parameters, signal);
+      case "end":
+        await this.transactions.finish(action.commits, action.chains);
+        return DONE;
+      case "nothing":
+        return DONE;
+      case "query": {
+        const isPlain = statement.into !== undefined ||
+          (statement.command === "WITH" && statement.kind === "write");
+        const shown = isPlain ? undefined : await this.#shown(statement, parameters());
         if (shown !== undefined) return await this.#runIn(shown, shown.parameters, format, signal);
       }
     }
+    if (statement.command === "SAVEPOINT" && this.transactions.commitsEachStatement) return DONE;
     return await this.#runOnData(statement, values, format, signal);
   }
 
-  /** Runs a statement that reads or changes a database, or that controls a transaction. */
+  /** Runs a statement that reads or changes a database. */
   async #runOnData(
     statement: ClientStatement,
     values: readonly SqlParameter[],
@@ -235,8 +236,6 @@ export class ClientSession implements ServerFacts {
       this.#forgetTables();
       return DONE;
     }
-    const transacted = this.transactions.run(statement);
-    if (transacted !== undefined) return await transacted.then(() => DONE);
     if (kind === "write") {
       this.transactions.requireWritePermission(statement.database);
       if (command !== "TRUNCATE") this.#checkSafeUpdates(text);
@@ -274,32 +273,18 @@ export class ClientSession implements ServerFacts {
   async #shown(
     statement: ClientStatement,
     parameters: readonly SqlParameter[],
-    signal: CancelSignal,
   ): Promise<ClientStatement & { readonly parameters: readonly SqlParameter[] } | undefined> {
-    const { text } = statement;
-    if (/^SHOW\s+WARNINGS\b/i.test(text)) {
-      return { ...statement, ...only(warningsText(this.#warnings)), parameters: [] };
-    }
-    if (/^SHOW\s+COUNT\s*\(\*\)\s+WARNINGS$/i.test(text)) {
-      const count = `SELECT ${this.#warnings.length} AS "@@session.warning_count"`;
-      return { ...statement, ...only(count), parameters: [] };
-    }
-    if (/^EXPLAIN QUERY PLAN\b/.test(text)) {
-      const steps = await this.#rowsOf(statement, parameters, signal);
-      return { ...statement, ...only(planText(steps.map((step) => String(step[3])))), parameters: [] };
-    }
     const query = await this.#browser.query(statement, parameters, this.database);
     return query && { ...statement, ...only(query.text), ...query };
   }
 
   /** Runs a statement such as `EXECUTE s USING @a`. */
   async #execute(
-    text: string,
+    name: string,
     values: readonly SqlParameter[],
     format: string,
     signal: CancelSignal,
   ): Promise<Result> {
-    const [, name = ""] = /^EXECUTE\s+(`[^`]+`|[^\s;]+)/i.exec(text) ?? [];
     const script = preparedScript(name, this, values);
     const translated = await this.knownTables.withTables(() => script.next());
     if (translated!.parameterCount !== values.length) {
@@ -333,7 +318,7 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Done> {
     const asked = { ...statement, ...only(text) };
-    const query = await this.#shown(asked, parameters, signal) ?? { ...asked, parameters };
+    const query = await this.#shown(asked, parameters) ?? { ...asked, parameters };
     const rows = await this.#rowsOf(query, query.parameters, signal);
     return { changes: this.#own.keep(rows, into!), insertId: 0 };
   }

@@ -1,4 +1,5 @@
 import { NodeError } from "../../../../core/base/errors.ts";
+import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
@@ -40,10 +41,6 @@ export interface ClientTransactionsDeps {
 
 /** The database for clients that do not specify one. */
 const DATABASE_DEFAULT = "main";
-const READ_ONLY = /\bREAD\s*ONLY\b/i;
-const READ_WRITE = /\bREAD\s+WRITE\b/i;
-const CONSISTENT_SNAPSHOT = /\bCONSISTENT\s+SNAPSHOT\b/i;
-const AND_CHAIN = /\bAND\s+CHAIN\b/i;
 const READS_TABLES = /\bFROM\b/i;
 const PIN_SNAPSHOT = only("SELECT 1");
 
@@ -137,14 +134,13 @@ export class ClientTransactions {
     await Promise.all([this.#tables.release(), this.#unlocked.close()]);
   }
 
-  /** Runs BEGIN, COMMIT or ROLLBACK. Returns undefined for other statements. */
-  run({ command, kind, text }: ClientStatement): Promise<void> | undefined {
-    if (command === "START" || kind === "begin" || kind === "begin_read_only") return this.#start(text);
-    if (kind !== "commit" && kind !== "rollback") return undefined;
+  /** Runs COMMIT or ROLLBACK. With AND CHAIN, a new transaction begins with the same settings. */
+  async finish(commits: boolean, chains: boolean): Promise<void> {
     const { onlyReads, isolation } = this.session;
-    const ended = this.end(kind === "commit" ? COMMIT : ROLLBACK);
-    if (!AND_CHAIN.test(text)) return ended;
-    return ended.then(() => this.#tables.release()).then(() => this.#begin(onlyReads, isolation));
+    await this.end(commits ? COMMIT : ROLLBACK);
+    if (!chains) return;
+    await this.#tables.release();
+    await this.#begin(onlyReads, isolation);
   }
 
   /**
@@ -185,10 +181,10 @@ export class ClientTransactions {
   }
 
   /** Runs START TRANSACTION or BEGIN. */
-  async #start(text: string): Promise<void> {
+  async start({ isReadOnly, pinsSnapshot }: Begin): Promise<void> {
     await this.#commitAndUnlock();
-    await this.#begin(READ_ONLY.test(text) || (this.#settings.isReadOnly && !READ_WRITE.test(text)));
-    if (!CONSISTENT_SNAPSHOT.test(text)) return;
+    await this.#begin(isReadOnly);
+    if (!pinsSnapshot) return;
     this.#savepoints = new DeferredSavepoints();
     await this.session.run(PIN_SNAPSHOT, []);
   }

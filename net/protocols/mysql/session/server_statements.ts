@@ -54,18 +54,18 @@ type Kill = (connectionId: number, ends: boolean) => Promise<boolean>;
 export async function killOther(
   node: Sql,
   database: string,
-  text: string,
+  id: string,
+  isQueryOnly: boolean,
   kill: Kill,
 ): Promise<void> {
-  const [, query, id] = /^KILL\s+(?:(QUERY)\s+|CONNECTION\s+)?'?(\d{1,15}(?:-\d+)?)'?$/i.exec(text) ?? [];
-  if (id === undefined) {
+  if (!/^\d{1,15}(?:-\d+)?$/.test(id)) {
     throw syntaxFailure("KILL QUERY needs an id: use a connection id or an id from SHOW PROCESSLIST");
   }
   if (id.includes("-")) {
     await node.cancel(database, id);
     return;
   }
-  if (!await kill(Number(id), query === undefined)) {
+  if (!await kill(Number(id), !isQueryOnly)) {
     throw new MysqlFailure(1094, "HY000", `Unknown thread id: ${id}`);
   }
 }

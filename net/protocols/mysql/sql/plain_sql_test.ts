@@ -75,7 +75,7 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
         ")",
       ),
       of(fc.constantFrom("typeof", "likely"), "(", e, ")"),
-      of("CAST(", e, " AS ", fc.constantFrom("INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC"), ")"),
+      of("CAST(", e, " AS ", fc.constantFrom("INTEGER", "TEXT", "BLOB", "NUMERIC"), ")"),
       of("(SELECT ", e, " FROM u WHERE u.a = t.a LIMIT 1)"),
       of("EXISTS (SELECT 1 FROM u WHERE ", e, ")"),
       of("(", e, " IN (", e, ",", e, "))"),

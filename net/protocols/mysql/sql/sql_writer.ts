@@ -3,12 +3,12 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
 import { BIGINT, type MysqlType, TEXT, typeOfValue, UNKNOWN } from "../values/types.ts";
+import type { Action } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
 import { columnName, compile } from "./expressions/compiler.ts";
 import { hexLiteral, stringLiteral } from "./expressions/literal_values.ts";
 import { Scope, type Source } from "./expressions/scope.ts";
 import type { Context, Value } from "./expressions/value.ts";
-import type { AccountStatement } from "./forms/accounts.ts";
 import { type Query, queryOf } from "./forms/query.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
 import { isQuery } from "./grammar/operators.ts";
@@ -87,7 +87,7 @@ export class SqlWriter implements Context {
   into: SqliteStatement["into"];
   /** See `Translated`. */
   readonly alterations: TableAlteration[] = [];
-  account: AccountStatement | undefined;
+  action: Action | undefined;
   unless: string | undefined;
   readonly emptied: string[] = [];
   updatesOthers = false;

@@ -4,9 +4,9 @@
  * reject.
  */
 import { syntaxFailure, unsupported } from "../failure.ts";
+import { type Action, sessionAction } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
 import {
-  type AccountStatement,
   defineAccounts,
   dropAccounts,
   grant,
@@ -47,8 +47,7 @@ export interface Translated extends SqliteStatement {
   readonly more: readonly SqliteStatement[];
   /** Changes to existing tables. If there are any, `text` is empty. */
   readonly alterations: readonly TableAlteration[];
-  /** The parsed account statement. If it is set, `text` is empty. */
-  readonly account: AccountStatement | undefined;
+  readonly action: Action;
   /** The statement is skipped if a table with this name exists. */
   readonly unless: string | undefined;
   /** The tables that the statement drops or truncates. */
@@ -111,6 +110,14 @@ const FORMS: ReadonlyMap<string, (writer: SqlWriter, tokens: Tokens) => void> = 
   ["PREPARE", prepare],
   ["DEALLOCATE", deallocate],
 ]);
+const SQL: Action = { kind: "sql" };
+/** The actions of the statements whose translation does not choose one. An empty word begins `(SELECT …) UNION …`. */
+const ACTIONS: ReadonlyMap<string, Action> = new Map<string, Action>([
+  ...["SET", "PREPARE", "DEALLOCATE"].map((word) => [word, { kind: "set" }] as const),
+  ...["", "SELECT", "WITH", "SHOW", "DESCRIBE", "DESC", "EXPLAIN"].map((word) =>
+    [word, { kind: "query" }] as const
+  ),
+]);
 const EXPLAINED = /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 
 /**
@@ -123,16 +130,19 @@ export function translate(
   parameterTypes: readonly MysqlType[],
 ): Translated {
   const writer = new SqlWriter(statement, facts, parameterTypes);
-  write(writer, statement.tokens);
+  writer.action = sessionAction(writer, statement.tokens);
+  if (writer.action === undefined) write(writer, statement.tokens);
+  const command = statement.tokens[0]?.word ?? "";
+  writer.action ??= ACTIONS.get(command) ?? SQL;
   const [first, ...more] = writer.finish();
   return {
-    command: statement.tokens[0]?.word ?? "",
+    command,
     text: first?.text ?? "",
     sources: first?.sources ?? [],
     into: first?.into,
     more,
     alterations: writer.alterations,
-    account: writer.account,
+    action: writer.action,
     unless: writer.unless,
     emptied: writer.emptied,
     database: writer.database,
@@ -212,5 +222,6 @@ function explain(writer: SqlWriter, tokens: Tokens): void {
     throw unsupported(`EXPLAIN ${options} (use plain EXPLAIN)`);
   }
   writer.prefix = "EXPLAIN QUERY PLAN";
+  writer.action = { kind: "explain" };
   write(writer, tokens.slice(start));
 }

@@ -174,7 +174,7 @@ function comparedNumber(context: Context, value: Value): Value {
   const { type } = value;
   if (type.kind !== "text" || type.members !== undefined) return asSqliteNumber(context, value);
   // Drivers send 64-bit ids as strings, and a double would lose their last digits.
-  return precomputed(context, value, DOUBLE, (given) => {
+  return precomputed(context, value, UNKNOWN, (given) => {
     const text = textOf(given);
     return /^-?\d{1,19}$/.test(text)
       ? numberOfDigits(text)

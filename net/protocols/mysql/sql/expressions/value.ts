@@ -112,7 +112,8 @@ export function constant(context: Context, value: SqlValue, type: MysqlType): Va
       : blob(value);
     return { sql, type, constant: value };
   }
-  const sql = value === null ? "NULL" : String(value);
+  const digits = value === null ? "NULL" : String(value);
+  const sql = type.kind === "double" && /^-?\d+$/.test(digits) ? `${digits}.0` : digits;
   return { sql, type, constant: value, level: sql.startsWith("-") ? Level.unary : Level.atom };
 }
 

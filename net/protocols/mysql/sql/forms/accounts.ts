@@ -81,13 +81,16 @@ export function defineAccounts(writer: SqlWriter, tokens: Tokens): void {
   const kind = tokens[0]!.word === "CREATE" ? "create" : "alter";
   const isConditional = isNext(tokens, 2, "IF");
   const start = isConditional ? (kind === "create" ? 5 : 4) : 2;
-  writer.account = { kind, accounts: listOf(tokens.slice(start)).map(namedAccount), isConditional };
+  writer.action = {
+    kind: "account",
+    account: { kind, accounts: listOf(tokens.slice(start)).map(namedAccount), isConditional },
+  };
 }
 
 export function dropAccounts(writer: SqlWriter, tokens: Tokens): void {
   const isConditional = isNext(tokens, 2, "IF", "EXISTS");
   const names = listOf(tokens.slice(isConditional ? 4 : 2)).map((part) => accountAt(part, 0).name);
-  writer.account = { kind: "drop", names, isConditional };
+  writer.action = { kind: "account", account: { kind: "drop", names, isConditional } };
 }
 
 export function renameAccounts(writer: SqlWriter, tokens: Tokens): void {
@@ -97,7 +100,7 @@ export function renameAccounts(writer: SqlWriter, tokens: Tokens): void {
     if (old === undefined || name === undefined) throw syntaxFailure("RENAME USER needs two names");
     return [old, name] as const;
   });
-  writer.account = { kind: "rename", names };
+  writer.action = { kind: "account", account: { kind: "rename", names } };
 }
 
 /** Parses `SET PASSWORD FOR 'wp'@'%' = 'secret'`, including the older `PASSWORD('secret')` form. */
@@ -107,12 +110,15 @@ export function setPassword(writer: SqlWriter, tokens: Tokens): void {
   const [value] = values ?? [];
   const password = value?.word === "PASSWORD" ? values?.[1]?.inner[0] : value;
   if (password?.kind !== "string") throw syntaxFailure("SET PASSWORD needs = 'password'");
-  writer.account = { kind: "alter", accounts: [{ name, password: textOf(password) }], isConditional: false };
+  writer.action = {
+    kind: "account",
+    account: { kind: "alter", accounts: [{ name, password: textOf(password) }], isConditional: false },
+  };
 }
 
 export function showGrants(writer: SqlWriter, tokens: Tokens): void {
   const name = tokens[2]?.word === "FOR" ? accountAt(tokens, 3).name : undefined;
-  writer.account = { kind: "show", name };
+  writer.action = { kind: "account", account: { kind: "show", name } };
 }
 
 export function grant(writer: SqlWriter, tokens: Tokens): void {
@@ -125,12 +131,15 @@ export function grant(writer: SqlWriter, tokens: Tokens): void {
   const accounts = listOf(options > 0 && hasOption ? names.slice(0, options) : names).map(namedAccount);
   const kind = isGrant ? "grant" : "revoke";
   if (place !== undefined) {
-    writer.account = { kind, accounts, privileges: privilegesOf(given, place, hasOption, writer) };
+    writer.action = {
+      kind: "account",
+      account: { kind, accounts, privileges: privilegesOf(given, place, hasOption, writer) },
+    };
     return;
   }
   // `REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'wp'@'%'`
   if (isGrant || given[0]?.word !== "ALL") throw unsupported("A role");
-  writer.account = { kind, accounts, privileges: undefined };
+  writer.action = { kind: "account", account: { kind, accounts, privileges: undefined } };
 }
 
 function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: SqlWriter): Privileges {

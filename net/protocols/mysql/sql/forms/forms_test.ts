@@ -6,7 +6,7 @@ import { Script } from "../script.ts";
 
 /** Returns all SQLite statements that one MySQL statement translates to. */
 function inSqlite(text: string): readonly string[] {
-  const { text: first, more } = new Script(Buffer.from(text).toString("latin1"), NO_FACTS, true).next()!;
+  const { text: first, more } = new Script(Buffer.from(text).toString("latin1"), NO_FACTS, []).next()!;
   return [first, ...more.map((each) => each.text)];
 }
 

@@ -157,7 +157,7 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
       of(
         "E LIKE E",
         "E NOT LIKE E AND E",
-        "(-E) IN (E, E)",
+        "(-(E) IN (E, E))",
         "E BETWEEN (E) AND E",
         "CASE -E WHEN E THEN E END",
       ),

@@ -230,7 +230,7 @@ class Simulation {
     this.#faults.healAll();
     this.#workload.end();
     // An older version cannot join while the Raft log contains a branch or a rollback.
-    if (hasPast(this.#plan)) this.#cluster.network.versions.clear();
+    if (hasPast(this.#plan)) this.#cluster.network.upgradeAll();
     await this.#until("respond to all clients", () => {
       this.#faults.healAll();
       this.#workload.step();

@@ -137,6 +137,13 @@ export class MemoryNetwork {
     }
   }
 
+  /** Upgrades all older nodes. Their peers learn the new version, as they would after a restart. */
+  upgradeAll(): void {
+    const upgraded = [...this.versions.keys()].filter((id) => this.#members.has(id));
+    this.versions.clear();
+    for (const id of upgraded) for (const other of this.#members.values()) other.onPeerThere(id);
+  }
+
   /** Returns the protocol version that two nodes negotiate. */
   versionBetween(a: NodeId, b: NodeId): number {
     return Math.min(...[a, b].map((id) => this.versions.get(id) ?? SPOKEN_VERSIONS.max));

@@ -54,6 +54,11 @@ export class FeatureGate {
     if (rejection !== undefined) throw new NodeError("statement_refused", `${attempt}: ${rejection}`);
   }
 
+  /** Whether the log has an entry that the node is too old to read. */
+  blocks(id: NodeId): boolean {
+    return this.areInLog && this.#deps.versions.lacksGatedEntries(id);
+  }
+
   /** @throws NodeError if the joining node is too old to read the log */
   requireAdmission({ version = READS_GATED_ENTRIES }: Caller): void {
     if (version >= READS_GATED_ENTRIES || !this.areInLog) return;

@@ -70,3 +70,19 @@ Deno.test("an idle cluster compacts the entry after ten minutes, so older versio
   await bench.expect({ main: [1, 3], undone: [1, 2] });
   await cluster.close();
 });
+
+Deno.test("a learner that cannot read the entry gets no vote until it is upgraded", async () => {
+  const bench = await RollbackCluster.start(2);
+  const { cluster } = bench;
+  const role = async () => (await cluster.finish(cluster.node(1).cluster())).members[2]?.role;
+  // The learner must receive some entries in earlier messages, so that it appears to be catching up.
+  await cluster.finish(cluster.write(1, "CREATE TABLE big AS SELECT zeroblob(3000000)"));
+  await bench.rollBack();
+  cluster.network.versions.set(3, OLDER);
+  await cluster.add(3);
+  await cluster.advance(3_000);
+  strictEqual(await role(), "learner");
+  await bootWith(bench, 3, undefined);
+  strictEqual(await role(), "voter");
+  await cluster.close();
+});

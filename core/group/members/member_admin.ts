@@ -31,7 +31,7 @@ export interface MemberAdminDeps extends
   readonly known: Pick<KnownMembers, "current" | "forked">;
   readonly writes: Pick<WritePath, "barrier" | "isHeld">;
   readonly versions: Pick<MemberVersions, "readCertificates">;
-  readonly featureGate: Pick<FeatureGate, "heldBack">;
+  readonly featureGate: Pick<FeatureGate, "heldBack" | "blocks">;
 }
 
 /**
@@ -302,8 +302,8 @@ export class MemberAdmin {
     const status = driver.raft.status();
     const ready = status.progress.find((follower) =>
       driver.raft.membership.learners.includes(follower.id) && follower.match > 0 &&
-      // The learner must be reachable, because a quorum may depend on it as soon as it votes.
-      follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX &&
+      // The learner must be reachable and able to read the log, because a quorum may depend on it as soon as it votes.
+      follower.ticksSinceContact <= UNRESPONSIVE_TICKS_MAX && !this.#deps.featureGate.blocks(follower.id) &&
       follower.match + PROMOTION_LAG_MAX >= driver.raft.lastIndex
     );
     if (ready === undefined) return;

@@ -34,6 +34,8 @@ const CONSTANT =
 /** Matches an identifier, which SQLite treats as a string when it is used as a default. */
 const WORD = /^(?!(?:null|true|false|current_\w+)$)[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$|^["`[]/i;
 const SAVEPOINT_NAME = "walraft_redefinition";
+/** Matches a CHECK constraint, unless it is always true and so needs no scan. */
+const CHECKS_ROWS = /\bCHECK\b(?! \(1\))/i;
 const COUNTS = /\bAUTOINCREMENT\b/i;
 const text = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
@@ -143,7 +145,7 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   const fills = draft.columns.some(({ isFilled }, index) =>
     isFilled && old.columns[index]?.isFilled !== true
   );
-  if (fills || /\bCHECK\b/i.test(body)) checkRows(session, old.name);
+  if (fills || CHECKS_ROWS.test(body)) checkRows(session, old.name);
   return true;
 }
 

@@ -6,6 +6,7 @@ import {
   nameOf,
   textOf as textBetween,
 } from "../sql/definition/definition_tokens.ts";
+import { isHidden } from "../sql/definition/marker.ts";
 import { withNames } from "../sql/definition/names.ts";
 import { type ColumnText, type Part, type TableText, tableText } from "../sql/definition/table_text.ts";
 import { isOfType } from "../sql/definition/implied_values.ts";
@@ -123,7 +124,7 @@ export const SCHEMA_FUNCTIONS: Functions = {
   /** Returns the table's CHECK constraints as a JSON array of [name, condition] pairs. */
   checks: strict(2, ([sql, table]) => {
     const { constraints } = withNames(textOf(table), tableOf(textOf(sql)));
-    const checks = constraints.filter(({ kind }) => kind === "CHECK");
+    const checks = constraints.filter(({ kind, name }) => kind === "CHECK" && !isHidden(name));
     return JSON.stringify(checks.map((check) => [check.name, inMysql(conditionOf(check))]));
   }),
 };

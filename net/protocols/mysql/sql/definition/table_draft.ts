@@ -4,6 +4,7 @@ import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";
 import { fillOf, isOfType } from "./implied_values.ts";
+import { isHidden } from "./marker.ts";
 import { withNames } from "./names.ts";
 import type { NewColumn } from "./table_change.ts";
 import {
@@ -186,6 +187,7 @@ export class TableDraft {
   /** @param text the constraint as written in CREATE TABLE */
   constrain(text: string): ConstraintText {
     const added = constraintText(text);
+    if (isHidden(added.name)) throw syntaxFailure(`The constraint name '${added.name}' is reserved`);
     for (const name of added.columns) {
       if (this.find(name) < 0) throw noKeyColumn(name);
     }
@@ -225,7 +227,7 @@ export class TableDraft {
   release(name: string, kinds: RegExp): boolean {
     const isMeant = (part: Part): boolean =>
       kinds.test(part.kind) && part.name !== undefined && isSame(part.name, name);
-    if (!this.#named.some(isMeant)) return false;
+    if (isHidden(name) || !this.#named.some(isMeant)) return false;
     this.constraints = this.constraints.filter((each) => !isMeant(each));
     this.columns = this.columns.map((column) => ({
       ...column,

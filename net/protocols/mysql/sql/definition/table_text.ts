@@ -122,6 +122,6 @@ export function definitionOf({ columns, constraints, options }: TableText): stri
   return `(${[...own, ...constraints.map(partText)].join(",\n")})${options === "" ? "" : ` ${options}`}`;
 }
 
-function partText({ name, text }: Part): string {
+export function partText({ name, text }: Part): string {
   return name === undefined ? text : `CONSTRAINT ${quotedName(name)} ${text}`;
 }

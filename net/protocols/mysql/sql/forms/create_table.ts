@@ -1,4 +1,6 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
+import { isHidden, markersOf } from "../definition/marker.ts";
+import { partText } from "../definition/table_text.ts";
 import { finds, freeName, timestampTrigger } from "../definition/names.ts";
 import { clausesOf, NO_TOKENS } from "../grammar/clauses.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
@@ -7,7 +9,7 @@ import { type TableDefinition, tableOf } from "../grammar/table_definition.ts";
 import { inBackticks, plainName, quoted } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { nameText } from "./alter_table.ts";
-import { columnText, type SqliteColumn } from "./columns.ts";
+import { columnText, isExact, type SqliteColumn } from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
 import { forSqlite } from "../expressions/conversions.ts";
@@ -40,8 +42,13 @@ export function createTable(
   const keyNames = (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase());
   const collation = definition.options.findLast(({ name }) => name === "COLLATE" || name === "CHARSET");
   const own = columns.map((column) => columnText(writer, column, keyNames, collation?.value.text));
-  const named = withReferenceNames(table, keys);
-  const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames)];
+  // A dump that was taken through an older node lists the markers as ordinary constraints.
+  const named = withReferenceNames(table, keys.filter(({ name }) => !isHidden(name && plainName(name.text))));
+  // An older node would write values in other forms, so tables are marked only after the upgrade.
+  const markers = writer.facts.isUpgraded
+    ? markersOf(!isExact(collation?.value.text ?? "")).map(partText)
+    : [];
+  const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames), ...markers];
   writer.add(`${head} (${parts.join(",\n")})${rawText(definition.ownOptions)}`);
   const unique = own.flatMap(({ isUnique }, at) => isUnique ? [keyOfColumn(columns[at]!.name)] : []);
   const indexes = [...unique, ...keys.filter(isIndex)];

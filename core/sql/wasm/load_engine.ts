@@ -8,6 +8,7 @@ import {
   UTF16_ENGINE,
 } from "../engine.ts";
 import { engineFile, engineFiles } from "./engine_file.ts";
+import { letTableGrow } from "./growable_table.ts";
 import { exposeStackPointer } from "./own_stack.ts";
 import { sqliteWasmEngine } from "./sqlite_wasm_instance.ts";
 import { waSqliteEngine } from "./wa_sqlite_instance.ts";
@@ -26,7 +27,7 @@ const loaded = new Map<EngineName, EngineModule>();
  * @throws Error if the file cannot be read
  */
 export function loadEngineModule(name: EngineName = DEFAULT_ENGINE, path = engineFile(name)): EngineModule {
-  return loaded.get(name) ?? keep(name, new WebAssembly.Module(exposeStackPointer(readFileSync(path))));
+  return loaded.get(name) ?? keep(name, new WebAssembly.Module(patchedFile(path)));
 }
 
 /** @param name the build for all databases that are not UTF-16 */
@@ -40,7 +41,11 @@ export function enginesOf(name: EngineName = DEFAULT_ENGINE, files = engineFiles
 /** Like `loadEngineModule`, but compiles in the background, because compilation takes 50 ms. */
 export async function loadEngineAside(name: EngineName): Promise<EngineModule> {
   return loaded.get(name) ??
-    keep(name, await WebAssembly.compile(exposeStackPointer(readFileSync(engineFile(name)))));
+    keep(name, await WebAssembly.compile(patchedFile(engineFile(name))));
+}
+
+function patchedFile(path: string | URL): Uint8Array<ArrayBuffer> {
+  return letTableGrow(exposeStackPointer(readFileSync(path)));
 }
 
 function keep(name: EngineName, wasm: WebAssembly.Module): EngineModule {

@@ -18,7 +18,7 @@ export const STACK_BYTES = 8 * 1024 * 1024;
 const STACK_ALIGNMENT = 16;
 const STACK_POINTER = "walraft_stack_pointer";
 
-const HEADER_BYTES = 8;
+export const HEADER_BYTES = 8;
 const GLOBAL_SECTION = 6;
 const EXPORT_SECTION = 7;
 const GLOBAL_KIND = 3;
@@ -68,7 +68,8 @@ export function moveStack(exports: WebAssembly.Exports, allocate: (bytes: number
   (exports[STACK_POINTER] as WebAssembly.Global).value = top - top % STACK_ALIGNMENT;
 }
 
-function readUnsigned(bytes: Uint8Array, position: number): { value: number; next: number } {
+/** Decodes the unsigned LEB128 number at `position`, and returns the position after it. */
+export function readUnsigned(bytes: Uint8Array, position: number): { value: number; next: number } {
   let value = 0;
   for (let [next, shift] = [position, 0];; next += 1, shift += 7) {
     const byte = bytes[next] ?? 0;

@@ -68,6 +68,7 @@ const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
   [/no such table|no such view/, [1146, "42S02"]],
   [/no such column|has no column named/, [1054, "42S22"]],
   [/has \d+ columns but \d+ values were supplied|\d+ values for \d+ columns/, [1136, "21S01"]],
+  [/integer overflow/, [1690, "22003"]],
   [/foreign key mismatch/, [1822, "HY000"]],
   [/ambiguous column name/, [1052, "23000"]],
   [/index .* already exists/, [1061, "42000"]],

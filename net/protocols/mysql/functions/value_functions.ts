@@ -87,6 +87,9 @@ export const VALUE_FUNCTIONS: Functions = {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
     return digitsOf(sum, scaleArgument(scale));
   }),
+  too_many_rows: strict(1, () => {
+    throw new MysqlFailure(1242, "21000", "Subquery returns more than 1 row");
+  }),
   integer: strict(2, ([value, isUnsigned]) => checkedInteger(value!, isUnsigned === flag(true))),
   unsigned: strict(1, ([value]) => unsignedValue(bitsOf(value!))),
   signed: strict(1, ([value]) => BigInt.asIntN(64, bitsOf(value!))),

@@ -91,7 +91,7 @@ const statement = fc.tuple(
     "SELECT E, E AS x FROM t ORDER BY x, id",
     "SELECT id, E AS `it's` FROM t WHERE E ORDER BY E, id LIMIT 2 OFFSET 1",
     "SELECT DISTINCT E FROM t, u WHERE u.a = t.a ORDER BY 1",
-    "SELECT count(*), group_concat(E, '-') FROM t GROUP BY E HAVING E ORDER BY 1, 2",
+    "SELECT count(*), string_agg(E, '-') FROM t GROUP BY E HAVING E ORDER BY 1, 2",
     "WITH x AS (SELECT E AS v FROM t), y(n) AS (SELECT v FROM x) SELECT n FROM y UNION ALL SELECT E FROM t ORDER BY 1",
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4) SELECT i, E FROM n JOIN t ON t.id = i ORDER BY i",
     "SELECT t.id, u.`order`, E FROM t LEFT JOIN u USING (id) WHERE t.id > 0 ORDER BY t.id",

@@ -1,5 +1,6 @@
 import { type MysqlType, scaleOf } from "../values/types.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
+import type { Column } from "./table_facts.ts";
 import { plainName, toText } from "./literals.ts";
 
 /** A table in a query's FROM clause. */
@@ -51,9 +52,17 @@ export class QueryTablesReader implements QueryTables {
 
   /** Records the result types. SQLite reports a type only for a column of a table, but clients need them all. */
   resultTypes(columns: readonly SourceColumn[] = []): void {
-    const types = columns.map(({ type, column }) => column === undefined ? declaredName(type) : "");
+    const types = columns.map(({ type, column }) =>
+      column === undefined ? declaredName(type) : scaledName(column)
+    );
     this.types = types.some((type) => type !== "") ? types.join("|") : "";
   }
+}
+
+/** Returns a column's type if its values are printed with a fixed scale. wa-sqlite reports no declared types. */
+function scaledName({ type }: Column): string {
+  if (type.kind === "decimal") return `decimal(${type.precision ?? 65},${type.scale})`;
+  return scaleOf(type) > 0 ? declaredName(type) : "";
 }
 
 function declaredName(type: MysqlType): string {

@@ -125,10 +125,7 @@ function extreme(name: "max" | "min"): AggregateForm[2] {
   };
 }
 
-function groupConcat({ context, values: given, isDistinct, separator: named, over }: Aggregate): Value {
-  // SQLite's form passes the separator as the second argument.
-  const hasSeparator = named === undefined && given.length === 2 && typeof given[1]!.constant === "string";
-  const [values, separator] = hasSeparator ? [given.slice(0, 1), given[1]] : [given, named];
+function groupConcat({ context, values, isDistinct, separator, over }: Aggregate): Value {
   const type = stringTypeOf(values.map((value) => value.type));
   const text = values.length === 1 ? asString(context, values[0]!) : concatenate(context, values);
   const item = isDistinct ? groupKey(context, text) : text;

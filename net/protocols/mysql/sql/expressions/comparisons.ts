@@ -21,6 +21,7 @@ import {
   type TextType,
   UNKNOWN,
 } from "../../values/types.ts";
+import { unrounded } from "./arithmetic.ts";
 import { asNumber, asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
 import { added, type Context, infix, isGiven, Level, operand, precomputed, type Value } from "./value.ts";
 
@@ -30,8 +31,14 @@ type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["
 /** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
 export function compare(context: Context, left: Value, sign: string, right: Value): Value {
   const [subject, other] = [left, right].map((value) => value.type);
-  if ((isDigits(subject!) || isDigits(other!)) && sign !== "<=>" && [left, right].every(isComputedExact)) {
-    return condition(added(INT, "decimal_compare", left, right), sign, { sql: "0", type: INT });
+  if (
+    (isDigits(subject!) || isDigits(other!)) && !context.isPortable && sign !== "<=>" &&
+    [left, right].every(isComputedExact)
+  ) {
+    return condition(added(INT, "decimal_compare", unrounded(left), unrounded(right)), sign, {
+      sql: "0",
+      type: INT,
+    });
   }
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
   if (
@@ -172,7 +179,7 @@ function domainOf(all: readonly Value[]): Domain {
 
 function comparedNumber(context: Context, value: Value): Value {
   const { type } = value;
-  if (type.kind !== "text" || type.members !== undefined) return asSqliteNumber(context, value);
+  if (type.kind !== "text" || type.members !== undefined) return asSqliteNumber(context, unrounded(value));
   // Drivers send 64-bit ids as strings, and a double would lose their last digits.
   return precomputed(context, value, UNKNOWN, (given) => {
     const text = textOf(given);

@@ -13,7 +13,7 @@ import { among, between, comparable, compare, row } from "./comparisons.ts";
 import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
-import { type Context, infix, Level, operand, type Value } from "./value.ts";
+import { added, type Context, infix, Level, operand, type Value } from "./value.ts";
 
 type Tokens = readonly Token[];
 
@@ -204,7 +204,13 @@ function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Valu
 
 function subquery(writer: SqlWriter, tokens: Tokens): Value {
   const query = writer.query(tokens);
-  return { sql: `(${query.text()})`, type: query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN };
+  const type = query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN;
+  if (query.isSingleRow === true || writer.isPortable || type.kind === "unknown") {
+    return { sql: `(${query.text()})`, type };
+  }
+  // SQLite would ignore every row after the first.
+  const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
+  return { sql: `(WITH \`one row\`(v) AS (${query.text()}) SELECT ${checked} FROM \`one row\`)`, type };
 }
 
 /** Translates IN with a subquery. The subquery's columns are converted inside the subquery. */

@@ -21,6 +21,8 @@ export type ColumnMap = (value: Value, at: number) => Value;
 export interface Query {
   /** The result columns. They are unknown if the query selects `*` from a source with unknown columns. */
   readonly columns: readonly SourceColumn[] | undefined;
+  /** Whether the query certainly returns at most one row. */
+  readonly isSingleRow?: boolean;
   text(map?: ColumnMap): string;
 }
 
@@ -84,7 +86,7 @@ export function queryOf(
   const definitions = end < 0 ? first.body : first.body.slice(0, end);
   const prefix = withText(writer, definitions);
   const main = queryOf(writer, tokens.slice(definitions.length), use);
-  return { columns: main.columns, text: (map) => `${prefix} ${main.text(map)}` };
+  return { ...main, text: (map) => `${prefix} ${main.text(map)}` };
 }
 
 /** One operand of UNION, EXCEPT or INTERSECT. */
@@ -107,6 +109,9 @@ function membersOf(clauses: readonly Clause[]): readonly Member[] {
       const option = /^(?:ALL|DISTINCT)$/.exec(body[0]?.word ?? "")?.[0];
       const rest = option === undefined ? body : body.slice(1);
       const sign = ` ${name}${option === "ALL" ? " ALL" : ""} `;
+      if (name === "INTERSECT" && members.some((member) => /UNION|EXCEPT/.test(member.sign))) {
+        throw unsupported("INTERSECT after UNION or EXCEPT without parentheses");
+      }
       members.push({ sign, clauses: rest.length === 0 ? [] : [{ name: "", head: [], body: rest }] });
     }
   }

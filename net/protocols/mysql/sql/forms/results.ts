@@ -1,7 +1,7 @@
 /** Translates the column list of SELECT and RETURNING. */
 import { syntaxFailure } from "../../failure.ts";
 import { columnName, compile } from "../expressions/compiler.ts";
-import type { SourceColumn } from "../expressions/scope.ts";
+import type { Source, SourceColumn } from "../expressions/scope.ts";
 import type { Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
@@ -83,18 +83,33 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
   const sources = writer.scope.sources.filter(({ name }) =>
     table === undefined || name === keyOf(table.text)
   );
-  const isKnown = sources.length > 0 && sources.every(({ columns }) => columns !== undefined);
-  const results = !isKnown
-    ? undefined
-    : sources.flatMap(({ alias, columns, merged }) =>
-      [...columns!].filter(([key]) => table !== undefined || merged?.has(key) !== true).map(
-        ([, { name, type, column }]) => {
-          const sql = alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`;
-          return { name, value: column === undefined ? { sql, type } : { sql, type, column } };
-        },
-      )
-    );
-  return { text: table === undefined ? "*" : `${columnName(table)}.*`, results, isStar: true };
+  const text = table === undefined ? "*" : `${columnName(table)}.*`;
+  if (sources.length === 0 || sources.some(({ columns }) => columns === undefined)) {
+    return { text, results: undefined, isStar: true };
+  }
+  if (table !== undefined || sources.every(({ merged }) => merged === undefined)) {
+    return { text, results: sources.flatMap(resultsOfSource), isStar: true };
+  }
+  const results = sources.reduce(withMerged, []);
+  return { text: results.map(({ value }) => value.sql).join(", "), results, isStar: true };
+}
+
+function resultsOfSource({ alias, columns }: Source): readonly Result[] {
+  return Array.from(columns!.values(), ({ name, type, column }) => {
+    const sql = alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`;
+    return { name, value: column === undefined ? { sql, type } : { sql, type, column } };
+  });
+}
+
+/** Appends the columns of a joined source. Unlike SQLite, MySQL moves the columns of USING or NATURAL to the front. */
+function withMerged(before: readonly Result[], source: Source): readonly Result[] {
+  const isMerged = ({ name }: Result): boolean => source.merged?.has(name.toLowerCase()) === true;
+  // Without a table name, SQLite reads a merged column from whichever side of an outer join has a row.
+  const merged = before.filter(isMerged).map(({ name, value }) => ({
+    name,
+    value: { ...value, sql: inBackticks(name) },
+  }));
+  return [...merged, ...[...before, ...resultsOfSource(source)].filter((result) => !isMerged(result))];
 }
 
 /** MySQL names a column after the expression as the client wrote it, so a rewritten expression gets an alias. */

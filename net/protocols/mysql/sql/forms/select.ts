@@ -60,6 +60,7 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
       (kept ? ` HAVING ${kept.sql}` : "") + end;
     return {
       columns: results.columns,
+      isSingleRow: isDual || (scope.hasAggregate && group === undefined) || end.endsWith(" LIMIT 1"),
       text: (map) =>
         isDistinct
           ? `SELECT DISTINCT ${

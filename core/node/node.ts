@@ -477,6 +477,10 @@ export class Node implements NodeService {
     return !this.member.isStopped && driver.leader !== 0 && (known.isSpare || reads.age.isReady);
   }
 
+  isUpgraded(): boolean {
+    return this.#group.versions.haveSqlAdditions(this.#group.driver.leader !== 0);
+  }
+
   metrics(): Metric[] {
     return nodeMetrics(this.member);
   }

@@ -130,6 +130,7 @@ const NODE: Members<NodeService> = {
   nodeId: "property",
   clusterId: "property",
   isReady: "fact",
+  isUpgraded: "fact",
   runsHere: { of: ["read", "deferred", "write"] satisfies TransactionAccess[] },
   httpAddresses: "fact",
   traits: "fact",

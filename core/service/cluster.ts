@@ -7,6 +7,8 @@ export interface Cluster {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   isReady(): boolean;
+  /** Whether statements may use all SQL functions and collations of this version. False during a rolling upgrade. */
+  isUpgraded(): boolean;
   /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
   /** Returns this node's weight and failure domain, from local state. */

@@ -12,11 +12,13 @@ import {
   type NewMember,
   type QuotaChange,
   toClusterInfo,
+  toCompatibility,
   toDatabaseInfo,
   toDatabaseInfos,
   toMemberChangeBody,
   toQuotas,
 } from "./cluster/cluster_types.ts";
+import type { CompatibilityChange, DatabaseCompatibility } from "../common/compatibility_table.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { Migration } from "./migrate.ts";
 import { matchDatabases } from "./database_patterns.ts";
@@ -362,6 +364,30 @@ export class Client {
       executor_percent: executorPercent,
     };
     await this.#change("POST", "/v1/quotas", { database, ...limits }, options, "always");
+  }
+
+  /** Lists the configured compatibility settings. */
+  async compatibility(options: CallOptions = {}): Promise<DatabaseCompatibility[]> {
+    return toCompatibility(await this.#read("/v1/compatibility", options));
+  }
+
+  /**
+   * Makes a database behave as it did in an earlier release.
+   *
+   * @param database a database name, or `*` for the default for all databases
+   */
+  async setCompatibility(
+    database: string,
+    change: CompatibilityChange,
+    options: CallOptions = {},
+  ): Promise<void> {
+    checkOptions("setCompatibility", change);
+    const settings = {
+      mysql_dialect: change.mysqlDialect,
+      mysql_sql_mode: change.mysqlSqlMode,
+      libsql_unique_code: change.libsqlUniqueCode,
+    };
+    await this.#change("POST", "/v1/compatibility", { database, ...settings }, options, "always");
   }
 
   #read(path: string, options: CallOptions, purpose: Call["purpose"] = "leader"): Promise<Json> {

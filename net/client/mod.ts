@@ -41,6 +41,11 @@ export type {
   QuotaChange,
   RefusedStatement,
 } from "./cluster/cluster_types.ts";
+export type {
+  Compatibility,
+  CompatibilityChange,
+  DatabaseCompatibility,
+} from "../common/compatibility_table.ts";
 export type { Health, Trouble } from "./cluster/health.ts";
 export type {
   BranchOptions,

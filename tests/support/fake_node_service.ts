@@ -287,6 +287,10 @@ export class FakeNodeService implements NodeService {
     return CLUSTER.members.map(({ httpAddress }) => httpAddress);
   }
 
+  isUpgraded(): boolean {
+    return true;
+  }
+
   traits(): { weight: number; failureDomain: number } {
     return { weight: 0, failureDomain: 0 };
   }

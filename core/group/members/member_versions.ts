@@ -12,6 +12,8 @@ const RECEIVES_ADDRESSES = 4;
 const RUNS_PROCEDURES = 5;
 /** The first protocol version that reads rollback and branch entries. */
 export const READS_GATED_ENTRIES = 6;
+/** The first protocol version that has all the SQL functions and collations that protocols currently add. */
+const HAS_SQL_ADDITIONS = 7;
 
 /**
  * Tracks the peer protocol version of each other node. Any node may become the leader, so nothing is written
@@ -88,6 +90,18 @@ export class MemberVersions {
    */
   lacksGatedEntries(id: NodeId, version = this.#versions.get(id)): boolean {
     return (version ?? READS_GATED_ENTRIES) < READS_GATED_ENTRIES;
+  }
+
+  /**
+   * Whether every node that could run a statement has this version's added SQL functions and collations.
+   * @param hasLeader whether this node knows the leader. A node that has never connected is then not the leader, and
+   * its version is known before it can receive a statement.
+   */
+  haveSqlAdditions(hasLeader: boolean): boolean {
+    return this.#others.every((id) => {
+      const version = this.#versions.get(id);
+      return version === undefined ? hasLeader : version >= HAS_SQL_ADDITIONS;
+    });
   }
 
   #rejection(feature: string, since: number, isInUse: boolean): string | undefined {

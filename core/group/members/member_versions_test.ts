@@ -42,6 +42,31 @@ Deno.test("the idempotency key table is hidden only while every node supports th
   await cluster.close();
 });
 
+Deno.test("a node uses new SQL functions only while no older node is connected", async () => {
+  const cluster = await NodeCluster.start(3);
+  const upgraded = () => [1, 2].map((id) => cluster.node(id).isUpgraded());
+  const restart = async (version: number | undefined) => {
+    if (version === undefined) cluster.network.versions.delete(3);
+    else cluster.network.versions.set(3, version);
+    await cluster.restart(3);
+    await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
+  };
+  await restart(6);
+  deepStrictEqual(upgraded(), [false, false]);
+  await restart(undefined);
+  deepStrictEqual(upgraded(), [true, true]);
+
+  // A node that stays down could be older, but it cannot run statements while another node leads.
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  await cluster.boot(1);
+  ok(!cluster.node(1).isUpgraded());
+  await cluster.boot(2);
+  await cluster.until(() => [1, 2].every((id) => cluster.node(id).isReady()));
+  deepStrictEqual(upgraded(), [true, true]);
+  await cluster.boot(3);
+  await cluster.close();
+});
+
 Deno.test("certificate names enter the membership only once every node can read them", async () => {
   const cluster = await NodeCluster.start(3);
   const names = () =>

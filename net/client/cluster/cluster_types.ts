@@ -1,4 +1,5 @@
 /** Types and parsers for responses about databases and the cluster. */
+import { compatibilityOf, type DatabaseCompatibility } from "../../common/compatibility_table.ts";
 
 export interface DatabaseInfo {
   readonly name: string;
@@ -254,6 +255,12 @@ export function toQuotas(value: unknown): DatabaseQuota[] {
     writesPerSecond: asOptionalNumber(json.writes_per_second) ?? null,
     executorPercent: asOptionalNumber(json.executor_percent) ?? null,
   }));
+}
+
+export function toCompatibility(value: unknown): DatabaseCompatibility[] {
+  return asArray(asObject(value).settings).map(asObject).map((json) =>
+    compatibilityOf([json.database, json.mysql_dialect, json.mysql_sql_mode, json.libsql_unique_code])
+  );
 }
 
 /** Builds the request body. Bigints are sent as decimal strings. */

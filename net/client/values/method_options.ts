@@ -43,6 +43,7 @@ const METHODS = {
   changeMember: [MEMBER],
   removeMember: [[], DRY_RUN],
   createToken: [["role", "grants", "lifetimeMs", "note"], ["expires", "expiresAt", "expiresIn", "ttlMs"]],
+  setCompatibility: [["mysqlDialect", "mysqlSqlMode", "libsqlUniqueCode"]],
   setQuota: [["sizeBytes", "writesPerSecond", "executorPercent"]],
 } satisfies { readonly [method: string]: readonly [string[], string[]?] };
 

@@ -8,6 +8,7 @@
  * - 4: hello includes the dialer's address. Older nodes send it in an `introduce` call.
  * - 5: The node runs procedures and supports the system tables that store them.
  * - 6: The node can read rollback and branch log entries.
+ * - 7: The node has the SQL functions and the collation that typed MySQL expressions use.
  */
 export interface VersionRange {
   /** The oldest supported version. */
@@ -16,7 +17,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 6 };
+export const SPOKEN_VERSIONS: VersionRange = { min: 1, max: 7 };
 
 /** The first version that encrypts connections with the cluster secret. */
 export const SEALED_SINCE = 3;

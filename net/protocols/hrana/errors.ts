@@ -1,4 +1,4 @@
-import { type ErrorRecord, fromErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
+import { type ErrorRecord, fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import { type ErrorBody, toErrorBody } from "../../common/error_body.ts";
 
 /**
@@ -50,11 +50,24 @@ export function toHranaError(error: unknown): HranaError {
   return error instanceof HranaFailure ? error.error : hranaErrorOf(toErrorRecord(error));
 }
 
-/** Wraps an error that another node has already converted to Hrana format. */
+/** Wraps an error that is already in Hrana format. */
 export class HranaFailure extends Error {
-  constructor(readonly error: HranaError) {
-    super(error.message);
+  constructor(readonly error: HranaError, options?: ErrorOptions) {
+    super(error.message, options);
   }
+}
+
+export function isDuplicateKey(error: unknown): error is NodeError {
+  return error instanceof NodeError && error.details.sqlite_code === 2067;
+}
+
+/**
+ * Reports a duplicate key as SQLITE_CONSTRAINT. walraft's own client still receives the extended code. The `cause`
+ * is for requests that fail as a whole, because only a NodeError can be passed between nodes.
+ */
+export function withPrimaryCode(error: NodeError): HranaFailure {
+  const cause = new NodeError(error.code, error.message, { ...error.details, sqlite_code: 19 });
+  return new HranaFailure({ ...toHranaError(error), code: toHranaError(cause).code }, { cause });
 }
 
 /** Converts an error, using SQLite's code name if there is one and the uppercased HTTP API code otherwise. */

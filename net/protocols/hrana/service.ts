@@ -12,6 +12,7 @@ import { batonOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
+import { HranaFailure } from "./errors.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { StreamTable } from "./stream_table.ts";
 
@@ -198,6 +199,8 @@ export class HranaService {
             ? await stream.execute(message.request.stmt, signal)
             : await stream.batch(message.request.batch, signal);
           return ['{"result":', ...result, "}"];
+        } catch (error) {
+          throw error instanceof HranaFailure ? error.cause : error;
         } finally {
           await stream.close();
         }
@@ -237,7 +240,11 @@ export class HranaService {
     const node = this.#access.nodeFor(principal);
     const { responses, calls } = this.memory;
     const options = { format: HRANA, responses, calls, mayBeMissing: this.#createDatabases };
-    return new Stream(new Session(node, database, options), this.memory);
+    const { compatibility } = this.#access;
+    return new Stream(new Session(node, database, options), this.memory, async () => {
+      await compatibility.refresh();
+      return compatibility.get(database, "libsqlUniqueCode");
+    });
   }
 }
 

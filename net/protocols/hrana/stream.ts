@@ -7,7 +7,7 @@ import type { ClientMemory } from "../../server/service/client_memory.ts";
 import type { PendingResponses } from "../../server/service/pending_responses.ts";
 import { Session } from "../../server/service/session.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
-import { type HranaError, toHranaError } from "./errors.ts";
+import { type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
 import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
@@ -18,6 +18,7 @@ export type Json = readonly (string | Uint8Array)[];
 /** A stream is a connection to one database: its requests run in order, one at a time. */
 export class Stream {
   readonly #session: Session;
+  readonly #uniqueCode: () => Promise<string | undefined>;
   readonly #pending: PendingResponses;
   readonly #texts: StoredSql;
   /** IDs of the stored SQL strings that end a transaction. */
@@ -33,7 +34,9 @@ export class Stream {
     this.#session.beginRequest();
   }
 
-  constructor(session: Session, memory: ClientMemory) {
+  /** @param uniqueCode returns the configured error code for a duplicate key */
+  constructor(session: Session, memory: ClientMemory, uniqueCode: () => Promise<string | undefined>) {
+    this.#uniqueCode = uniqueCode;
     this.#session = session;
     this.#pending = memory.responses;
     this.#texts = new StoredSql(memory);
@@ -78,7 +81,7 @@ export class Stream {
         return ['{"type":"batch","result":', ...await this.batch(request.batch, signal), "}"];
       case "sequence":
         for (const statement of statementsOf(this.#textOf(request))) {
-          await this.#session.run(statement, [], signal);
+          await this.#runStatement(statement, [], signal);
         }
         break;
       case "describe":
@@ -186,7 +189,7 @@ export class Stream {
   async #run(stmt: Stmt, signal: CancelSignal): Promise<EncodedFields> {
     this.#requireFreeSpace();
     const statement = onlyStatement(this.#textOf(stmt));
-    const fields = await this.#session.run(statement, parametersOf(stmt), signal) ?? NOTHING;
+    const fields = await this.#runStatement(statement, parametersOf(stmt), signal) ?? NOTHING;
     const bytes = this.responseBytes + fields.bytes.length;
     // Only the result of a read can be rejected. A write has already taken effect, so its result must be
     // returned.
@@ -194,6 +197,20 @@ export class Stream {
     if (rejection !== undefined) throw rejection;
     this.responseBytes = bytes;
     return fields;
+  }
+
+  async #runStatement(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal: CancelSignal,
+  ): Promise<EncodedFields | undefined> {
+    try {
+      return await this.#session.run(statement, parameters, signal);
+    } catch (error) {
+      throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"
+        ? withPrimaryCode(error)
+        : error;
+    }
   }
 
   /**

@@ -52,6 +52,9 @@ export class Commands {
   async handle(payload: Uint8Array, reply: Reply, signal: CancelSignal): Promise<boolean> {
     const reader = new PayloadReader(payload);
     const command = reader.u8();
+    if (command === Command.query || command === Command.prepare || command === Command.execute) {
+      await this.#deps.compatibility.refresh();
+    }
     switch (command) {
       case Command.quit:
         return false;

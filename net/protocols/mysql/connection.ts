@@ -187,6 +187,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
         node,
         accounts: new Accounts(access, principal, login.user),
         clock,
+        compatibility: access.compatibility,
         connectionId,
         countsFound: (login.capabilities & Capability.foundRows) !== 0,
         createDatabases,

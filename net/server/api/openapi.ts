@@ -4,7 +4,8 @@ import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { RESPONSE_SCHEMAS } from "./response_schemas.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
 import { COMMON_ERRORS } from "./route_errors.ts";
-import { type Need, type Route, ROUTES } from "./routes.ts";
+import type { Need, Route } from "./route.ts";
+import { ROUTES } from "./routes.ts";
 import { Parameters, QUERY_SCHEMAS, REQUEST_SCHEMAS, StatementOrText } from "./schemas.ts";
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };

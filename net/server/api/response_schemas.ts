@@ -392,6 +392,16 @@ export const Quota = z.strictObject({
 export const QuotaList = z.strictObject({ quotas: z.array(Quota) });
 export const SetQuotaAnswer = z.strictObject({ index: Index });
 
+/** Null means that the default for all databases applies, or else the built-in default. */
+export const Compatibility = z.strictObject({
+  database: z.string(),
+  mysql_dialect: z.string().nullable(),
+  mysql_sql_mode: z.string().nullable(),
+  libsql_unique_code: z.string().nullable(),
+});
+export const CompatibilityList = z.strictObject({ settings: z.array(Compatibility) });
+export const SetCompatibilityAnswer = z.strictObject({ index: Index });
+
 export const Pointer = z.strictObject({ name: z.string(), version: z.string(), openapi: z.string() });
 
 const CODES = Object.keys(ERROR_CODES) as [ErrorCode, ...ErrorCode[]];
@@ -498,6 +508,9 @@ export const RESPONSE_SCHEMAS = {
   Quota,
   QuotaList,
   SetQuotaAnswer,
+  Compatibility,
+  CompatibilityList,
+  SetCompatibilityAnswer,
   Pointer,
   Error: ErrorResponse,
   QueuedAnswer,

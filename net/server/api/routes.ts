@@ -1,85 +1,6 @@
 /** The routes of API version 1. This table drives both the router and the OpenAPI document. */
-import type { ErrorCode } from "../../../core/base/errors.ts";
+import type { Route } from "./route.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
-import type { RESPONSE_SCHEMAS } from "./response_schemas.ts";
-import type { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "./schemas.ts";
-
-export type RouteId =
-  | "root"
-  | "live"
-  | "ready"
-  | "metrics"
-  | "openapi"
-  | "list_databases"
-  | "create_database"
-  | "describe_database"
-  | "drop_database"
-  | "restore"
-  | "restore_as_of"
-  | "branch"
-  | "rollback"
-  | "history"
-  | "diff"
-  | "diff_all"
-  | "backup"
-  | "link_backup"
-  | "open_link"
-  | "checkpoint"
-  | "activity"
-  | "cancel"
-  | "query"
-  | "execute"
-  | "batch"
-  | "outcome"
-  | "call"
-  | "cluster"
-  | "traffic"
-  | "add_member"
-  | "change_member"
-  | "remove_member"
-  | "transfer"
-  | "take_over_archive"
-  | "me"
-  | "create_token"
-  | "list_tokens"
-  | "revoke_token"
-  | "list_quotas"
-  | "set_quota";
-
-type SchemaName<Table> = Extract<keyof Table, string>;
-
-/**
- * The minimum access that a route requires: `nothing`, a single-use `link`, any `token`, the `monitor` or
- * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces it, and a test
- * checks every route against this table.
- */
-export type Need = "nothing" | "link" | "token" | "monitor" | "call" | "read" | "write" | "schema" | "admin";
-
-export interface Route {
-  readonly id: RouteId;
-  readonly method: "GET" | "POST" | "PUT" | "DELETE";
-  /** The path template, with variable segments such as `{database}` or `{member}`. */
-  readonly path: string;
-  readonly summary: string;
-  readonly needs: Need;
-  /**
-   * The request body: `body` is JSON or msgpack, and `file` is a byte stream. If omitted, the route takes no
-   * body.
-   */
-  readonly takes?: "body" | "file";
-  readonly request?: SchemaName<typeof REQUEST_SCHEMAS>;
-  /** The schema of the query string, for routes that take their options there. */
-  readonly query?: SchemaName<typeof QUERY_SCHEMAS>;
-  /** Whether the route accepts `Idempotency-Key`. An `"asks"` route uses it to look up an earlier write. */
-  readonly idempotencyKey?: true | "asks";
-  /** Whether the route may respond 202 with a `QueuedAnswer`. */
-  readonly mayQueue?: true;
-  readonly status: 200 | 201;
-  /** The name of the response schema, or the media type if the response is neither JSON nor msgpack. */
-  readonly answer: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
-  /** The error codes in addition to `COMMON_ERRORS`. */
-  readonly errors: readonly ErrorCode[];
-}
 
 /** The fields that both diff routes share. */
 const DIFF = {
@@ -595,6 +516,31 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     status: 200,
     answer: "SetQuotaAnswer",
+    errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
+  },
+  {
+    id: "list_compatibility",
+    method: "GET",
+    path: "/v1/compatibility",
+    needs: "admin",
+    summary:
+      "List the settings for compatibility with earlier releases. `*` is the default for all databases",
+    query: "TimeoutQuery",
+    status: 200,
+    answer: "CompatibilityList",
+    errors: LEADER,
+  },
+  {
+    id: "set_compatibility",
+    method: "POST",
+    path: "/v1/compatibility",
+    needs: "admin",
+    summary: "Set or remove a database's compatibility settings, or the default settings (`*`)",
+    takes: "body",
+    request: "SetCompatibilityRequest",
+    idempotencyKey: true,
+    status: 200,
+    answer: "SetCompatibilityAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
 ];

@@ -9,6 +9,12 @@ import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
 import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
+import {
+  isSqlMode,
+  LIBSQL_UNIQUE_CODES,
+  MYSQL_DIALECTS,
+  SQL_MODE_RULE,
+} from "../../common/compatibility_table.ts";
 import { Value } from "./response_schemas.ts";
 import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 
@@ -274,6 +280,15 @@ export const SetQuotaRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+/** An omitted setting is unchanged, and null removes a setting. */
+export const SetCompatibilityRequestBody = z.strictObject({
+  database: SetQuotaRequestBody.shape.database,
+  mysql_dialect: z.enum(MYSQL_DIALECTS).nullable().optional(),
+  mysql_sql_mode: z.string().refine(isSqlMode, { error: SQL_MODE_RULE }).nullable().optional(),
+  libsql_unique_code: z.enum(LIBSQL_UNIQUE_CODES).nullable().optional(),
+  timeout_ms: TimeoutMs,
+});
+
 /** Path and query values are validated by the same rules as bodies. */
 export const DatabasePath = z.strictObject({ database: DatabaseName });
 export const TimeoutQuery = z.strictObject({ timeout_ms: TimeoutMs });
@@ -353,4 +368,5 @@ export const REQUEST_SCHEMAS = {
   TakeoverRequest: TakeoverRequestBody,
   CreateTokenRequest: CreateTokenRequestBody,
   SetQuotaRequest: SetQuotaRequestBody,
+  SetCompatibilityRequest: SetCompatibilityRequestBody,
 } as const;

@@ -129,6 +129,24 @@ const CASES: { readonly [name: string]: RequestCase } = {
     required: ["fingerprint"],
     wrong: { fingerprint: [null, 3, "a".repeat(101)], force: ["yes", 1], timeout_ms: TIMEOUT },
   },
+  setCompatibility: {
+    schema: REQUEST_SCHEMAS.SetCompatibilityRequest,
+    valid: {
+      database: "*",
+      mysql_dialect: "sqlite",
+      mysql_sql_mode: "",
+      libsql_unique_code: null,
+      timeout_ms: 1,
+    },
+    required: ["database"],
+    wrong: {
+      database: [null, 1, "", "a*", "a/b"],
+      mysql_dialect: ["0.2", 1],
+      mysql_sql_mode: ["ANSI_QUOTES", "PIPES", ",", 1],
+      libsql_unique_code: ["SQLITE_ERROR", 19],
+      timeout_ms: TIMEOUT,
+    },
+  },
   setQuota: {
     schema: REQUEST_SCHEMAS.SetQuotaRequest,
     valid: { database: "*", size_bytes: 0, writes_per_second: null, executor_percent: 100, timeout_ms: 1 },

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { appFixture, bodyText, headerOf, request, send } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { type Need, ROUTES } from "../api/routes.ts";
+import type { Need } from "../api/route.ts";
+import { ROUTES } from "../api/routes.ts";
 import type { Grant, Role } from "../../common/principal.ts";
 
 const CLIENTS: readonly (readonly [Role, readonly Grant[], readonly Need[]])[] = [

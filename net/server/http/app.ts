@@ -5,7 +5,7 @@
 import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
-import type { RouteId } from "../api/routes.ts";
+import type { RouteId } from "../api/route.ts";
 import type { Access } from "../service/access.ts";
 import { JobWaits } from "../service/job_waits.ts";
 import type { Principal } from "../../common/principal.ts";
@@ -39,6 +39,7 @@ import {
 import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
 import { query } from "./handlers/query.ts";
+import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
 import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
 import { createToken, listTokens, me, revokeToken } from "./handlers/tokens.ts";
@@ -131,6 +132,8 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   revoke_token: revokeToken,
   list_quotas: listQuotas,
   set_quota: setQuota,
+  list_compatibility: listCompatibility,
+  set_compatibility: setCompatibility,
 };
 
 /** Creates the handler for API version 1. The promise that the handler returns never rejects. */

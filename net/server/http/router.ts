@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { type Route, ROUTES } from "../api/routes.ts";
+import type { Route } from "../api/route.ts";
+import { ROUTES } from "../api/routes.ts";
 
 export interface RouteMatch {
   readonly route: Route;

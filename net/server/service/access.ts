@@ -2,6 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
+import { CompatibilitySettings } from "./compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
@@ -30,6 +31,8 @@ export class Access {
    * bypasses access checks.
    */
   readonly keys: RequestKeys;
+  /** These settings apply to every client, including those that may not read the settings database. */
+  readonly compatibility: CompatibilitySettings;
   readonly #node: NodeService;
   readonly #clock: Clock;
   /** The digest of the initial admin token. */
@@ -45,6 +48,7 @@ export class Access {
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
     this.keys = new RequestKeys(node, clock);
+    this.compatibility = new CompatibilitySettings(node, clock);
     this.#node = node;
     this.#clock = clock;
     this.#digest = token === undefined || token === "" ? undefined : digestOf(token);

@@ -45,6 +45,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   nodeId: "nothing",
   clusterId: "nothing",
   isReady: "nothing",
+  isUpgraded: "nothing",
   runsHere: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",

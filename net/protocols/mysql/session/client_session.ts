@@ -84,7 +84,6 @@ export class ClientSession implements ServerFacts {
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
   readonly knownTables: KnownTables;
-  readonly isUpgraded = true;
 
   constructor(deps: ClientSessionDeps) {
     this.#deps = deps;
@@ -99,6 +98,10 @@ export class ClientSession implements ServerFacts {
 
   get database(): string {
     return this.transactions.database;
+  }
+
+  get isUpgraded(): boolean {
+    return this.#deps.node.isUpgraded();
   }
 
   variable(name: string): string | number | undefined {

@@ -2,10 +2,12 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import type { Begin } from "../sql/actions.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { may, mayCallSome, type Principal } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/service/client_memory.ts";
+import type { CompatibilitySettings } from "../../../server/service/compatibility.ts";
 import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { Status } from "../packets/protocol.ts";
@@ -29,7 +31,8 @@ import { TransactionSettings } from "./transaction_settings.ts";
 import { withinWait, type WriterWait } from "./writer_wait.ts";
 
 export interface ClientTransactionsDeps {
-  readonly node: Databases & Sql;
+  readonly node: Databases & Sql & Pick<Cluster, "isUpgraded">;
+  readonly compatibility: CompatibilitySettings;
   readonly connectionId: number;
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
@@ -64,7 +67,10 @@ export class ClientTransactions {
 
   constructor(deps: ClientTransactionsDeps) {
     this.#deps = deps;
-    this.variables = new Variables(deps.snapshotIsolation);
+    this.variables = new Variables(
+      deps.snapshotIsolation,
+      (name) => deps.compatibility.get(this.#database, name),
+    );
     this.#settings = new TransactionSettings(this.variables);
     this.activityId = `mysql-${deps.connectionId}`;
     this.#unlocked = this.#open();

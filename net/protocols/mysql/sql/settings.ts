@@ -1,4 +1,5 @@
 /** Handles system variables, which clients write with `SET` and read as `@@name`. */
+import { MYSQL_DIALECTS } from "../../../common/compatibility_table.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { DEFAULTS, isKnown } from "./system_variables.ts";
 import { splitList } from "./top_level.ts";
@@ -37,7 +38,7 @@ export function settingsOf(text: string): readonly Setting[] {
   });
 }
 
-/** Longer values are not stored, which bounds a connection's memory use. */
+/** Longer values are rejected, which bounds a connection's memory use. */
 const VALUE_LENGTH_MAX = 1_024;
 
 /** Maps the names that MySQL 5.7 and MariaDB use to the current names. */
@@ -49,13 +50,18 @@ const SWITCH = /^(?:0|1|ON|OFF|TRUE|FALSE)$/i;
 /** The isolation levels, indexed by their numeric values. */
 const LEVELS = ["READ-UNCOMMITTED", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"];
 
+/** Returns the operator's setting for the current database, if there is one. */
+type Configured = (name: "mysqlDialect" | "mysqlSqlMode") => string | undefined;
+
 /** The system variables of one connection: the defaults and the client's overrides. */
 export class Variables {
   readonly #own = new Map<string, string | number>();
   readonly #snapshotIsolation: boolean;
+  readonly #configured: Configured;
 
   /** @param snapshotIsolation the listener's default for `innodb_snapshot_isolation` */
-  constructor(snapshotIsolation = true) {
+  constructor(snapshotIsolation = true, configured: Configured = () => undefined) {
+    this.#configured = configured;
     this.#snapshotIsolation = snapshotIsolation;
   }
 
@@ -65,6 +71,8 @@ export class Variables {
   }
 
   #defaultOf(name: string): string | number | undefined {
+    if (name === "walraft_dialect") return this.#configured("mysqlDialect") ?? DEFAULTS[name];
+    if (name === "sql_mode") return this.#configured("mysqlSqlMode") ?? DEFAULTS[name];
     if (name === "innodb_snapshot_isolation") return Number(this.#snapshotIsolation);
     // Transactions are serializable only if their reads are validated.
     if (name === "transaction_isolation" && this.get("innodb_snapshot_isolation") === 0) {
@@ -81,14 +89,19 @@ export class Variables {
     name = ALIASES.get(name) ?? name;
     if (value.toUpperCase() !== "DEFAULT") value = checked(name, value);
     // Accept DEFAULT even for an unknown variable, because scripts try to restore variables whose values they
-    // could not read earlier.
-    if (!isKnown(name) && value.toUpperCase() !== "DEFAULT") {
+    // could not read earlier. The SQLite dialect ignores all unknown variables.
+    if (!isKnown(name) && value.toUpperCase() !== "DEFAULT" && this.get("walraft_dialect") !== "sqlite") {
       throw new MysqlFailure(1193, "HY000", `Unknown system variable '${name}'`);
     }
     const initial = Object.hasOwn(DEFAULTS, name) ? DEFAULTS[name] : undefined;
-    // Ignore unsupported variables, oversized values and expressions, such as an expression that appends to
-    // `sql_mode`.
-    if (initial === undefined || value.length > VALUE_LENGTH_MAX || value.startsWith("(")) return;
+    if (initial === undefined) return;
+    if (value.length > VALUE_LENGTH_MAX) {
+      throw new MysqlFailure(
+        1231,
+        "42000",
+        `Variable '${name}' can't be longer than ${VALUE_LENGTH_MAX} characters`,
+      );
+    }
     if (value.toUpperCase() === "DEFAULT") this.#own.delete(name);
     else this.#own.set(name, typeof initial === "number" ? numberOf(value) ?? initial : value);
   }
@@ -98,7 +111,7 @@ export class Variables {
   }
 }
 
-/** Validates and normalizes the value of a transaction setting. Other values are returned unchanged. */
+/** Validates and normalizes the value of a setting that has an effect. Other values are returned unchanged. */
 function checked(name: string, value: string): string {
   const invalid = (choices: string): MysqlFailure =>
     new MysqlFailure(
@@ -107,6 +120,14 @@ function checked(name: string, value: string): string {
       `Variable '${name}' can't be set to the value of '${value}'; use ${choices}`,
     );
   switch (name) {
+    case "walraft_dialect":
+      if (!MYSQL_DIALECTS.some((each) => each === value.toLowerCase())) {
+        throw invalid(MYSQL_DIALECTS.join(" or "));
+      }
+      return value.toLowerCase();
+    // Clients edit the list with CONCAT and REPLACE, which leaves empty and repeated items.
+    case "sql_mode":
+      return [...new Set(value.toUpperCase().split(/\s*,\s*/))].filter((mode) => mode !== "").join();
     case "transaction_isolation": {
       const level = LEVELS.find((each, at) => each === value.toUpperCase() || String(at) === value);
       if (level === undefined) throw invalid(LEVELS.join(", "));

@@ -161,7 +161,6 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   sql_generate_invisible_primary_key: 0,
   sql_log_bin: 0,
   sql_log_off: 0,
-  // `||` concatenates, as in SQLite, unless the client changes the mode.
   sql_mode: "STRICT_TRANS_TABLES",
   sql_notes: 1,
   sql_quote_show_create: 1,
@@ -195,12 +194,13 @@ export const DEFAULTS: Readonly<Record<string, string | number>> = {
   version_compile_machine: "",
   version_compile_os: "",
   wait_timeout: 28_800,
+  walraft_dialect: "mysql",
   warning_count: 0,
 };
 
 /** Variables for features that this server lacks. Scripts tune them, but their values have no effect. */
 const OF_OTHER_PARTS =
-  /^(?:aria|binlog|debug|group_replication|gtid|innodb|key_cache|log|myisam|mysqlx|ndb|optimizer|performance_schema|query_cache|relay|replica|rpl|slave|slow|ssl|sync|thread_pool|wsrep)_/;
+  /^(?:aria|binlog|block_encryption|debug|group_replication|gtid|innodb|key_cache|log|myisam|mysqlx|ndb|optimizer|performance_schema|query_cache|relay|replica|rpl|slave|slow|ssl|sync|thread_pool|wsrep)_/;
 
 /** Whether a client may set the variable. */
 export function isKnown(name: string): boolean {

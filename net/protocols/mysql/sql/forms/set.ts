@@ -2,11 +2,14 @@
 import { syntaxFailure } from "../../failure.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { forSqlite } from "../expressions/conversions.ts";
-import { grouped, made, type Token } from "../grammar/statement.ts";
+import { made, type Token } from "../grammar/statement.ts";
 import { ownVariable } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
+
+/** The user variable that holds a computed value. The space keeps the name apart from ordinary names. */
+const COMPUTED = " setting";
 
 /** Emits one statement per assignment, in order, as `SET @old = @@sql_mode, sql_mode = ''` requires. */
 export function set(writer: SqlWriter, tokens: Tokens): void {
@@ -16,7 +19,9 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
     const [first, sign] = part;
     if (first === undefined) throw syntaxFailure("SET needs a setting");
     if (first.kind !== "variable") {
-      writer.add(`SET ${settingText(writer, part)}`);
+      const at = part.findIndex(({ word }) => word === "=" || word === ":=");
+      const name = writer.verbatim(settable(writer, at < 0 ? part : part.slice(0, at))).trim();
+      writer.add(at < 0 ? `SET ${name}` : `SET ${name} = ${valueText(writer, part.slice(at + 1))}`);
       continue;
     }
     if (sign?.word !== "=" && sign?.word !== ":=") {
@@ -26,11 +31,8 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
     const own = ownVariable(first.text);
     if (own === undefined) {
       const name = first.text.replace(/^@@(?:\w+\.)?/, "");
-      writer.add(`SET ${name} = ${settingText(writer, value)}`);
-    } else {
-      writer.into = [own];
-      writer.add(`SELECT ${forSqlite(writer, writer.value(settable(writer, value, "NULL"))).sql}`);
-    }
+      writer.add(`SET ${name} = ${valueText(writer, value)}`);
+    } else evaluate(writer, own, value);
   }
 }
 
@@ -46,10 +48,15 @@ function settable(writer: SqlWriter, tokens: Tokens, missing = "DEFAULT"): Token
   });
 }
 
-/** Writes a setting or its value. A computed value is parenthesized, which `Variables.set` ignores. */
-function settingText(writer: SqlWriter, tokens: Tokens): string {
-  const own = settable(writer, tokens);
-  const call = own.findIndex((token, at) => token.kind === "word" && own[at + 1]?.kind === "group");
-  const text = writer.verbatim(call < 0 ? own : [...own.slice(0, call), grouped(own.slice(call), " ")]);
-  return text.trim();
+/** Writes a value. An expression is first evaluated into a user variable. */
+function valueText(writer: SqlWriter, tokens: Tokens): string {
+  const isPlain = tokens.length <= (tokens[0]?.word === "-" ? 2 : 1) && tokens.at(-1)?.kind !== "group";
+  if (isPlain) return writer.verbatim(settable(writer, tokens)).trim();
+  evaluate(writer, COMPUTED, tokens);
+  return writer.variable(`@${COMPUTED}`).sql;
+}
+
+function evaluate(writer: SqlWriter, variable: string, tokens: Tokens): void {
+  writer.into = [variable];
+  writer.add(`SELECT ${forSqlite(writer, writer.value(settable(writer, tokens, "NULL"))).sql}`);
 }

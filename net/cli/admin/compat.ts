@@ -1,0 +1,107 @@
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { type CompatibilityChange, type DatabaseCompatibility, WalraftError } from "../../client/mod.ts";
+import {
+  compatibilityOf,
+  compatibilityWrites,
+  isSqlMode,
+  LIBSQL_UNIQUE_CODES,
+  MYSQL_DIALECTS,
+  SELECT_COMPATIBILITY,
+  SQL_MODE_RULE,
+} from "../../common/compatibility_table.ts";
+import { alignTable } from "../../common/table_format.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { EXIT } from "../command.ts";
+import { clientCommand, type ClientContext } from "../connection/client_command.ts";
+import { URL_ARGUMENT } from "../connection/url_argument.ts";
+import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
+
+export const COMPAT = clientCommand({
+  name: "compat",
+  summary: "show or set compatibility with earlier releases",
+  args: [
+    URL_ARGUMENT,
+    { name: "[database]", help: "database name; omit it to set the default for all databases" },
+  ],
+  options: [
+    {
+      kind: "text",
+      name: "mysql-dialect",
+      value: "NAME",
+      choices: MYSQL_DIALECTS,
+      help: "SQL dialect of MySQL clients; version 0.2 used sqlite",
+    },
+    { kind: "text", name: "mysql-sql-mode", value: "MODES", help: "initial sql_mode of MySQL clients" },
+    {
+      kind: "text",
+      name: "libsql-unique-code",
+      value: "CODE",
+      choices: LIBSQL_UNIQUE_CODES,
+      help: "error code that libSQL clients receive for a duplicate key",
+    },
+    { kind: "boolean", name: "remove", default: false, help: "remove the settings" },
+    JSON_OPTION,
+  ],
+  examples: [
+    "walraft compat shop --mysql-dialect sqlite",
+    "walraft compat --libsql-unique-code SQLITE_CONSTRAINT",
+    "walraft compat",
+  ],
+  notes:
+    `Without options, the command lists the settings. A database's own setting overrides the default for all
+databases. You can also store settings in a cluster that runs an older version; each node applies them once
+it is upgraded.`,
+  read({ database, mysqlDialect, mysqlSqlMode: modes, libsqlUniqueCode, remove, json }, reader) {
+    const mysqlSqlMode = modes?.toUpperCase();
+    if (mysqlSqlMode !== undefined && !isSqlMode(mysqlSqlMode)) {
+      throw new UsageError(
+        `Cannot use "${modes}" for ${reader.origin("mysql-sql-mode")}: it ${SQL_MODE_RULE}`,
+      );
+    }
+    const given = { mysqlDialect, mysqlSqlMode, libsqlUniqueCode };
+    const isChange = Object.values(given).some((value) => value !== undefined);
+    if (remove && isChange) throw new UsageError("Cannot use --remove together with a setting");
+    const nothing = { mysqlDialect: null, mysqlSqlMode: null, libsqlUniqueCode: null };
+    const change: CompatibilityChange | undefined = remove ? nothing : isChange ? given : undefined;
+    return { database, change, json };
+  },
+  async run({ database, change, json }, context) {
+    const { output } = context;
+    // List the default too, because it applies to the requested database.
+    const settings = (await apply(database ?? "*", change, context)).filter((each) =>
+      database === undefined || ["*", database].includes(each.database)
+    );
+    const rows = settings.map((each) =>
+      [each.database, each.mysqlDialect, each.mysqlSqlMode, each.libsqlUniqueCode].map((value) =>
+        value === "" ? "''" : value ?? "-"
+      )
+    );
+    const header = ["database", "mysql-dialect", "mysql-sql-mode", "libsql-unique-code"];
+    if (json) output.stdout(formatJson({ settings }));
+    else if (rows.length === 0) output.stdout("no compatibility settings\n");
+    else output.stdout(alignTable(header, rows, header.map(() => false), output.columns));
+    return EXIT.ok;
+  },
+});
+
+/** Applies a change, if there is one, and returns all settings. */
+async function apply(
+  database: string,
+  change: CompatibilityChange | undefined,
+  { client, signal }: ClientContext,
+): Promise<DatabaseCompatibility[]> {
+  try {
+    if (change !== undefined) await client.setCompatibility(database, change, { signal });
+    return await client.compatibility({ signal });
+  } catch (error) {
+    if (!(error instanceof WalraftError) || error.code !== "not_found") throw error;
+  }
+  // Older versions lack the routes, but the settings must be in place before the first node is upgraded.
+  if (database !== "*") await client.describeDatabase(database, { signal });
+  await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
+  const settings = client.database(SETTINGS_DATABASE);
+  const writes = compatibilityWrites(database, change ?? {});
+  await settings.batch(writes.map(({ sql, parameters }) => ({ sql, params: parameters })), { signal });
+  const { rows } = await settings.query(SELECT_COMPATIBILITY, [], { signal });
+  return rows.map((row) => compatibilityOf(Object.values(row)));
+}

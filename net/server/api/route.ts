@@ -1,0 +1,83 @@
+/** Describes a route of the HTTP API. `routes.ts` lists the routes. */
+import type { ErrorCode } from "../../../core/base/errors.ts";
+import type { RESPONSE_SCHEMAS } from "./response_schemas.ts";
+import type { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "./schemas.ts";
+
+export type RouteId =
+  | "root"
+  | "live"
+  | "ready"
+  | "metrics"
+  | "openapi"
+  | "list_databases"
+  | "create_database"
+  | "describe_database"
+  | "drop_database"
+  | "restore"
+  | "restore_as_of"
+  | "branch"
+  | "rollback"
+  | "history"
+  | "diff"
+  | "diff_all"
+  | "backup"
+  | "link_backup"
+  | "open_link"
+  | "checkpoint"
+  | "activity"
+  | "cancel"
+  | "query"
+  | "execute"
+  | "batch"
+  | "outcome"
+  | "call"
+  | "cluster"
+  | "traffic"
+  | "add_member"
+  | "change_member"
+  | "remove_member"
+  | "transfer"
+  | "take_over_archive"
+  | "me"
+  | "create_token"
+  | "list_tokens"
+  | "revoke_token"
+  | "list_quotas"
+  | "set_quota"
+  | "list_compatibility"
+  | "set_compatibility";
+
+type SchemaName<Table> = Extract<keyof Table, string>;
+
+/**
+ * The minimum access that a route requires: `nothing`, a single-use `link`, any `token`, the `monitor` or
+ * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces it, and a test
+ * checks every route against this table.
+ */
+export type Need = "nothing" | "link" | "token" | "monitor" | "call" | "read" | "write" | "schema" | "admin";
+
+export interface Route {
+  readonly id: RouteId;
+  readonly method: "GET" | "POST" | "PUT" | "DELETE";
+  /** The path template, with variable segments such as `{database}` or `{member}`. */
+  readonly path: string;
+  readonly summary: string;
+  readonly needs: Need;
+  /**
+   * The request body: `body` is JSON or msgpack, and `file` is a byte stream. If omitted, the route takes no
+   * body.
+   */
+  readonly takes?: "body" | "file";
+  readonly request?: SchemaName<typeof REQUEST_SCHEMAS>;
+  /** The schema of the query string, for routes that take their options there. */
+  readonly query?: SchemaName<typeof QUERY_SCHEMAS>;
+  /** Whether the route accepts `Idempotency-Key`. An `"asks"` route uses it to look up an earlier write. */
+  readonly idempotencyKey?: true | "asks";
+  /** Whether the route may respond 202 with a `QueuedAnswer`. */
+  readonly mayQueue?: true;
+  readonly status: 200 | 201;
+  /** The name of the response schema, or the media type if the response is neither JSON nor msgpack. */
+  readonly answer: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
+  /** The error codes in addition to `COMMON_ERRORS`. */
+  readonly errors: readonly ErrorCode[];
+}

@@ -1,0 +1,45 @@
+import { AS_ROWS, SETTINGS_DATABASE, toSettingsError } from "../../../../core/base/settings.ts";
+import { compatibilityWrites } from "../../../common/compatibility_table.ts";
+import type { ResponseBody } from "../../api/response_schemas.ts";
+import { SetCompatibilityRequestBody } from "../../api/schemas.ts";
+import { readCompatibility } from "../../service/compatibility.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+
+/** `GET /v1/compatibility` */
+export async function listCompatibility(exchange: Exchange): Promise<HttpResponse> {
+  exchange.requireAdmin("list compatibility settings");
+  const settings = (await readCompatibility(exchange.node, "linearizable", exchange.timeoutMs)).map((
+    row,
+  ) => ({
+    database: row.database,
+    mysql_dialect: row.mysqlDialect,
+    mysql_sql_mode: row.mysqlSqlMode,
+    libsql_unique_code: row.libsqlUniqueCode,
+  }));
+  return exchange.answer(200, { settings } satisfies ResponseBody<"CompatibilityList">);
+}
+
+/** `POST /v1/compatibility` */
+export async function setCompatibility(exchange: Exchange): Promise<HttpResponse> {
+  exchange.requireAdmin("change compatibility settings");
+  const { database, timeout_ms: timeoutMs, ...given } = await exchange.body(SetCompatibilityRequestBody);
+  await exchange.node.createDatabase(SETTINGS_DATABASE, false, timeoutMs);
+  const statements = compatibilityWrites(database, {
+    mysqlDialect: given.mysql_dialect,
+    mysqlSqlMode: given.mysql_sql_mode,
+    libsqlUniqueCode: given.libsql_unique_code,
+  });
+  const request = { database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
+  const change = ["set_compatibility", database, given];
+  // Give the SQL write the idempotency key too. If a retry ran the write again, it could undo a later change.
+  const keyed = exchange.keyed(change, timeoutMs);
+  const { index } = await exchange.once(change, timeoutMs, async () => {
+    const { index } = await exchange.node.write({ ...request, ...keyed && { idempotencyKey: keyed.key } })
+      .catch((error) => {
+        throw toSettingsError(error, "compatibility");
+      });
+    return { index };
+  });
+  return exchange.answer(200, { index } satisfies ResponseBody<"SetCompatibilityAnswer">, index);
+}

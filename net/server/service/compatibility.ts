@@ -1,0 +1,78 @@
+import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+import { ALL_DATABASES } from "../../../core/base/quota_table.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
+import {
+  type Compatibility,
+  compatibilityOf,
+  type DatabaseCompatibility,
+  SELECT_COMPATIBILITY,
+} from "../../common/compatibility_table.ts";
+
+/** How long a node without a current copy of the settings database uses the settings that it last read. */
+const REMOTE_KNOWN_MS = 1_000;
+
+export async function readCompatibility(
+  node: Sql,
+  level: ReadLevel,
+  timeoutMs: Milliseconds,
+): Promise<DatabaseCompatibility[]> {
+  const query = { database: SETTINGS_DATABASE, sql: SELECT_COMPATIBILITY, parameters: [], ...AS_ROWS };
+  try {
+    return toRows<unknown[]>((await node.query({ ...query, level, timeoutMs })).fields.bytes).map(
+      compatibilityOf,
+    );
+  } catch (error) {
+    if (isNothingSet(error)) return [];
+    throw error;
+  }
+}
+
+/** Caches the compatibility settings until the settings database changes, so that statements need not read them. */
+export class CompatibilitySettings {
+  readonly #node: NodeService;
+  readonly #clock: Clock;
+  #rows: ReadonlyMap<string, Compatibility> = new Map();
+  /** The index of the local settings database that `#rows` reflects. */
+  #index: LogIndex | undefined = 0;
+  /** When `#rows` expires, if it was read through the leader. */
+  #untilMs = -Infinity;
+  #hasCaughtUp = false;
+  #reading: Promise<void> | undefined;
+
+  constructor(node: NodeService, clock: Clock) {
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  /** Returns a setting as of the last `refresh`, or undefined if the built-in default applies. */
+  get<Name extends keyof Compatibility>(
+    database: string,
+    name: Name,
+  ): NonNullable<Compatibility[Name]> | undefined {
+    return this.#rows.get(database)?.[name] ?? this.#rows.get(ALL_DATABASES)?.[name] ?? undefined;
+  }
+
+  /** Rereads the settings if they changed. Concurrent callers share one read. */
+  async refresh(): Promise<void> {
+    // A read that is already in progress may have started before the latest change.
+    if (this.#reading !== undefined) await this.#reading;
+    const node = this.#node;
+    // A spare has no databases, and the databases of a node that has just started may be outdated.
+    const isLocal = (this.#hasCaughtUp ||= node.isReady()) && node.runsHere("read");
+    const index = isLocal ? await node.changeIndex(SETTINGS_DATABASE) : undefined;
+    if (isLocal ? index === this.#index : this.#clock.nowMs() < this.#untilMs) return;
+    await (this.#reading ??= this.#read(index).finally(() => this.#reading = undefined));
+  }
+
+  async #read(index: LogIndex | undefined): Promise<void> {
+    const level = index === undefined ? "linearizable" : "stale";
+    const rows = await readCompatibility(this.#node, level, LIMITS.requestMsDefault);
+    this.#rows = new Map(rows.map((row) => [row.database, row]));
+    this.#index = index;
+    this.#untilMs = this.#clock.nowMs() + REMOTE_KNOWN_MS;
+  }
+}

@@ -1,60 +1,49 @@
-/** Tests that, as in MySQL, a value extracted from JSON is returned as JSON but compared as a plain value. */
-import { deepStrictEqual, match } from "node:assert/strict";
+/** Tests JSON values and LATERAL. `json_answers.json` holds the results and error numbers of MySQL 8.4. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-const ROW = `'{"name": "x", "n": 9, "yes": true, "no": null, "tags": ["x"]}'`;
-
-const CASES: Readonly<Record<string, string | null>> = {
-  "JSON_EXTRACT(a, '$.name')": '"x"',
-  "a->'$.name'": '"x"',
-  "j.a->'$.name' AS b": '"x"',
-  "a->'$.yes'": "true",
-  "a->'$.n'": "9",
-  "a->'$.missing'": null,
-  "a->>'$.name'": "x",
-  "a->>'$.yes'": "true",
-  "a->>'$.no'": "null",
-  "a->>'$.missing'": null,
-  "JSON_UNQUOTE(JSON_EXTRACT(a, '$.name'))": "x",
-  "JSON_UNQUOTE(a->'$.yes')": "true",
-  "JSON_EXTRACT(a, '$.name') = 'x'": "1",
-  "a->'$.name' = 'x'": "1",
-  "a->'$.name' = '\"x\"'": "0",
-  "a->'$.n' > 10": "0",
-  "a->'$.yes' = true": "1",
-  "a->>'$.yes' = 'true'": "1",
-  "a->>'$.name' = 'x'": "1",
-  "JSON_UNQUOTE(JSON_EXTRACT(a, '$.name')) = 'x'": "1",
-  "a->>'$.n' = 9": "1",
-  "a->>'$.n' = '9'": "1",
-  "a->>'$.n' IN ('8', '9')": "1",
-  "a->>'$.n' > 10": "0",
-  "JSON_UNQUOTE(JSON_EXTRACT(a, '$.n')) = 9": "1",
-  "JSON_TYPE(a->'$.name')": "STRING",
-  "JSON_CONTAINS(a->'$.name', '\"x\"')": "1",
-  "JSON_LENGTH(JSON_EXTRACT(a, '$.tags'))": "1",
-  "JSON_SET('{}', '$.b', a->'$.name')": '{"b":"x"}',
+const { setup, results } = JSON.parse(
+  Deno.readTextFileSync(new URL("json_answers.json", import.meta.url)),
+) as {
+  readonly setup: readonly string[];
+  readonly results: Readonly<Record<string, string | number | null>>;
 };
 
-Deno.test("extracted values are JSON in results and compare equal to plain values", async () => {
+for (const engine of ["sqlite-wasm", "wa-sqlite"] as const) {
+  Deno.test(`JSON expressions and LATERAL return the results of MySQL 8 on ${engine}`, async () => {
+    await withClient(async (client) => {
+      await client.run(...setup);
+      const different: Record<string, unknown> = {};
+      for (const [expression, expected] of Object.entries(results)) {
+        const response = await client.query(`SELECT ${expression} FROM j`);
+        const given = "rows" in response ? response.rows[0]![0]! : "error" in response && response.error;
+        if (given !== expected) different[expression] = [expected, "rows" in response ? given : response];
+      }
+      deepStrictEqual(different, {});
+    }, engine);
+  });
+}
+
+Deno.test("lookups in JSON and in LATERAL subqueries use indexes", async () => {
   await withClient(async (client) => {
-    await client.run("CREATE TABLE j (a JSON)", `INSERT INTO j VALUES (${ROW})`);
-    const given: Record<string, string | null> = {};
-    for (const expression of Object.keys(CASES)) {
-      const response = await client.query(`SELECT ${expression} FROM j`);
-      given[expression] = "rows" in response ? response.rows[0]![0]! : JSON.stringify(response);
+    await client.run(
+      ...setup,
+      "CREATE INDEX by_name ON j ((a->>'$.name'))",
+      "CREATE INDEX by_s ON j (s)",
+      "CREATE INDEX by_n ON j (n)",
+      "ALTER TABLE j ADD tag VARCHAR(9) AS (a->>'$.tags[last]'), ADD INDEX by_tag (tag)",
+    );
+    const lookups = {
+      "j WHERE a->>'$.name' = 'x'": /by_name/,
+      "j WHERE JSON_UNQUOTE(JSON_EXTRACT(a, '$.name')) = '5'": /by_name/,
+      "j WHERE tag = 'z'": /by_tag/,
+      "k CROSS JOIN j ON j.s = k.v": /by_s/,
+      "k CROSS JOIN j ON j.n = k.v": /by_n/,
+      "k LEFT JOIN LATERAL (SELECT d FROM j WHERE n = k.id) x ON TRUE": /by_n/,
+    };
+    for (const [from, index] of Object.entries(lookups)) {
+      match(String(await client.rows(`EXPLAIN SELECT * FROM ${from}`)), index, from);
     }
-    deepStrictEqual(given, CASES);
-    deepStrictEqual(
-      await client.value("SELECT COUNT(*) FROM j WHERE a->'$.name' = 'x' ORDER BY a->'$.n'"),
-      "1",
-    );
-    await client.run("CREATE INDEX i ON j ((a->>'$.name'))");
-    match(
-      String(await client.rows("EXPLAIN SELECT 1 FROM j WHERE a->>'$.name' = 'x'")),
-      /,i,i,.*Using index/,
-    );
-    await client.run("ALTER TABLE j ADD name VARCHAR(9) GENERATED ALWAYS AS (a->>'$.name') VIRTUAL");
-    deepStrictEqual(await client.value("SELECT name FROM j"), "x");
+    strictEqual(await client.value("SELECT tag FROM j"), "z");
   });
 });

@@ -1,213 +1,306 @@
+/** MySQL's JSON functions. Documents and new values arrive as printed JSON, and results are returned in that form. */
+import { Buffer } from "node:buffer";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
+import { numberOfDigits } from "../values/decimals.ts";
 import {
-  bitsOf,
-  flag,
-  type Functions,
-  lenient,
-  numberOf,
-  strict,
-  textOf,
-  unsigned,
-  wholeOf,
-} from "./arguments.ts";
+  compareJson,
+  depthOf,
+  isArray,
+  isNumber,
+  isObject,
+  type Json,
+  keysOf,
+  normalizedJson,
+  parseJson,
+  printJson,
+  Rank,
+  rankOf,
+  sizeOf,
+} from "../values/json.ts";
+import {
+  changed,
+  find,
+  indexOf,
+  isSingle,
+  parsePath,
+  parseSinglePath,
+  type Step,
+} from "../values/json_paths.ts";
+import { flag, type Functions, type Given, lenient, strict, textOf } from "./arguments.ts";
 
-type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
-type JsonObject = { readonly [key: string]: Json };
+/** Throws if the statement was canceled or timed out. Loops that can take quadratic time call it. */
+type Poll = () => void;
+type Edit = (document: Json, steps: readonly Step[], value: Json) => Json;
 
-/** One step of a JSON path. The wildcards `*` and `**` can match multiple values. */
-type PathStep = { readonly key: string } | { readonly place: number } | "members" | "items" | "all";
-
-const PATH_STEP =
-  /\s*(?:\.\s*(?:(\*)|"((?:[^"\\]|\\.)*)"|([^.[\]\s*"]+))|\[\s*(?:(\*)|(last(?:\s*-\s*\d+)?|\d+))\s*\]|(\*\*))/uy;
-
-export const JSON_FUNCTIONS: Functions = {
-  json_contains: strict([2, 3], ([target, wanted, path]) => {
-    const [found] = path === undefined ? [jsonOf(target)] : at(jsonOf(target), textOf(path));
-    return found === undefined ? null : flag(contains(found.value, jsonOf(wanted).value));
-  }),
-  json_contains_path: strict([3, Infinity], ([target, mode, ...paths]) => {
-    const has = (path: SqlValue): boolean => at(jsonOf(target), textOf(path)).length > 0;
-    return flag(textOf(mode).toLowerCase() === "all" ? paths.every(has) : paths.some(has));
-  }),
-  json_overlaps: strict(2, ([a, b]) => flag(overlaps(jsonOf(a).value, jsonOf(b).value))),
-  json_unquote: strict(1, ([value]) => {
-    const text = textOf(value);
-    return /^".*"$/s.test(text) ? String(jsonOf(text).value) : text;
-  }),
-  json_keys: strict([1, 2], ([target, path = "$"]) => {
-    const [found] = at(jsonOf(target), textOf(path));
-    return isObject(found?.value) ? JSON.stringify(Object.keys(found.value)) : null;
-  }),
-  json_length: strict([1, 2], ([target, path = "$"]) => {
-    const [found] = at(jsonOf(target), textOf(path));
-    return found === undefined ? null : sizeOf(found.value);
-  }),
-  json_depth: strict(1, ([value]) => depthOf(jsonOf(value).value)),
-  json_type: strict(1, ([value]) => typeOf(jsonOf(value).value, textOf(value))),
-  json_value: strict(2, ([target, path]) => {
-    const [found] = at(jsonOf(target), textOf(path));
-    return found === undefined || typeof found.value === "object" ? null : scalar(found.value);
-  }),
-  json_merge_preserve: strict(
-    [1, Infinity],
-    (values) => JSON.stringify(values.map((value) => jsonOf(value).value).reduce(merged)),
-  ),
-  json_search: lenient([3, Infinity], ([target, mode, wanted, escape, ...paths]) => {
-    if (target === null || mode === null || wanted === null) return null;
-    const pattern = likePattern(textOf(wanted), textOf(escape) || "\\");
-    const found: string[] = [];
-    const from = paths.length === 0 ? ["$"] : paths.map(textOf);
-    const starts = from.flatMap((path) => at(jsonOf(target), path));
-    const isOne = textOf(mode).toLowerCase() === "one";
-    for (const { value, path } of starts.flatMap(below)) {
-      if (typeof value !== "string" || !pattern(value) || found.includes(path)) continue;
-      found.push(path);
-      if (isOne) break;
-    }
-    return found.length === 0 ? null : JSON.stringify(found.length === 1 ? found[0] : found);
-  }),
-};
-
-interface Found {
-  readonly value: Json;
-  readonly path: string;
-}
-
-function jsonOf(value: SqlValue | undefined): Found {
-  if (typeof value === "number" || typeof value === "bigint") return { value: Number(value), path: "$" };
-  try {
-    return { value: JSON.parse(textOf(value)) as Json, path: "$" };
-  } catch {
-    throw new MysqlFailure(3141, "22032", "Invalid JSON text in argument to function");
-  }
-}
-
-function isObject(value: Json | undefined): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function stepsOf(path: string): readonly PathStep[] {
-  const steps: PathStep[] = [];
-  PATH_STEP.lastIndex = 1;
-  while (PATH_STEP.lastIndex < path.trimEnd().length) {
-    const [step, members, quoted, key, items, place, all] = PATH_STEP.exec(path) ?? [];
-    if (step === undefined || !path.startsWith("$")) {
-      throw new MysqlFailure(3143, "42000", `Invalid JSON path expression: ${path.slice(0, 100)}`);
-    }
-    if (members !== undefined) steps.push("members");
-    else if (items !== undefined) steps.push("items");
-    else if (all !== undefined) steps.push("all");
-    else if (place !== undefined) {
-      const back = Number(/\d+/.exec(place)?.[0] ?? 0);
-      steps.push({ place: place.startsWith("last") ? -1 - back : back });
-    } else steps.push({ key: quoted === undefined ? key! : JSON.parse(`"${quoted}"`) as string });
-  }
-  return steps;
-}
-
-function at(start: Found, path: string): readonly Found[] {
-  return stepsOf(path).reduce<readonly Found[]>((all, step) => all.flatMap((each) => next(each, step)), [
-    start,
-  ]);
-}
-
-function member(object: JsonObject, key: string, path: string): Found {
-  return {
-    value: object[key]!,
-    path: `${path}.${/^[\p{L}_$][\p{L}\d_$]*$/u.test(key) ? key : JSON.stringify(key)}`,
+function poller(shouldStop: () => boolean): Poll {
+  return () => {
+    if (shouldStop()) throw new Error("Query execution was interrupted");
   };
 }
 
-function next(from: Found, step: PathStep): readonly Found[] {
-  const { value, path } = from;
-  if (step === "all") return below(from);
-  if (step === "members") {
-    return isObject(value) ? Object.keys(value).map((key) => member(value, key, path)) : [];
-  }
-  if (typeof step === "object" && "key" in step) {
-    return isObject(value) && Object.hasOwn(value, step.key) ? [member(value, step.key, path)] : [];
-  }
-  // A non-array value is treated as a single-element array.
-  const items = Array.isArray(value) ? value as readonly Json[] : undefined;
-  if (step === "items") {
-    return items?.map((item, place) => ({ value: item, path: `${path}[${place}]` })) ?? [];
-  }
-  const place = step.place < 0 ? (items?.length ?? 1) + step.place : step.place;
-  if (items === undefined) return place === 0 ? [from] : [];
-  return place >= 0 && place < items.length ? [{ value: items[place]!, path: `${path}[${place}]` }] : [];
+/** Defines a function whose arguments are a document, followed by pairs of a path and a value. */
+function editing(edit: Edit): Functions[string] {
+  return lenient([1, Infinity], ([target = null, ...rest], shouldStop) => {
+    if (target === null) return null;
+    let document = parseJson(target);
+    for (let at = 0; at < rest.length; at += 2) {
+      if (rest[at] === null) return null;
+      poller(shouldStop)();
+      document = edit(document, parseSinglePath(textOf(rest[at])), parseJson(rest[at + 1] ?? "null"));
+      depthOf(document);
+    }
+    return printJson(document);
+  });
 }
 
-/** Returns a value and all of its descendants. */
-function below(from: Found): readonly Found[] {
-  const { value } = from;
-  const inner = isObject(value) ? next(from, "members") : next(from, "items");
-  return [from, ...inner.flatMap(below)];
+/** Defines a function of the value at an optional path. */
+function atPath(compute: (value: Json) => SqlValue): Functions[string] {
+  return strict([1, 2], ([target, path = "$"]) => {
+    const [found] = find(parseJson(target!), parseSinglePath(textOf(path)));
+    return found === undefined ? null : compute(found.value);
+  });
 }
 
-function isSame(a: Json, b: Json): boolean {
-  if (Array.isArray(a) && Array.isArray(b)) {
-    return a.length === b.length && a.every((x, at) => isSame(x, b[at]));
-  }
-  if (!isObject(a) || !isObject(b)) return a === b;
-  const keys = Object.keys(a);
-  return keys.length === Object.keys(b).length &&
-    keys.every((key) => Object.hasOwn(b, key) && isSame(a[key]!, b[key]!));
+const replace: Edit = (document, steps, value) => changed(document, steps, () => value);
+
+const insert: Edit = (document, steps, value) => {
+  if (find(document, steps).length > 0) return document;
+  const last = steps.at(-1)!;
+  return changed(document, steps.slice(0, -1), (parent) => {
+    if (last.kind === "key") return isObject(parent) ? { ...parent, [last.key]: value } : parent;
+    return insertedItem(itemsOf(parent), last, value);
+  });
+};
+
+function insertedItem(items: readonly Json[], step: Step, value: Json): Json {
+  return "from" in step ? items.toSpliced(Math.max(indexOf(step.from, items.length), 0), 0, value) : items;
 }
 
-function contains(target: Json, wanted: Json): boolean {
-  if (Array.isArray(target)) {
-    const items = target as readonly Json[];
-    if (Array.isArray(wanted)) return wanted.every((each) => items.some((item) => contains(item, each)));
-    return items.some((item) => contains(item, wanted));
+function removed(document: Json, steps: readonly Step[]): Json {
+  const last = steps.at(-1);
+  if (last === undefined) {
+    throw new MysqlFailure(3153, "42000", "The path expression '$' is not allowed in this context.");
   }
-  if (isObject(target) && isObject(wanted)) {
-    return Object.keys(wanted).every((key) =>
-      Object.hasOwn(target, key) && contains(target[key]!, wanted[key]!)
+  // `[0]` of a value that is not an array is that value.
+  const [found, above] = [steps, steps.slice(0, -1)].map((path) => find(document, path)[0]?.path);
+  if (found !== undefined && found === above && steps.length > 1) {
+    return removed(document, steps.slice(0, -1));
+  }
+  return changed(document, steps.slice(0, -1), (parent) => {
+    if ("from" in last && isArray(parent)) {
+      return parent.filter((_, at) => at !== indexOf(last.from, parent.length));
+    }
+    if (last.kind !== "key" || !isObject(parent)) return parent;
+    return Object.fromEntries(Object.entries(parent).filter(([key]) => key !== last.key));
+  });
+}
+
+export const JSON_FUNCTIONS: Functions = {
+  json_array_append: editing((document, steps, value) =>
+    changed(document, steps, (old) => [...itemsOf(old), value])
+  ),
+  json_array_insert: editing((document, steps, value) => {
+    const last = steps.at(-1);
+    if (last?.kind !== "index") {
+      throw new MysqlFailure(3165, "42000", "A path expression is not a path to a cell in an array.");
+    }
+    return changed(
+      document,
+      steps.slice(0, -1),
+      (old) => isArray(old) ? insertedItem(old, last, value) : old,
     );
-  }
-  return isSame(target, wanted);
+  }),
+  json_contains: strict([2, 3], ([target, wanted, path = "$"], shouldStop) => {
+    const [document, part] = [parseJson(target!), parseJson(wanted!)];
+    const [found] = find(document, parseSinglePath(textOf(path)));
+    return found === undefined ? null : flag(contains(found.value, part, poller(shouldStop)));
+  }),
+  json_contains_path: strict([3, Infinity], ([target, mode, ...paths], shouldStop) => {
+    const document = parseJson(target!);
+    const has = (path: Given): boolean => extracted(document, [path], poller(shouldStop)) !== undefined;
+    return flag(isOne(mode!) ? paths.some(has) : paths.every(has));
+  }),
+  json_depth: strict(1, ([value]) => depthOf(parseJson(value!))),
+  json_extract: strict(
+    [2, Infinity],
+    ([target, ...paths], shouldStop) => extracted(parseJson(target!), paths, poller(shouldStop)) ?? null,
+  ),
+  json_insert: editing(insert),
+  json_keys: atPath((value) => isObject(value) ? printJson(keysOf(value)) : null),
+  json_length: strict([1, 2], ([target, path = "$"]) => {
+    const steps = parsePath(textOf(path));
+    const found = find(parseJson(target!), steps);
+    return found.length === 0 ? null : isSingle(steps) ? sizeOf(found[0]!.value) : found.length;
+  }),
+  json_member_name: lenient(1, ([name]) => {
+    if (name !== null) return textOf(name);
+    throw new MysqlFailure(3158, "22032", "JSON documents may not contain NULL member names.");
+  }),
+  json_merge_patch: lenient([1, Infinity], (values) => {
+    // A patch that is not an object replaces the document, even one that is NULL.
+    const result = values.map((value) => value === null ? undefined : parseJson(value)).reduce((
+      target,
+      patch,
+    ) =>
+      patch === undefined || (target === undefined && isObject(patch)) ? undefined : patched(target, patch)
+    );
+    return result === undefined ? null : printJson(result);
+  }),
+  json_merge_preserve: strict(
+    [1, Infinity],
+    (values) => printJson(values.map((value) => parseJson(value)).reduce(merged)),
+  ),
+  /** The second argument is `isText` of `parseJson`. */
+  json_normalize: strict([1, 2], ([value, isText]) => normalizedJson(value!, isText === 1)),
+  json_overlaps: strict(
+    2,
+    ([a, b], shouldStop) => flag(overlaps(parseJson(a!), parseJson(b!), poller(shouldStop))),
+  ),
+  json_pretty: strict(1, ([value]) => printJson(parseJson(value!), "\n")),
+  json_remove: strict(
+    [1, Infinity],
+    ([target, ...paths]) =>
+      printJson(paths.map((path) => parseSinglePath(textOf(path))).reduce(removed, parseJson(target!))),
+  ),
+  json_replace: editing(replace),
+  json_search: lenient(
+    [3, Infinity],
+    ([target = null, mode = null, wanted, escape, ...paths], shouldStop) => {
+      if (target === null || mode === null || wanted === null || paths.includes(null)) return null;
+      const [document, matches] = [parseJson(target), likePattern(textOf(wanted), textOf(escape) || "\\")];
+      const found = new Set<string>();
+      for (const start of paths.length === 0 ? ["$"] : paths) {
+        for (
+          const { value, path } of find(document, [...parsePath(textOf(start)), { kind: "descendants" }])
+        ) {
+          poller(shouldStop)();
+          if (typeof value === "string" && matches(value)) found.add(path);
+        }
+      }
+      const all = isOne(mode) ? [...found].slice(0, 1) : [...found];
+      return all.length === 0 ? null : printJson(all.length === 1 ? all[0]! : all);
+    },
+  ),
+  json_set: editing((document, steps, value) =>
+    (find(document, steps).length > 0 ? replace : insert)(document, steps, value)
+  ),
+  /** The second argument is 1 if strings must stay strings. */
+  json_sort_key: strict([1, 2], ([value, keepsStrings]) => sortKeyOf(parseJson(value!), keepsStrings === 1)),
+  /** Returns the string in a JSON value, or the printed form of any other value. */
+  json_text: strict(1, ([given]) => {
+    const value = parseJson(given!);
+    return typeof value === "string" ? value : printJson(value);
+  }),
+  json_type: strict(1, ([value]) => typeOf(parseJson(value!))),
+  json_unquote: strict(1, ([value]) => {
+    const text = textOf(value);
+    return /^".*"$/s.test(text) ? parseJson(text) as string : text;
+  }),
+  /** Only translations for a cluster that is being upgraded call this function. */
+  json_value: atPath((value) =>
+    isNumber(value)
+      ? numberOfDigits(printJson(value))
+      : typeof value === "boolean"
+      ? flag(value)
+      : typeof value === "string"
+      ? value
+      : null
+  ),
+};
+
+function isOne(mode: Given): boolean {
+  if (/^(?:one|all)$/i.test(textOf(mode))) return textOf(mode).toLowerCase() === "one";
+  throw new MysqlFailure(3154, "42000", "The oneOrAll argument may take these values: 'one' or 'all'.");
 }
 
-function overlaps(a: Json, b: Json): boolean {
-  if (Array.isArray(a) || Array.isArray(b)) {
-    const [left, right] = [[a].flat(), [b].flat()] as Json[][];
-    return left!.some((x) => right!.some((y) => isSame(x, y)));
+function itemsOf(value: Json): readonly Json[] {
+  return isArray(value) ? value : [value];
+}
+
+/** Returns the printed value at a path. If the paths can select several values, they are returned as an array. */
+function extracted(document: Json, paths: readonly Given[], poll: Poll): string | undefined {
+  const parsed = paths.map((path) => parsePath(textOf(path)));
+  let length = 0;
+  const texts = parsed.flatMap((steps) => {
+    poll();
+    return find(document, steps).map(({ value }) => {
+      const text = printJson(value);
+      if ((length += text.length) <= LIMITS.valueBytesMax) return text;
+      throw new MysqlFailure(
+        1301,
+        "HY000",
+        `The result of JSON_EXTRACT exceeds ${LIMITS.valueBytesMax} bytes`,
+      );
+    });
+  });
+  return texts.length === 0 || (parsed.length === 1 && isSingle(parsed[0]!))
+    ? texts[0]
+    : `[${texts.join(", ")}]`;
+}
+
+/**
+ * Returns a value that SQLite sorts as MySQL sorts the JSON value. SQLite puts numbers before strings, and strings
+ * before blobs. MySQL sorts arrays and objects by their size alone.
+ */
+function sortKeyOf(value: Json, keepsStrings: boolean): SqlValue {
+  if (value === null) return -Number.MAX_VALUE;
+  if (isNumber(value)) return numberOfDigits(printJson(value));
+  if (typeof value === "string") {
+    return keepsStrings ? value : Buffer.from(String.fromCharCode(Rank.string) + value);
   }
+  const key = Buffer.alloc(5, rankOf(value));
+  key.writeUInt32BE(typeof value === "boolean" ? flag(value) : sizeOf(value), 1);
+  return key;
+}
+
+function contains(target: Json, wanted: Json, poll: Poll): boolean {
+  if (isArray(target)) {
+    return itemsOf(wanted).every((each) => {
+      poll();
+      return target.some((item) => contains(item, each, poll));
+    });
+  }
+  if (!isObject(target) || !isObject(wanted)) return compareJson(target, wanted) === 0;
+  return Object.keys(wanted).every((key) =>
+    Object.hasOwn(target, key) && contains(target[key]!, wanted[key]!, poll)
+  );
+}
+
+function overlaps(a: Json, b: Json, poll: Poll): boolean {
   if (isObject(a) && isObject(b)) {
-    return Object.keys(a).some((key) => Object.hasOwn(b, key) && isSame(a[key]!, b[key]!));
+    return Object.keys(a).some((key) => Object.hasOwn(b, key) && compareJson(a[key]!, b[key]!) === 0);
   }
-  return isSame(a, b);
+  return itemsOf(a).some((item) => {
+    poll();
+    return itemsOf(b).some((other) => compareJson(item, other) === 0);
+  });
 }
 
-function sizeOf(value: Json): number {
-  if (Array.isArray(value)) return value.length;
-  return isObject(value) ? Object.keys(value).length : 1;
-}
-
-function depthOf(value: Json): number {
-  const inner = Array.isArray(value) ? value as readonly Json[] : isObject(value) ? Object.values(value) : [];
-  return 1 + inner.reduce<number>((deepest, each) => Math.max(deepest, depthOf(each)), 0);
-}
-
-function typeOf(value: Json, text: string): string {
-  if (value === null) return "NULL";
-  if (Array.isArray(value)) return "ARRAY";
-  if (typeof value === "number") return /[.e]/i.test(text) ? "DOUBLE" : "INTEGER";
-  return typeof value === "object" ? "OBJECT" : typeof value === "string" ? "STRING" : "BOOLEAN";
-}
-
-function scalar(value: Json): SqlValue {
-  return typeof value === "boolean" ? flag(value) : value as string | number;
+function typeOf(value: Json): string {
+  if (!isNumber(value)) return Object.keys(Rank)[rankOf(value)]!.toUpperCase();
+  const text = printJson(value);
+  if (/^-?\d+$/.test(text)) return Number(text) >= 2 ** 32 ? "UNSIGNED INTEGER" : "INTEGER";
+  return normalizedJson(text, true) === text ? "DOUBLE" : "DECIMAL";
 }
 
 function merged(a: Json, b: Json): Json {
-  if (!isObject(a) || !isObject(b)) return [a, b].flat() as Json;
-  const all: Record<string, Json> = { ...a };
-  for (const [key, value] of Object.entries(b)) {
-    all[key] = Object.hasOwn(a, key) ? merged(a[key]!, value) : value;
+  if (!isObject(a) || !isObject(b)) return [...itemsOf(a), ...itemsOf(b)];
+  const members = Object.entries(b).map((
+    [key, value],
+  ) => [key, Object.hasOwn(a, key) ? merged(a[key]!, value) : value]);
+  return { ...a, ...Object.fromEntries(members) };
+}
+
+function patched(target: Json | undefined, patch: Json): Json {
+  if (!isObject(patch)) return patch;
+  const members = new Map(Object.entries(isObject(target) ? target : {}));
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) members.delete(key);
+    else members.set(key, patched(members.get(key), value));
   }
-  return all;
+  return Object.fromEntries(members);
 }
 
 /** Compiles a case-sensitive LIKE pattern. Matching takes O(text × pattern) time. */
@@ -232,39 +325,4 @@ function likePattern(pattern: string, escape: string): (text: string) => boolean
     while (parts[part] === 0) part += 1;
     return part === parts.length;
   };
-}
-
-/** Parses a group's values from the output of `json_group_array`. */
-export function gathered(value: SqlValue): readonly (string | number | null)[] {
-  return jsonOf(value).value as readonly (string | number | null)[];
-}
-
-const numbersIn = (value: SqlValue): readonly number[] =>
-  gathered(value).filter((each) => each !== null).map(numberOf);
-
-const BITS_MAX = 2n ** 64n - 1n;
-
-/** Aggregate functions that SQLite lacks. Each receives the group's values as a JSON array. */
-export const GROUP_FUNCTIONS: Functions = {
-  group_variance: strict(2, ([all, isSample]) => variance(numbersIn(all!), wholeOf(isSample))),
-  group_deviation: strict(2, ([all, isSample]) => {
-    const square = variance(numbersIn(all!), wholeOf(isSample));
-    return square === null ? null : Math.sqrt(square);
-  }),
-  group_bits: strict(2, ([all, operator]) => {
-    const numbers = gathered(all!).filter((each) => each !== null).map(bitsOf);
-    if (operator === "&") return unsigned(numbers.reduce((a, b) => a & b, BITS_MAX));
-    return unsigned(numbers.reduce((a, b) => operator === "|" ? a | b : a ^ b, 0n));
-  }),
-  group_texts: strict(2, ([all, between]) => {
-    const texts = gathered(all!).filter((each) => each !== null);
-    return texts.length === 0 ? null : texts.join(textOf(between));
-  }),
-};
-
-function variance(numbers: readonly number[], missing: number): number | null {
-  const count = numbers.length - missing;
-  if (count <= 0) return null;
-  const mean = numbers.reduce((sum, each) => sum + each, 0) / numbers.length;
-  return numbers.reduce((sum, each) => sum + (each - mean) ** 2, 0) / count;
 }

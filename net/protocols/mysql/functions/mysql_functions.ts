@@ -2,18 +2,22 @@
 import type { AddedCollation, AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
 import { type Functions, lenient, numberOf } from "./arguments.ts";
 import { DATE_FUNCTIONS } from "./date_functions.ts";
-import { GROUP_FUNCTIONS, JSON_FUNCTIONS } from "./json_functions.ts";
+import { GROUP_FUNCTIONS } from "./group_functions.ts";
+import { JSON_FUNCTIONS } from "./json_functions.ts";
 import { NUMBER_FUNCTIONS } from "./number_functions.ts";
 import { PATTERN_FUNCTIONS } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
 import { compareWithoutCase } from "../values/collation.ts";
+import { comparePrintedJson } from "../values/json.ts";
 
 /** The prefix for these function names, which avoids collisions with names from a schema or another protocol. */
 export const PREFIX = "walraft_mysql_";
 /** The name of the collation that ignores case in all of Unicode. */
 export const COLLATION = `${PREFIX}nocase`;
+/** The name of the collation that compares JSON values. */
+export const JSON_COLLATION = `${PREFIX}json`;
 /** The interval at which SLEEP() checks for cancellation. */
 const SLEEP_STEP_MS = 10;
 
@@ -64,4 +68,5 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<string, AddedFunction | A
     run: ([pattern = null, text = null], stop) => MATCHES.run([text, pattern], stop),
   }],
   [COLLATION, { compare: compareWithoutCase }],
+  [JSON_COLLATION, { compare: comparePrintedJson }],
 ]);

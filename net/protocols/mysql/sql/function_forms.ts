@@ -4,7 +4,6 @@
  * functions, which cannot be used in a schema.
  */
 import { MYSQL_FUNCTIONS, PREFIX } from "../functions/mysql_functions.ts";
-import { unsupported } from "../failure.ts";
 import { asOperand } from "./top_level.ts";
 
 /**
@@ -72,10 +71,6 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   HEX: hex,
   INSTR: (text, part) => `instr(lower(${text}), lower(${part}))`,
   INSERT: (...values) => own("insert", values),
-  JSON_MERGE_PATCH: (...values) => values.reduce((a, b) => `json_patch(${a}, ${b})`),
-  JSON_TABLE: () => {
-    throw unsupported("JSON_TABLE (use json_each)");
-  },
   LAST_DAY: (dateTime) => `date(${dateTime}, 'start of month', '+1 month', '-1 day')`,
   LOG: (...[first = "", value]) => value === undefined ? `ln(${first})` : `log(${first}, ${value})`,
   OCTET_LENGTH: (text) => `octet_length(${text})`,
@@ -96,7 +91,7 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
 
 /** Internal helper functions. Some share a name with a MySQL function but take different arguments. */
 const INNER =
-  /^(?:group_\w+|char|insert|trim|extract|rand|round|convert|decimal_\w+|integer|signed|unsigned|bits_xor|shift_\w+|fold_case|nocase|glob_of)$/;
+  /^(?:group_\w+|json_\w+|json|char|insert|trim|extract|rand|round|convert|decimal_\w+|integer|signed|unsigned|bits_xor|shift_\w+|fold_case|nocase|glob_of)$/;
 const OWN = [...MYSQL_FUNCTIONS.keys()].filter((key) => key.startsWith(PREFIX)).map((key) =>
   key.slice(PREFIX.length)
 ).filter((name) => !INNER.test(name));

@@ -6,8 +6,9 @@ import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { bytesOf, type Given, numberOf, textOf } from "../functions/arguments.ts";
 import { decimalOf, digitsOf, doubleText, isInt64, numberOfDigits, NUMERIC_PREFIX } from "./decimals.ts";
+import { isNumber, jsonDouble, parseJson, printJson } from "./json.ts";
 import { printedTemporal, temporalDigits, toTemporal } from "./temporals.ts";
-import { isTemporal, type MysqlType } from "./types.ts";
+import { BIGINT, digitsType, DOUBLE, isNumeric, isTemporal, type MysqlType, TEXT } from "./types.ts";
 
 /**
  * @param isStrict whether a string that is not entirely a number is an error, as it is in a write in strict mode
@@ -15,6 +16,9 @@ import { isTemporal, type MysqlType } from "./types.ts";
  */
 export function convertValue(value: SqlValue, from: MysqlType, to: MysqlType, isStrict = false): SqlValue {
   if (value === null) return null;
+  if (from.kind === "json" && (isNumeric(to) || isTemporal(to))) {
+    return convertValue(...jsonScalar(value), to, isStrict);
+  }
   switch (to.kind) {
     case "integer":
       return toInteger(numeric(value, from, isStrict, "INTEGER"), from, to.isUnsigned);
@@ -35,7 +39,7 @@ export function convertValue(value: SqlValue, from: MysqlType, to: MysqlType, is
     case "date":
     case "datetime":
     case "time":
-      return toTemporal(from.kind === "json" ? jsonScalar(value) : value, from, to);
+      return toTemporal(value, from, to);
     default:
       return value;
   }
@@ -45,7 +49,6 @@ export function convertValue(value: SqlValue, from: MysqlType, to: MysqlType, is
 function numeric(value: Given, from: MysqlType, isStrict: boolean, target: string): Given {
   if (typeof value === "number" || typeof value === "bigint") return value;
   if (isTemporal(from)) return temporalDigits(textOf(value), from);
-  if (from.kind === "json") return jsonScalar(value);
   const text = textOf(value);
   if (isStrict && text.slice(NUMERIC_PREFIX.exec(text)?.[0].length ?? 0).trim() !== "") {
     throw new MysqlFailure(1292, "22007", `Truncated incorrect ${target} value: '${text.slice(0, 128)}'`);
@@ -53,11 +56,13 @@ function numeric(value: Given, from: MysqlType, isStrict: boolean, target: strin
   return text;
 }
 
-/** Returns the string or number in a JSON scalar. `true` and `false` become 1 and 0. */
-function jsonScalar(value: Given): Given {
-  if (typeof value !== "string") return value;
-  if (value.startsWith('"')) return JSON.parse(value) as string;
-  return value === "true" ? 1 : value === "false" ? 0 : value;
+/** Returns the string or number in a JSON scalar, with its type. `true` and `false` become 1 and 0. */
+function jsonScalar(given: Given): readonly [Given, MysqlType] {
+  const value = parseJson(given);
+  if (typeof value === "boolean") return [Number(value), BIGINT];
+  if (!isNumber(value)) return [typeof value === "string" ? value : printJson(value), TEXT];
+  const text = printJson(value);
+  return /[.e]/.test(text) ? [Number(text), DOUBLE] : [text, digitsType(0)];
 }
 
 /** Converts like CAST: strings are truncated, doubles are rounded to even, and decimals are rounded away from zero. */
@@ -91,11 +96,15 @@ function toText(value: Given, from: MysqlType): string {
 /** Returns the JSON scalar that represents a SQL value. A string is quoted, not parsed. */
 function toJson(value: Given, from: MysqlType): string {
   if (from.kind === "json") return textOf(value);
+  if (value instanceof Uint8Array) return `"base64:type15:${value.toBase64()}"`;
+  if (from.kind === "double" && typeof value !== "string") return jsonDouble(Number(value));
   if (from.kind === "integer" && from.isBoolean === true) return String(value !== 0);
   if (from.kind === "datetime" || from.kind === "time") {
     return JSON.stringify(printedTemporal(textOf(value), 6));
   }
   const text = toText(value, from);
-  const isNumber = from.kind === "decimal" || typeof value === "number" || typeof value === "bigint";
-  return isNumber ? text : JSON.stringify(text);
+  // An unsigned integer of 64 bits is held as a string.
+  return typeof value !== "string" || (isNumeric(from) && /^-?\d+(?:\.\d+)?$/.test(text))
+    ? text
+    : JSON.stringify(text);
 }

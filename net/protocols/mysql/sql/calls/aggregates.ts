@@ -6,7 +6,6 @@ import {
   DOUBLE,
   INT,
   isDigits,
-  JSON_TYPE,
   type MysqlType,
   scaleOf,
   TEXT,
@@ -25,6 +24,7 @@ import {
   stringTypeOf,
   unify,
 } from "../expressions/conversions.ts";
+import { collatedJson } from "../expressions/json_values.ts";
 import { added, builtIn, type Context, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Call, Ordering } from "../grammar/expression_tree.ts";
@@ -32,6 +32,7 @@ import type { Token } from "../grammar/statement.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { wrongCount } from "./call_form.ts";
 import { sqliteName } from "./calls.ts";
+import { jsonAggregate } from "./json.ts";
 
 /** An aggregate call whose arguments are translated. */
 export interface Aggregate {
@@ -112,6 +113,7 @@ function extreme(name: "max" | "min"): AggregateForm[2] {
       const { members: _, ...text } = type;
       return over(text, name, groupKey(context, value!));
     }
+    if (type.kind === "json" && !context.isPortable) return over(type, name, collatedJson(value!));
     // These types do not sort as SQLite holds them, so find the extreme number and convert it back.
     if (isDigits(type) || (type.kind === "time" && !context.isPortable)) {
       const key = sortKey(context, value!);
@@ -147,10 +149,6 @@ function gathered(type: MysqlType, name: string, option: string): AggregateForm 
   ];
 }
 
-function asJsonArgument(context: Context, value: Value): string {
-  return value.type.kind === "unknown" ? value.sql : `json(${convert(context, value, JSON_TYPE).sql})`;
-}
-
 /** Defines LAG or LEAD, whose third argument is the default. */
 function neighbor(name: string): AggregateForm {
   return [1, 3, ({ context, values: [value, offset, otherwise], over }) => {
@@ -175,19 +173,8 @@ const FORMS: ReadonlyMap<string, AggregateForm> = new Map<string, AggregateForm>
     DENSE_RANK: same("dense_rank", 0, INT),
     FIRST_VALUE: same("first_value", 1),
     GROUP_CONCAT: [1, Infinity, groupConcat],
-    JSON_ARRAYAGG: [
-      1,
-      1,
-      ({ context, values: [value], over }) =>
-        builtIn(JSON_TYPE, "nullif", over(TEXT, "json_group_array", asJsonArgument(context, value!)), "'[]'"),
-    ],
-    JSON_OBJECTAGG: [2, 2, ({ context, values: [key, value], over }) =>
-      builtIn(
-        JSON_TYPE,
-        "nullif",
-        over(TEXT, "json_group_object", asString(context, key!), asJsonArgument(context, value!)),
-        "'{}'",
-      )],
+    JSON_ARRAYAGG: [1, 1, jsonAggregate],
+    JSON_OBJECTAGG: [2, 2, jsonAggregate],
     LAG: neighbor("lag"),
     LAST_VALUE: same("last_value", 1),
     LEAD: neighbor("lead"),

@@ -13,11 +13,13 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
 import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
+import { JSON_CALLS, withArrow } from "./json.ts";
 import { UNTYPED_CALLS } from "./untyped.ts";
 
 const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
   ...UNTYPED_CALLS,
   ...CONTROL_CALLS,
+  ...JSON_CALLS,
 }));
 
 const LOCK = /^(?:GET_LOCK|RELEASE_LOCK|IS_FREE_LOCK|IS_USED_LOCK|RELEASE_ALL_LOCKS)$/;
@@ -28,7 +30,7 @@ export function translateCall(writer: SqlWriter, call: Call): Value {
   const { name } = call;
   if (call.values.length > ARGUMENTS_MAX) throw unsupported(`${name} with ${call.values.length} arguments`);
   const value = connectionCall(writer, call) ??
-    (isAggregate(call) ? translateAggregate(writer, call) : scalarCall(writer, call));
+    (isAggregate(call) ? translateAggregate(writer, call) : scalarCall(writer, withArrow(call)));
   if (writer.isDefinition && value.sql.includes(PREFIX)) throw notInSchema(name);
   return value;
 }

@@ -6,7 +6,6 @@ import {
   DATE,
   digitsType,
   DOUBLE,
-  JSON_TYPE,
   TEMPORAL_SCALE_MAX,
   TEXT,
   UNKNOWN,
@@ -14,6 +13,7 @@ import {
 } from "../../values/types.ts";
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
+import { asDocument } from "../expressions/json_values.ts";
 import { builtIn, type Context, type Value } from "../expressions/value.ts";
 
 const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
@@ -51,9 +51,7 @@ export function translateCast(context: Context, given: Value, target: string): V
       return size === undefined ? whole : builtIn(type, "substr", whole, 1, size);
     }
     case "JSON":
-      return value.type.kind === "text" || value.type.kind === "unknown"
-        ? builtIn(JSON_TYPE, "json", value)
-        : convert(context, value, JSON_TYPE);
+      return asDocument(context, given);
     case "DATE":
       return convert(context, value, DATE);
     case "DATETIME":

@@ -2,7 +2,7 @@
 import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { calculate } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
-import { asCondition, concatenate } from "../expressions/compiler.ts";
+import { asChoice, concatenate } from "../expressions/compiler.ts";
 import {
   asSqliteNumber,
   asString,
@@ -21,7 +21,10 @@ function coalesce(context: Context, given: readonly Value[]): Value {
 
 /** Defines GREATEST or LEAST. */
 function extreme(name: "max" | "min"): CallForm {
-  return form([2, Infinity], (context, given) => {
+  return form([2, Infinity], (context, all) => {
+    const given = all.map((value) =>
+      value.type.kind === "json" && !context.isPortable ? asString(context, value) : value
+    );
     const common = commonType(typesOf(given));
     const temporal = typesOf(given).filter(isTemporal);
     if (isNumeric(common)) {
@@ -57,7 +60,12 @@ export const CONTROL_CALLS: CallForms = {
   GREATEST: extreme("max"),
   IF: form(3, (context, [test, ...results]) => {
     const [type, values] = unify(context, results);
-    return builtIn(type, "iif", asCondition(context, test!), ...values);
+    return builtIn(
+      type,
+      "iif",
+      asChoice(context, test!),
+      ...values,
+    );
   }),
   IFNULL: form(2, coalesce),
   ISNULL: form(

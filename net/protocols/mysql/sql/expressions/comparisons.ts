@@ -23,6 +23,14 @@ import {
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
 import { asNumber, asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
+import {
+  comparableJson,
+  jsonLookup,
+  jsonSortKey,
+  normalized,
+  sqlValueOf,
+  withoutJson,
+} from "./json_values.ts";
 import { added, type Context, infix, isGiven, Level, operand, precomputed, type Value } from "./value.ts";
 
 /** The kind of values that MySQL compares after it has converted the operands. */
@@ -41,15 +49,13 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
     });
   }
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
-  if (
-    sign === "=" && left.type.kind === "text" && left.intermediate !== undefined &&
-    /^(?!true|false|null)[a-z]/i.test(String(right.constant ?? 0))
-  ) {
-    return condition(left.intermediate, sign, right);
-  }
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
   const [a, b] = comparable(context, [left, right], isOrdered);
   const exact = condition(a!, sign === "<=>" ? "IS" : sign, b!);
+  const lookup = sign === "="
+    ? jsonLookup(context, left, right) ?? jsonLookup(context, right, left)
+    : undefined;
+  if (lookup !== undefined) return infix(BOOLEAN, lookup, "AND", exact, Level.and);
   if (!isOrdered) return exact;
   const isAbove = sign.startsWith(">");
   if (left.column === undefined) {
@@ -59,9 +65,9 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
 }
 
 export function between(context: Context, value: Value, low: Value, high: Value): Value {
-  const [subject, from, to] = comparable(context, [value, low, high], true).map((each) =>
-    operand(each, Level.bitwise)
-  );
+  const [subject, from, to] = comparable(context, withoutJson(context, [value, low, high]), true).map((
+    each,
+  ) => operand(each, Level.bitwise));
   const exact = { sql: `${subject} BETWEEN ${from} AND ${to}`, type: BOOLEAN, level: Level.comparison };
   return withRange(context, exact, value, low, high);
 }
@@ -119,12 +125,10 @@ export function comparable(context: Context, values: readonly Value[], isOrdered
     case "binary":
       return values.map((value) => comparedBytes(context, value, values));
     case "json":
-      return values.map((value) =>
-        value.type.kind === "json" ? jsonScalar(value) : forSqlite(context, value)
-      );
+      return comparableJson(context, values);
     case "unknown":
       return values.map((value) =>
-        value.type.kind === "json" ? jsonScalar(value) : forSqlite(context, value)
+        value.type.kind === "json" ? sqlValueOf(value) : forSqlite(context, value)
       );
     default: {
       const converted = values.map((value) =>
@@ -197,11 +201,6 @@ function comparedBytes(context: Context, value: Value, all: readonly Value[]): V
   return isLegacyBinary(value) ? cast(value, "BLOB", BINARY) : convert(context, value, BINARY);
 }
 
-/** Returns the SQL value of a JSON scalar. */
-function jsonScalar(value: Value): Value {
-  return { sql: `${operand(value, Level.concatenation)} ->> '$'`, type: UNKNOWN, level: Level.concatenation };
-}
-
 function comparableTexts(context: Context, values: readonly Value[], isOrdered: boolean): readonly Value[] {
   const type = textTypeOf(values.map((value) => value.type));
   const name = collationName(context, type, isOrdered || needsUnicode(values));
@@ -264,6 +263,7 @@ function withRange(
 export function groupKey(context: Context, value: Value): Value {
   const { type } = value;
   if (isLegacyBinary(value)) return cast(value, "BLOB", type);
+  if (type.kind === "json" && value.column?.isMarked === false) return normalized(context, value);
   if (type.kind !== "text" || isGiven(value)) return value;
   const name = collationName(context, type, true);
   return value.column !== undefined && ownCollation(value) === name ? value : collate(value, name);
@@ -279,7 +279,7 @@ export function sortsAsItIs(type: MysqlType): boolean {
 /** Returns an expression that SQLite sorts as MySQL does the value. */
 export function sortKey(context: Context, value: Value): Value {
   if (sortsAsItIs(value.type)) return groupKey(context, value);
-  if (value.type.kind === "json") return jsonScalar(value);
+  if (value.type.kind === "json") return jsonSortKey(context, value);
   if (value.type.kind === "time") return context.isPortable ? value : convert(context, value, DOUBLE);
   return asSqliteNumber(context, value);
 }

@@ -4,6 +4,7 @@ import { MysqlFailure, syntaxFailure, tooLong } from "../../failure.ts";
 import { BOOLEAN, Coercibility, type MysqlType, NULL, TEXT, UNKNOWN } from "../../values/types.ts";
 import { translateCall } from "../calls/calls.ts";
 import { translateCast } from "../calls/casts.ts";
+import { columnNearLateral } from "../forms/lateral.ts";
 import type { Case, Expression } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
@@ -11,6 +12,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
 import { among, between, comparable, compare, row } from "./comparisons.ts";
 import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
+import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
 import { added, type Context, infix, Level, operand, type Value } from "./value.ts";
@@ -76,7 +78,8 @@ function column(writer: SqlWriter, path: Tokens): Value {
   if (result !== undefined && (scope.prefersResults || scope.ownColumn(table, name) === undefined)) {
     return result;
   }
-  const sql = path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join(".");
+  const sql = columnNearLateral(scope, table, name) ??
+    (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   const found = scope.column(table, name);
   return found?.column === undefined
     ? { sql, type: found?.type ?? UNKNOWN }
@@ -146,7 +149,14 @@ function operation(context: Context, name: string, values: readonly Value[]): Va
 
 /** Converts a value that is tested for truth. */
 export function asCondition(context: Context, value: Value): Value {
+  // In a condition, MySQL treats every JSON value except the number 0 as true, even `false`.
+  if (value.type.kind === "json") return compare(context, value, "<>", numberLiteral(context, "0"));
   return value.type.kind === "integer" ? value : asNumber(context, value);
+}
+
+/** Converts the condition of IF or CASE. Unlike `asCondition`, it reads JSON as a number, so `false` is false. */
+export function asChoice(context: Context, value: Value): Value {
+  return asCondition(context, value.type.kind === "json" ? asNumber(context, value) : value);
 }
 
 export function concatenate(context: Context, values: readonly Value[]): Value {
@@ -185,10 +195,11 @@ function collated(context: Context, given: Value, name: string): Value {
 }
 
 function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Value {
-  const tests = branches.map(([test]) => compile(writer, test));
-  const tested = subject && compile(writer, subject);
+  const given = branches.map(([test]) => compile(writer, test));
+  const compared = subject && withoutJson(writer, [compile(writer, subject), ...given]);
+  const [tested, tests] = [compared?.[0], compared?.slice(1) ?? given];
   const conditions = tests.map((test) =>
-    tested === undefined ? asCondition(writer, test) : compare(writer, tested, "=", test)
+    tested === undefined ? asChoice(writer, test) : compare(writer, tested, "=", test)
   );
   const last = otherwise === undefined ? { sql: "NULL", type: NULL } : compile(writer, otherwise);
   const [type, results] = unify(writer, [...branches.map(([, result]) => compile(writer, result)), last]);

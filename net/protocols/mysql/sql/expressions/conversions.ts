@@ -24,6 +24,7 @@ import {
   UNSIGNED,
 } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
+import { sqlValueOf } from "./json_values.ts";
 import { added, builtIn, type Context, Level, operand, precomputed, type Value } from "./value.ts";
 
 /** Converts a value to another type. An expression of unknown type is left for SQLite to convert. */
@@ -97,7 +98,7 @@ function exactSql(value: Value, to: MysqlType): Value | undefined {
 function approximateSql(given: Value, to: MysqlType): Value {
   const from = given.type;
   const value = from.kind === "json" && to.kind !== "binary"
-    ? { sql: `${operand(given)} ->> '$'`, type: UNKNOWN, level: Level.concatenation }
+    ? sqlValueOf(given)
     : isTemporal(from) && isNumeric(to)
     ? builtIn(TEXT, "strftime", DIGIT_FORMATS[from.kind], given)
     : given;
@@ -130,7 +131,12 @@ function approximateSql(given: Value, to: MysqlType): Value {
     case "binary":
       return cast(value, "BLOB", to);
     case "json":
-      return builtIn(to, "json_quote", value);
+      return {
+        sql: from.kind === "integer" && from.isBoolean === true
+          ? `CASE ${value.sql} WHEN 0 THEN 'false' WHEN 1 THEN 'true' END`
+          : `nullif(json_quote(${value.sql}), 'null')`,
+        type: to,
+      };
     default:
       return (to as TemporalType).isCompared === true ? { ...value, type: to } : builtIn(to, to.kind, value);
   }
@@ -229,7 +235,6 @@ export function commonType(all: readonly MysqlType[]): MysqlType {
       kind: "integer",
       bits: types.reduce((most, { bits }) => Math.max(most, bits), 0),
       isUnsigned: types.every(({ isUnsigned }) => isUnsigned),
-      isBoolean: types.every(({ isBoolean }) => isBoolean === true),
     };
   }
   if (types.every(isNumeric)) {

@@ -10,6 +10,8 @@ export interface SourceColumn {
   readonly type: MysqlType;
   /** Set if the source is a table. */
   readonly column?: Column;
+  /** The expression that reads the column, if the source is a LATERAL subquery. */
+  readonly sql?: string;
 }
 
 /** A table or subquery in FROM. */
@@ -32,6 +34,7 @@ export class Scope {
   /** Whether a result column hides a table column with the same name, as it does in HAVING. */
   prefersResults = false;
   hasAggregate = false;
+  hasLateral = false;
 
   constructor(readonly outer: Scope | undefined) {}
 

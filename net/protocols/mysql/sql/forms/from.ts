@@ -8,6 +8,7 @@ import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { checkMergedColumns, lateralTable } from "./lateral.ts";
 import { queryOf, sourceColumns } from "./query.ts";
 import { conditionOf } from "./select.ts";
 
@@ -40,7 +41,8 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): str
   if (isResponse) writer.tables.table(table.kind === "group" ? "" : table.text, alias?.text);
   let text: string;
   let columns: Source["columns"];
-  if (isQuery(table)) {
+  if (item.isLateral === true) [text, columns] = lateralTable(writer, item);
+  else if (isQuery(table)) {
     // A subquery in FROM cannot refer to the other tables there.
     const query = writer.inScope(() => queryOf(writer, table.inner, "table"), writer.scope.outer ?? null);
     [text, columns] = [`(${query.text()})`, sourceColumns(query.columns)];
@@ -65,7 +67,10 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): str
   const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));
   const merged = mergedColumns(writer, item, columns);
   writer.scope.sources.push({ name: keyOf(name ?? ""), alias: name, columns, merged });
-  return alias === undefined ? text : `${text} AS ${alias.kind === "string" ? name : asName(alias.text)}`;
+  if (merged !== undefined) checkMergedColumns(writer, item, merged);
+  return alias === undefined || item.isLateral === true
+    ? text
+    : `${text} AS ${alias.kind === "string" ? name : asName(alias.text)}`;
 }
 
 /** Translates a parenthesized join, whose tables belong to the enclosing scope. */

@@ -1,5 +1,5 @@
 /** Translates the column list of SELECT and RETURNING. */
-import { syntaxFailure } from "../../failure.ts";
+import { syntaxFailure, unsupported } from "../../failure.ts";
 import { columnName, compile } from "../expressions/compiler.ts";
 import type { Source, SourceColumn } from "../expressions/scope.ts";
 import type { Value } from "../expressions/value.ts";
@@ -10,6 +10,7 @@ import type { Token } from "../grammar/statement.ts";
 import { isName } from "../grammar/tables.ts";
 import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { isLateralSource } from "./lateral.ts";
 import type { ColumnMap, Query, QueryUse } from "./query.ts";
 
 type Tokens = readonly Token[];
@@ -84,8 +85,18 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
     table === undefined || name === keyOf(table.text)
   );
   const text = table === undefined ? "*" : `${columnName(table)}.*`;
+  const isLateral = writer.scope.hasLateral && (table === undefined || sources.some(isLateralSource));
   if (sources.length === 0 || sources.some(({ columns }) => columns === undefined)) {
+    if (isLateral) throw unsupported("SELECT * from a LATERAL subquery and a table with unknown columns");
     return { text, results: undefined, isStar: true };
+  }
+  if (isLateral) {
+    const results = table === undefined ? sources.reduce(withMerged, []) : sources.flatMap(resultsOfSource);
+    return {
+      text: results.map(({ name, value }) => aliased(value.sql, name)).join(", "),
+      results,
+      isStar: true,
+    };
   }
   if (table !== undefined || sources.every(({ merged }) => merged === undefined)) {
     return { text, results: sources.flatMap(resultsOfSource), isStar: true };
@@ -95,8 +106,8 @@ function star(writer: SqlWriter, tokens: Tokens): Entry {
 }
 
 function resultsOfSource({ alias, columns }: Source): readonly Result[] {
-  return Array.from(columns!.values(), ({ name, type, column }) => {
-    const sql = alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`;
+  return Array.from(columns!.values(), ({ name, type, column, sql: own }) => {
+    const sql = own ?? (alias === undefined ? inBackticks(name) : `${alias}.${inBackticks(name)}`);
     return { name, value: column === undefined ? { sql, type } : { sql, type, column } };
   });
 }
@@ -127,8 +138,9 @@ function single(writer: SqlWriter, tokens: Tokens, use: QueryUse): Entry {
   const value = compile(writer, expression);
   const given = alias && (alias.kind === "string" ? alias.text : plainName(alias.text));
   const name = given ?? defaultName(writer, expression, tokens);
+  // A column of a LATERAL subquery becomes a function call.
   const isNamed = given !== undefined ||
-    (use !== "subquery" && expression.kind !== "column" && name !== value.sql);
+    (use !== "subquery" && (expression.kind !== "column" || value.sql.endsWith(")")) && name !== value.sql);
   const qualifier = tokens[0]!.kind === "group"
     ? ""
     : expression.kind === "column"

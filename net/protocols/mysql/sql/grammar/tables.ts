@@ -11,6 +11,8 @@ export interface TableItem {
   readonly table: Token;
   /** The arguments of a table-valued function such as `json_each(a)`. */
   readonly values: Token | undefined;
+  /** Whether the table is a subquery that can refer to earlier tables. */
+  readonly isLateral?: boolean;
   readonly alias: Token | undefined;
   /** The trailing `ON …` or `USING (…)` clause. */
   readonly rest: readonly Token[];
@@ -54,7 +56,8 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
     const start = at;
     if (items.length > 0) { while (JOIN_WORDS.has(tokens[at]?.word ?? "")) at += 1; }
     const join = at === start ? NO_TOKENS : tokens.slice(start, at);
-    const { database, table, end } = tableNameAt(tokens, at);
+    const isLateral = tokens[at]?.word === "LATERAL" && tokens[at + 1]?.kind === "group";
+    const { database, table, end } = tableNameAt(tokens, isLateral ? at + 1 : at);
     at = end;
     const values = table.kind !== "group" && tokens[at]?.kind === "group" ? tokens[at++] : undefined;
     const hasAs = tokens[at]?.word === "AS";
@@ -66,7 +69,7 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
     const restStart = at;
     while (at < tokens.length && !isJoin(tokens, at)) at += 1;
     const rest = at === restStart ? NO_TOKENS : tokens.slice(restStart, at);
-    items.push({ join, database, table, values, alias: isAlias ? next : undefined, rest });
+    items.push({ join, database, table, values, isLateral, alias: isAlias ? next : undefined, rest });
   }
   return items;
 }

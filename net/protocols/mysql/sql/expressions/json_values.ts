@@ -1,0 +1,139 @@
+/** Converts between JSON and SQL values, and compares them. */
+import { textOf } from "../../functions/arguments.ts";
+import { JSON_COLLATION } from "../../functions/mysql_functions.ts";
+import { numberOfDigits } from "../../values/decimals.ts";
+import { BOOLEAN, isNumeric, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
+import { asNumber, asSqliteNumber, asString, convert, forSqlite, textTypeOf } from "./conversions.ts";
+import {
+  added,
+  builtIn,
+  type Context,
+  infix,
+  isGiven,
+  Level,
+  operand,
+  precomputed,
+  type Value,
+} from "./value.ts";
+
+/** Returns a JSON value in MySQL's printed form, if that is possible in this context. */
+export function normalized(context: Context, value: Value): Value {
+  return context.isPortable ? { ...value, type: JSON_TYPE } : added(JSON_TYPE, "json_normalize", value);
+}
+
+/** Parses a string as JSON. Any other value becomes a JSON scalar. */
+export function asDocument(context: Context, value: Value): Value {
+  const { kind } = value.type;
+  if (kind !== "text" && kind !== "binary" && kind !== "unknown") return convert(context, value, JSON_TYPE);
+  // SQLite's own functions may return its binary JSON format.
+  const text = kind === "unknown" || context.isPortable ? builtIn(JSON_TYPE, "json", value) : value;
+  return context.isPortable ? text : added(JSON_TYPE, "json_normalize", text, 1);
+}
+
+/** Returns an argument that SQLite's JSON functions store as MySQL's would. A string is not parsed. */
+export function asMember(context: Context, value: Value): Value {
+  const { type } = value;
+  if (type.kind === "unknown" || type.kind === "null") return value;
+  if (
+    type.kind === "integer" && type.isBoolean !== true && (!type.isUnsigned || value.column !== undefined)
+  ) return value;
+  if (type.kind !== "text") return builtIn(JSON_TYPE, "json", convert(context, value, JSON_TYPE));
+  // SQLite would embed a string as JSON if it came from one of its JSON functions. Concatenation hides the origin.
+  return isGiven(value) ? value : infix(type, value, "||", { sql: "''", type }, Level.concatenation);
+}
+
+/** Returns the SQL value of a JSON scalar, using only built-in SQL. */
+export function sqlValueOf(value: Value): Value {
+  return value.extracted ??
+    { sql: `${operand(value, Level.concatenation)} ->> '$'`, type: UNKNOWN, level: Level.concatenation };
+}
+
+export function jsonSortKey(context: Context, value: Value, keepsStrings = false): Value {
+  return context.isPortable
+    ? sqlValueOf(value)
+    : added(UNKNOWN, "json_sort_key", value, Number(keepsStrings));
+}
+
+/** Returns the printed value with a collation that compares whole documents. */
+export function collatedJson(value: Value): Value {
+  return {
+    sql: `CAST(${value.sql} AS TEXT) COLLATE ${JSON_COLLATION}`,
+    type: JSON_TYPE,
+    level: Level.collate,
+  };
+}
+
+/** Implements `comparable` for values of which at least one is JSON. The others are compared as JSON scalars. */
+export function comparableJson(context: Context, values: readonly Value[]): readonly Value[] {
+  const isJson = ({ type }: Value): boolean => type.kind === "json";
+  if (context.isPortable) {
+    return values.map((value) => isJson(value) ? sqlValueOf(value) : forSqlite(context, value));
+  }
+  const others = values.filter((value) => !isJson(value));
+  const arePlain = values.length - others.length === 1 &&
+    others.every(({ type }) =>
+      type.kind === "integer"
+        ? type.isBoolean !== true
+        : isNumeric(type) || type.kind === "text" || type.kind === "null"
+    );
+  if (!arePlain) return values.map((value) => collatedJson(convert(context, value, JSON_TYPE)));
+  // Numbers stay as they are, so that their indexes are used. A numeric column would convert a string key to a number.
+  const hasStrings = others.some(({ type }) => !isNumeric(type));
+  return values.map((value) => {
+    if (isJson(value)) return jsonSortKey(context, value, hasStrings);
+    if (isNumeric(value.type)) return asSqliteNumber(context, value);
+    if (isGiven(value) || value.type.kind !== "text") return value;
+    // The plus sign removes the column's affinity.
+    return { sql: `+${operand(value)} COLLATE BINARY`, type: TEXT, level: Level.collate };
+  });
+}
+
+/** Converts the operands of BETWEEN, CASE, GREATEST and LEAST, which treat JSON as a number or as printed text. */
+export function withoutJson(context: Context, values: readonly Value[]): readonly Value[] {
+  if (context.isPortable) return values;
+  const to = values.some(({ type }) => isNumeric(type)) ? asNumber : asString;
+  return values.map((value) => value.type.kind === "json" ? to(context, value) : value);
+}
+
+/**
+ * Returns a condition that an index can answer, and that is never false unless `subject = other` is false. The
+ * index is on SQLite's own extraction from a document, or on a text column that is compared with JSON.
+ */
+export function jsonLookup(context: Context, subject: Value, other: Value): Value | undefined {
+  const equals = (left: Value, right: Value): Value => infix(BOOLEAN, left, "=", right, Level.comparison);
+  if (context.isPortable) return undefined;
+  if (other.type.kind === "json") {
+    const isIndexed = subject.type.kind === "text" && subject.column?.isIndexed === true;
+    return isIndexed ? equals(subject, jsonSortKey(context, other, true)) : undefined;
+  }
+  const { extracted } = subject;
+  if (extracted === undefined) return undefined;
+  if (subject.type.kind === "json") {
+    if (other.type.kind === "text" && isGiven(other)) return equals(extracted, other);
+    return isNumeric(other.type) ? equals(extracted, asSqliteNumber(context, other)) : undefined;
+  }
+  if (
+    other.type.kind !== "text" || !isGiven(other) ||
+    textTypeOf([subject.type, other.type]).collation === "insensitive"
+  ) return undefined;
+  const text = other.constant === undefined ? undefined : textOf(other.constant);
+  if (text !== undefined && scalarOf(text) === text && !/^[[{]/.test(text)) return equals(extracted, other);
+  // The string may also be the printed form of another JSON value. SQLite prints arrays and objects differently.
+  const [low, high, scalar] = [
+    (own: string) => /^[[{]/.test(own) ? own[0]! : own,
+    (own: string) => own.startsWith("[") ? "\\" : own.startsWith("{") ? "|" : own,
+    scalarOf,
+  ].map((compute) =>
+    precomputed(context, other, UNKNOWN, (given) => given === null ? null : compute(textOf(given)))!.sql
+  );
+  const key = operand(extracted, Level.bitwise);
+  return { sql: `${key} BETWEEN ${low} AND ${high} OR ${key} IS ${scalar}`, type: BOOLEAN, level: Level.or };
+}
+
+/** Returns the result of SQLite's `->>` for the JSON scalar that is printed as this text. */
+function scalarOf(text: string): string | number | bigint | null {
+  if (/^-?\d{1,81}(?:\.\d{1,40})?(?:e-?\d{1,3})?$/.test(text) && Number.isFinite(Number(text))) {
+    return numberOfDigits(text);
+  }
+  return text === "null" ? null : text === "true" ? 1 : text === "false" ? 0 : text;
+}

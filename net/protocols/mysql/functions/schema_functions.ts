@@ -1,11 +1,9 @@
 /** Functions that parse a CREATE TABLE statement to extract details that SQLite's pragmas do not report. */
-import {
-  type DefinitionToken,
-  definitionTokens,
-  isSame,
-  nameOf,
-  textOf as textBetween,
-} from "../sql/definition/definition_tokens.ts";
+import { definitionTokens, isSame, textOf as textBetween } from "../sql/definition/definition_tokens.ts";
+import { inMysql, isSqliteOnly } from "../sql/definition/mysql_text.ts";
+import { noteOf, textAfter } from "../sql/definition/notes.ts";
+import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
+import { eventOf } from "../sql/definition/trigger_guards.ts";
 import { isHidden } from "../sql/definition/marker.ts";
 import { withNames } from "../sql/definition/names.ts";
 import { type ColumnText, type Part, type TableText, tableText } from "../sql/definition/table_text.ts";
@@ -34,64 +32,35 @@ export function referenceName(sql: string, table: string, id: number): string | 
   return references[references.length - 1 - id]?.name ?? null;
 }
 
-/** SQLite operators and keywords that MySQL lacks or interprets differently. */
-const NOT_MYSQL = /^(?:\||GLOB|MATCH|REGEXP|ISNULL|NOTNULL|COLLATE)$/i;
-
-/** Matches the cast that `sql_writer.ts` emits for a number that is compared with a string. */
-const NUMBER = /^\((-?[\d.]+) AS NUMERIC\)$/;
-
-/** Rewrites an expression with MySQL quoting. Returns null if the expression is not valid in MySQL. */
-function inMysql(text: string): string | null {
-  let [result, end] = ["", 0];
-  const tokens = definitionTokens(text);
-  if (tokens.some((token) => token.text === "|")) return joinedInMysql(text, tokens);
-  for (const [at, { word, start, end: next }] of tokens.entries()) {
-    const own = word === "CAST" && NUMBER.test(tokens[at + 1]?.text ?? "") ? "" : chunkInMysql(tokens, at);
-    if (own === null) return null;
-    result += text.slice(end, start) + own;
-    end = next;
-  }
-  return result;
-}
-
-/** Converts `a || b || c` back to CONCAT if each operand is a single value or function call. */
-function joinedInMysql(text: string, tokens: readonly DefinitionToken[]): string | null {
-  const parts: DefinitionToken[][] = [[]];
-  for (const [at, token] of tokens.entries()) {
-    if (token.text !== "|") parts.at(-1)!.push(token);
-    else if (tokens[at - 1]?.text === "|") parts.push([]);
-  }
-  const values = parts.map((part) => {
-    const isOne = part.length === 1 ||
-      (part.length === 2 && part[0]!.word !== "" && part[1]!.inner !== undefined);
-    return isOne ? inMysql(textBetween(text, part)) : null;
-  });
-  return values.includes(null) ? null : `CONCAT(${values.join(", ")})`;
-}
-
-function chunkInMysql(tokens: readonly DefinitionToken[], at: number): string | null {
-  const { text, inner } = tokens[at]!;
-  const [, number] = tokens[at - 1]?.word === "CAST" ? NUMBER.exec(text) ?? [] : [];
-  if (number !== undefined) return number;
-  if (inner !== undefined) return nested(text);
-  if (NOT_MYSQL.test(text)) return null;
-  if (/^["[]/.test(text)) return inBackticks(nameOf(text));
-  return text.startsWith("'") ? text.replaceAll("\\", "\\\\") : text;
-}
-
-function nested(group: string): string | null {
-  const inner = inMysql(group.slice(1, -1));
-  return inner === null ? null : `(${inner})`;
-}
-
 /** Returns the expression of a CHECK constraint or generated column. */
 function conditionOf({ text }: Part): string {
   const group = definitionTokens(text).find(({ inner }) => inner !== undefined);
   return group === undefined ? "" : textBetween(text, [group]).slice(1, -1).trim();
 }
 
+/** Returns the MySQL text of a CHECK, default or generated column. */
+function sourceOf(part: Part): string {
+  return noteOf(part.text.slice(0, part.text.lastIndexOf(")") + 1))?.source ?? inMysql(conditionOf(part));
+}
+
+/** Returns the parts of a trigger as MySQL reports them. */
+function triggerOf(sql: string, name: string, table: string): Readonly<Record<string, string>> {
+  const note = noteOf(sql);
+  const head = definitionTokens(sql).find(({ word }) => /^(?:AFTER|INSERT|UPDATE|DELETE)$/.test(word));
+  const timing = head?.word === "AFTER" && !note?.assigns?.length ? "AFTER" : "BEFORE";
+  const event = eventOf(sql);
+  if (note?.source === undefined) {
+    return { timing, event, body: `BEGIN ${inMysql(textAfter(sql, "BEGIN"))}`, statement: inMysql(sql) };
+  }
+  const start = `CREATE TRIGGER ${inBackticks(name)} ${timing} ${event} ON ${
+    inBackticks(table)
+  } FOR EACH ROW`;
+  return { timing, event, body: note.source, statement: `${start} ${note.source}` };
+}
+
 /** See `forms/columns.ts`. */
-const TYPE_NAME = /^(?:\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\))$/;
+const TYPE_NAME =
+  /^(?:\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\)|(?:decimal|float|double)\S* unsigned)$/;
 
 /** Returns the column's MySQL type if SQLite stores the column under a different type name. */
 export function mysqlTypeOf(column: ColumnText): string | undefined {
@@ -118,13 +87,44 @@ export const SCHEMA_FUNCTIONS: Functions = {
   }),
   generated_from: strict(2, ([sql, name]) => {
     const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "GENERATED");
-    return part === undefined ? null : inMysql(conditionOf(part)) ?? conditionOf(part);
+    return part === undefined ? null : sourceOf(part);
+  }),
+  /** Returns the expression of a parenthesized default. */
+  default_from: strict(2, ([sql, name]) => {
+    const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "DEFAULT");
+    return part?.text.endsWith(")") ? sourceOf(part) : null;
+  }),
+  view_query: strict(1, ([sql]) => noteOf(textOf(sql))?.source ?? inMysql(textAfter(textOf(sql), "AS"))),
+  /** Returns the recorded type and collation of a view's column as a JSON object. */
+  view_column: strict(2, ([sql, name]) => {
+    const column = noteOf(textOf(sql))?.columns?.find((each) => isSame(each.name, textOf(name)));
+    return column === undefined ? null : JSON.stringify(column);
+  }),
+  trigger_parts: strict(
+    3,
+    ([sql, name, table]) => JSON.stringify(triggerOf(textOf(sql), textOf(name), textOf(table))),
+  ),
+  /** Returns the prefix length or the expression of one part of a key, given its index or its table. */
+  key_part: strict(2, ([given, at]) => {
+    const sql = textOf(given);
+    const key = sql.startsWith("CREATE TABLE")
+      ? tableOf(sql).constraints.find(({ kind }) => kind === "PRIMARY")?.text
+      : sql;
+    const { text, length } = keyPartsOf(key ?? "")[numberOf(at)] ?? {};
+    if (text === undefined || length !== undefined) return length ?? null;
+    const bare = text.replace(/\s(?:ASC|DESC)$/i, "");
+    const inner = definitionTokens(bare).length === 1 && bare.startsWith("(") ? bare.slice(1, -1) : bare;
+    return noteOf(inner)?.source ?? inMysql(inner);
   }),
   reference_name: strict(3, ([sql, table, id]) => referenceName(textOf(sql), textOf(table), numberOf(id))),
   /** Returns the table's CHECK constraints as a JSON array of [name, condition] pairs. */
   checks: strict(2, ([sql, table]) => {
-    const { constraints } = withNames(textOf(table), tableOf(textOf(sql)));
-    const checks = constraints.filter(({ kind, name }) => kind === "CHECK" && !isHidden(name));
-    return JSON.stringify(checks.map((check) => [check.name, inMysql(conditionOf(check))]));
+    const { columns, constraints } = withNames(textOf(table), tableOf(textOf(sql)));
+    const checks = [...columns.flatMap(({ parts }) => parts), ...constraints]
+      .filter(({ kind, name }) => kind === "CHECK" && name !== undefined && !isHidden(name));
+    return JSON.stringify(checks.map((check) => {
+      const isLost = noteOf(check.text)?.source === undefined && isSqliteOnly(check.text);
+      return [check.name, isLost ? null : sourceOf(check)];
+    }));
   }),
 };

@@ -235,7 +235,9 @@ export class ClientSession implements ServerFacts {
     signal: CancelSignal,
   ): Promise<Result> {
     const { command, kind, text } = statement;
-    if (await changeDatabases(this.#deps.node, text)) {
+    // Changing the collation is a write, which would wait for the client's own transaction.
+    if (command === "ALTER") await this.transactions.end(COMMIT);
+    if (await changeDatabases(this.#deps.node, text, this.database)) {
       this.#forgetTables();
       return DONE;
     }

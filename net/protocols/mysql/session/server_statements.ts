@@ -3,36 +3,64 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
+import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
+import { CASE_SENSITIVE } from "../sql/definition/marker.ts";
+import { isExact } from "../sql/forms/columns.ts";
+import { quotedName } from "../sql/literals.ts";
+import { hasTable } from "../tables/table_columns.ts";
 
+/** ALTER DATABASE may omit the name, in which case an option follows the keyword. */
 const DATABASE_STATEMENT =
-  /^(CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\s+(IF\s+(?:NOT\s+)?EXISTS\s+)?(?:[`']([\w.-]+)[`']|([\w.-]+)(?:\s|$))/i;
+  /^(CREATE|DROP|ALTER)\s+(?:DATABASE|SCHEMA)\s+(IF\s+(?:NOT\s+)?EXISTS\s+)?(?:[`']([\w.-]+)[`']|(?=(?:DEFAULT|CHARACTER|CHARSET|COLLATE)[\s=]+\S)|([\w.-]+)(?:\s|$))/i;
+const COLLATE = /\bCOLLATE[\s=]*[`']?(\w+)/i;
+const CHARSET = /\b(?:CHARSET|CHAR(?:ACTER)?\s+SET)[\s=]*[`']?(\w+)/i;
 
 /**
- * Runs CREATE, ALTER or DROP DATABASE. Their options concern character sets and are ignored, because all text
- * is UTF-8.
+ * Runs CREATE, ALTER or DROP DATABASE. All text is UTF-8, so the options only determine whether the text columns of
+ * new tables are case-sensitive.
+ * @param current the client's current database
  * @returns false for any other statement
  */
-export async function changeDatabases(node: Databases, text: string): Promise<boolean> {
-  if (!await changeAtLeader(node, text)) return false;
+export async function changeDatabases(
+  node: Databases & Sql,
+  text: string,
+  current: string,
+): Promise<boolean> {
+  if (!await changeAtLeader(node, text, current)) return false;
   // Database listings use local state, which may lag on a follower, so wait for this node to catch up. Ignore
   // errors, because the change is already committed.
   await node.listDatabases("linearizable", { limit: 1 }).catch(() => {});
   return true;
 }
 
-async function changeAtLeader(node: Databases, text: string): Promise<boolean> {
-  const [, action, condition, quoted, plain = ""] = DATABASE_STATEMENT.exec(text) ?? [];
-  const name = quoted ?? plain;
-  switch (action?.toUpperCase()) {
-    case undefined:
-      return false;
-    case "CREATE":
-      await node.createDatabase(name, condition === undefined, LIMITS.requestMsDefault);
+/** A hidden view marks a case-sensitive database, so that backups and branches keep the collation. */
+async function setCollation(node: Sql, database: string, options: string): Promise<void> {
+  const collation = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
+  if (collation === undefined || isExact(collation) === await hasTable(node, database, CASE_SENSITIVE)) {
+    return;
+  }
+  const view = quotedName(CASE_SENSITIVE);
+  const sql = isExact(collation)
+    ? `CREATE VIEW IF NOT EXISTS ${view} AS SELECT 1`
+    : `DROP VIEW IF EXISTS ${view}`;
+  const statements = [{ sql, parameters: [] }];
+  await node.write({ database, kind: "execute", statements, timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS });
+}
+
+async function changeAtLeader(node: Databases & Sql, text: string, current: string): Promise<boolean> {
+  const [head = "", action, condition, quoted, plain] = DATABASE_STATEMENT.exec(text) ?? [];
+  const verb = action?.toUpperCase();
+  if (verb === undefined) return false;
+  const name = quoted ?? plain ?? (verb === "ALTER" ? current : undefined);
+  if (name === undefined) throw syntaxFailure(`${verb} DATABASE needs a name`);
+  if (verb !== "DROP") {
+    if (verb === "ALTER") await node.describeDatabase(name);
+    else if (!(await node.createDatabase(name, condition === undefined, LIMITS.requestMsDefault)).created) {
       return true;
-    case "ALTER":
-      await node.describeDatabase(name);
-      return true;
+    }
+    await setCollation(node, name, text.slice(head.length));
+    return true;
   }
   try {
     await node.dropDatabase(name, LIMITS.requestMsDefault);

@@ -4,29 +4,40 @@
  * database state as the rest of the statement.
  */
 import { MysqlFailure } from "../failure.ts";
+import { CASE_SENSITIVE, HIDDEN } from "./definition/marker.ts";
+import { PREFIX_SUFFIX } from "./definition/prefix_keys.ts";
+import { TABLE_MARKER } from "./table_facts.ts";
 import { quoted } from "./literals.ts";
 import { PREFIX } from "../functions/mysql_functions.ts";
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { type Columns, empty, isSystemSchema, SERVER_TABLES, systemTables } from "./server_tables.ts";
 import { positionOf, splitList } from "./top_level.ts";
 
+/** The recorded facts about column `c` of view `t`, as JSON. */
+const IN_VIEW = `${PREFIX}view_column((SELECT sql FROM main.sqlite_schema WHERE name = t.name), c.name)`;
+const DECLARED =
+  `iif(t.type = 'view' AND ${IN_VIEW} ->> 'stored' IS NULL, coalesce(${IN_VIEW} ->> 'declared', c.type), c.type)`;
+
 /** Named queries over SQLite's schema, on which the tables below are built. */
 const FACTS: Readonly<Record<string, string>> = {
   schema_tables: `SELECT l.name, l.type, l.wr, s.sql AS definition FROM pragma_table_list l
     LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type = 'table' AND l.type = 'table'
-    WHERE l.schema = 'main' AND l.type IN ('table', 'virtual', 'view') AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'`,
+    WHERE l.schema = 'main' AND l.type IN ('table', 'virtual', 'view') AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
+      AND l.name NOT LIKE '${HIDDEN}%'`,
 
   schema_columns:
     `SELECT t.name AS of_table, t.type AS of_type, t.definition, c.cid + 1 AS position, c.name, c.pk, c.hidden,
-      lower(c.type) AS declared, c.dflt_value AS default_text,
-      replace(lower(trim(substr(c.type, 1, instr(c.type || '(', '(') - 1))), ' unsigned', '') AS word,
-      substr(c.type, instr(c.type || '(', '(')) AS size,
-      iif(lower(c.type) IN ('integer', 'text', 'blob'), ${PREFIX}type_name(t.definition, c.name), NULL) AS own,
+      lower(${DECLARED}) AS declared, c.dflt_value AS default_text,
+      replace(lower(trim(substr(${DECLARED}, 1, instr(${DECLARED} || '(', '(') - 1))), ' unsigned', '') AS word,
+      substr(${DECLARED}, instr(${DECLARED} || '(', '(')) AS size,
+      iif(lower(c.type) IN ('integer', 'text', 'blob') OR t.definition LIKE '% unsigned%',
+        ${PREFIX}type_name(t.definition, c.name), NULL) AS own,
+      iif(t.type = 'view', ${IN_VIEW} ->> 'collation', NULL) AS view_collation,
       t.wr = 0 AND t.type = 'table' AND c.pk = 1 AND lower(c.type) = 'integer'
         AND NOT EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name) WHERE pk = 2) AS is_rowid,
       c."notnull" = 1 OR (c.pk > 0 AND t.wr = 1) AS is_filled,
       -- Numbers are valid JSON, and a string literal contains only doubled quotes.
-      upper(c.dflt_value) <> 'NULL' AND NOT json_valid(c.dflt_value) AND NOT (c.dflt_value LIKE '''%'''
+      upper(c.dflt_value) NOT IN ('NULL', 'TRUE', 'FALSE') AND c.dflt_value NOT LIKE 'x''%' AND NOT json_valid(c.dflt_value) AND NOT (c.dflt_value LIKE '''%'''
         AND replace(substr(c.dflt_value, 2, length(c.dflt_value) - 2), '''''', '') NOT LIKE '%''%') AS is_computed
     FROM schema_tables t JOIN pragma_table_xinfo(t.name) c WHERE c.hidden <> 1`,
 
@@ -49,14 +60,16 @@ const FACTS: Readonly<Record<string, string>> = {
     FROM schema_columns`,
 
   schema_keys:
-    `SELECT of_table, 'PRIMARY' AS name, 0 AS non_unique, pk AS position, name AS of_column, 'A' AS direction
+    `SELECT of_table, 'PRIMARY' AS name, 0 AS non_unique, pk AS position, name AS of_column, 'A' AS direction,
+        iif(definition LIKE '%/* prefix %', definition, NULL) AS definition, definition AS table_definition
       FROM schema_columns WHERE pk > 0
     -- Automatic indexes are renamed, because SQLite would reject their reserved names in a reloaded dump.
     -- The table name prefix is removed from key names. See definition/names.ts.
     UNION ALL SELECT t.name, replace(iif(instr(i.name, t.name || '.') = 1, substr(i.name, length(t.name) + 2), i.name),
-        'sqlite_autoindex_', 'unique_'), 1 - i."unique", k.seqno + 1, k.name, iif(k.desc, 'D', 'A')
+        'sqlite_autoindex_', 'unique_'), 1 - i."unique", k.seqno + 1, k.name, iif(k.desc, 'D', 'A'),
+        (SELECT sql FROM main.sqlite_schema WHERE name = i.name AND (k.name IS NULL OR sql LIKE '%/* prefix %')), t.definition
       FROM schema_tables t JOIN pragma_index_list(t.name) i JOIN pragma_index_xinfo(i.name) k
-      WHERE t.type = 'table' AND i.origin <> 'pk' AND k.key = 1`,
+      WHERE t.type = 'table' AND i.origin <> 'pk' AND k.key = 1 AND i.name NOT LIKE '%${PREFIX_SUFFIX}'`,
 
   schema_checks: `SELECT t.name AS of_table, c.value ->> 0 AS name, c.value ->> 1 AS condition
     FROM schema_tables t JOIN json_each(${PREFIX}checks(t.definition, t.name)) c WHERE t.type = 'table'`,
@@ -85,6 +98,8 @@ const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
 /** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
 const TIMESTAMP_TRIGGER =
   "k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%' AND k.sql LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'";
+const KEY_PART = `${PREFIX}key_part(definition, position - 1)`;
+const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
 
 const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
@@ -99,7 +114,8 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     ...empty("TABLE_ROWS AVG_ROW_LENGTH DATA_LENGTH MAX_DATA_LENGTH INDEX_LENGTH DATA_FREE"),
     AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = schema_tables.name)",
     ...empty("CREATE_TIME UPDATE_TIME CHECK_TIME"),
-    TABLE_COLLATION: `iif(type = 'view', NULL, '${COLLATION}')`,
+    TABLE_COLLATION:
+      `iif(type = 'view', NULL, iif(instr(definition, '${CASE_SENSITIVE}'), '${EXACT_COLLATION}', '${COLLATION}'))`,
     CHECKSUM: "NULL",
     CREATE_OPTIONS: "iif(type = 'view', NULL, '')",
     TABLE_COMMENT: "iif(type = 'view', 'VIEW', '')",
@@ -111,8 +127,13 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     COLUMN_NAME: "name",
     ORDINAL_POSITION: "position",
     // SQLite reports a default as SQL text, whereas MySQL reports a constant default as its value.
-    COLUMN_DEFAULT:
-      `CASE WHEN upper(default_text) = 'NULL' THEN NULL WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size WHEN default_text LIKE '''%''' AND NOT is_computed THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''') ELSE default_text END`,
+    COLUMN_DEFAULT: `CASE WHEN upper(default_text) = 'NULL' THEN NULL
+        WHEN upper(default_text) IN ('TRUE', 'FALSE') THEN iif(upper(default_text) = 'TRUE', '1', '0')
+        WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size
+        WHEN is_computed THEN coalesce(${PREFIX}default_from${OF_COLUMN}, default_text)
+        WHEN default_text LIKE 'x''%' THEN iif(length(default_text) = 3, '', '0x' || upper(trim(substr(default_text, 2), '''')))
+        WHEN default_text LIKE '''%''' THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''')
+        ELSE default_text END`,
     IS_NULLABLE: "iif(is_filled OR is_rowid, 'NO', 'YES')",
     DATA_TYPE: "type",
     CHARACTER_MAXIMUM_LENGTH:
@@ -127,7 +148,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
       "iif(type IN ('datetime', 'timestamp', 'time'), CAST(substr(size, 2) AS INTEGER), NULL)",
     CHARACTER_SET_NAME: `iif(${IN_TEXT}, '${CHARSET}', NULL)`,
     COLLATION_NAME:
-      `iif(${IN_TEXT}, iif(of_type = 'view' OR ${IGNORES_CASE}, '${COLLATION}', '${EXACT_COLLATION}'), NULL)`,
+      `iif(${IN_TEXT}, iif(of_type = 'view' AND view_collation IS NOT 'sensitive' OR ${IGNORES_CASE}, '${COLLATION}', '${EXACT_COLLATION}'), NULL)`,
     COLUMN_TYPE:
       `coalesce(own, type || CASE WHEN declared LIKE '%unsigned' THEN ' unsigned' WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN '(1)' WHEN type IN ('varchar', 'char', 'decimal', 'datetime', 'timestamp', 'time', 'bit') THEN replace(size, ' ', '') ELSE '' END)`,
     COLUMN_KEY:
@@ -150,14 +171,18 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     SEQ_IN_INDEX: "position",
     COLUMN_NAME: "of_column",
     COLLATION: "direction",
-    ...empty("CARDINALITY SUB_PART PACKED"),
+    CARDINALITY: "NULL",
+    // An unmarked table does not enforce prefixes.
+    SUB_PART:
+      `iif(typeof(${KEY_PART}) = 'text' OR NOT instr(table_definition, '${TABLE_MARKER}'), NULL, ${KEY_PART})`,
+    PACKED: "NULL",
     NULLABLE:
       `iif((SELECT pk > 0 OR "notnull" FROM pragma_table_xinfo(of_table) c WHERE c.name = of_column), '', 'YES')`,
     INDEX_TYPE: "'BTREE'",
     COMMENT: "''",
     INDEX_COMMENT: "''",
     IS_VISIBLE: "'YES'",
-    EXPRESSION: "NULL",
+    EXPRESSION: `iif(of_column IS NULL, ${KEY_PART}, NULL)`,
   }, "schema_keys"],
   KEY_COLUMN_USAGE: [
     {
@@ -210,28 +235,27 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     TABLE_CATALOG: "'def'",
     TABLE_SCHEMA: DATABASE,
     TABLE_NAME: "name",
-    VIEW_DEFINITION: "substr(sql, instr(upper(sql), ' AS ') + 4)",
+    VIEW_DEFINITION: `${PREFIX}view_query(sql)`,
     CHECK_OPTION: "'NONE'",
     IS_UPDATABLE: "'NO'",
     DEFINER: "'%'",
     SECURITY_TYPE: "'INVOKER'",
     CHARACTER_SET_CLIENT: `'${CHARSET}'`,
     COLLATION_CONNECTION: `'${COLLATION}'`,
-  }, "main.sqlite_schema WHERE type = 'view'"],
+  }, `main.sqlite_schema WHERE type = 'view' AND name NOT LIKE '${HIDDEN}%'`],
   TRIGGERS: [{
     TRIGGER_CATALOG: "'def'",
     TRIGGER_SCHEMA: DATABASE,
     TRIGGER_NAME: "name",
-    EVENT_MANIPULATION:
-      "CASE WHEN upper(sql) LIKE '% DELETE ON %' THEN 'DELETE' WHEN upper(sql) LIKE '% INSERT ON %' THEN 'INSERT' ELSE 'UPDATE' END",
+    EVENT_MANIPULATION: `${TRIGGER_PARTS} ->> 'event'`,
     EVENT_OBJECT_CATALOG: "'def'",
     EVENT_OBJECT_SCHEMA: DATABASE,
     EVENT_OBJECT_TABLE: "tbl_name",
     ACTION_ORDER: "1",
     ACTION_CONDITION: "NULL",
-    ACTION_STATEMENT: "sql",
+    ACTION_STATEMENT: `${TRIGGER_PARTS} ->> 'body'`,
     ACTION_ORIENTATION: "'ROW'",
-    ACTION_TIMING: "iif(upper(sql) LIKE '% AFTER %', 'AFTER', 'BEFORE')",
+    ACTION_TIMING: `${TRIGGER_PARTS} ->> 'timing'`,
     SQL_MODE: "''",
     CHARACTER_SET_CLIENT: `'${CHARSET}'`,
     COLLATION_CONNECTION: `'${COLLATION}'`,
@@ -337,10 +361,14 @@ function tableText(name: string, gathered: string | undefined): string {
 
 const COLUMN = /^(?:[\w`]+\s*\.\s*)*`?([A-Za-z_]\w*)`?$/;
 
-/**
- * Applies MySQL's rules to a client's query: result columns are named as the client wrote them, and HAVING
- * without GROUP BY filters the result.
- */
+/** MySQL implements these tables as views, so their columns keep their uppercase names however the client writes them. */
+const VIEWS: ReadonlySet<string> = new Set([
+  ...Object.keys(TABLES),
+  ..."SCHEMATA CHARACTER_SETS COLLATIONS COLLATION_CHARACTER_SET_APPLICABILITY ROUTINES PARAMETERS EVENTS PARTITIONS"
+    .split(" "),
+]);
+
+/** Applies MySQL's rules to a client's query for naming result columns, and for HAVING without GROUP BY. */
 export function asMysqlReads(text: string): string {
   const having = positionOf("HAVING", text);
   const isAboutResponse = having >= 0 && positionOf("GROUP", text) < 0;
@@ -355,9 +383,16 @@ function named(text: string): string {
   const from = positionOf("FROM", text);
   const [start] = /^SELECT\s+(?:(?:DISTINCT|ALL)\s+)?/i.exec(text) ?? [];
   if (start === undefined || from < 0) return text;
+  const views = [...tablesIn(text)].filter((table) => VIEWS.has(table)).map((table) =>
+    ALL_TABLES[table]?.[0] ?? {}
+  );
+  const aliases = new Set(text.slice(from).toUpperCase().match(/(?<= AS `)\w+(?=`)/g));
   const columns = splitList(text.slice(start.length, from)).map((column) => {
     const name = COLUMN.exec(column)?.[1];
-    return name === undefined ? column : `${column} AS "${name}"`;
+    if (name === undefined) return column;
+    const upper = name.toUpperCase();
+    const isOfView = !aliases.has(upper) && views.some((view) => Object.hasOwn(view, upper));
+    return `${column} AS "${isOfView ? upper : name}"`;
   });
   return `${start}${columns.join(", ")} ${text.slice(from)}`;
 }

@@ -2,6 +2,7 @@
  * The tables of `information_schema`, `mysql` and `performance_schema` that describe the server rather than
  * one database. Names that start with `$` are placeholders for JSON that `schema_browser.ts` supplies.
  */
+import { CASE_SENSITIVE } from "./definition/marker.ts";
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 
 /** Maps each column name to its SQL expression, in column order. */
@@ -52,7 +53,9 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
     CATALOG_NAME: "'def'",
     SCHEMA_NAME: "value",
     DEFAULT_CHARACTER_SET_NAME: `'${CHARSET}'`,
-    DEFAULT_COLLATION_NAME: `'${COLLATION}'`,
+    DEFAULT_COLLATION_NAME:
+      `iif(value = $database AND '${CASE_SENSITIVE}' IN (SELECT name FROM main.sqlite_schema),
+      '${EXACT_COLLATION}', '${COLLATION}')`,
     SQL_PATH: "NULL",
     DEFAULT_ENCRYPTION: "'NO'",
   }, "json_each($all)"],

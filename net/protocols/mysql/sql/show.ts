@@ -1,5 +1,6 @@
 /** Translates SHOW and DESCRIBE into queries on `information_schema`. */
 import { unsupported } from "../failure.ts";
+import { PREFIX } from "../functions/mysql_functions.ts";
 import { plainName, quoted, quotedName } from "./literals.ts";
 import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { SERVER_FORMS } from "./show_server.ts";
@@ -48,6 +49,13 @@ const inTicks = (value: string): string => `'\`' || replace(${value}, '\`', '\`\
 const escaped = (value: string): string => `replace(${value}, '\\', '\\\\')`;
 const NAMES = `group_concat(${inTicks("COLUMN_NAME")}, ',' ORDER BY`;
 
+const IS_EXACT = ({ table }: Named): string =>
+  `(SELECT TABLE_COLLATION = '${EXACT_COLLATION}' FROM information_schema.TABLES WHERE TABLE_NAME = ${
+    quoted(table)
+  })`;
+const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('(' || SUB_PART || ')', ''),
+  '(' || EXPRESSION || ')') || iif(COLLATION = 'D', ' DESC', ''), ',' ORDER BY SEQ_IN_INDEX)`;
+
 /** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
 const CREATE_TABLE = (named: Named): string =>
   `SELECT ${quoted(named.table)} AS "Table", CASE WHEN EXISTS
@@ -57,11 +65,14 @@ const CREATE_TABLE = (named: Named): string =>
     inTicks(quoted(named.table))
   } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
-        WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET=utf8mb4' END AS "Create Table"
+        WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET=utf8mb4'
+      || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '') END AS "Create Table"
   FROM (
     SELECT ORDINAL_POSITION AS rank, '  ' || ${inTicks("COLUMN_NAME")} || ' ' || ${
     escaped("COLUMN_TYPE")
-  } || iif(COLLATION_NAME = '${EXACT_COLLATION}', ' COLLATE ' || COLLATION_NAME, '')
+  } || iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
+    IS_EXACT(named)
+  }, ' COLLATE ' || COLLATION_NAME, '')
       || iif(GENERATION_EXPRESSION = '', '', ' GENERATED ALWAYS AS (' || GENERATION_EXPRESSION || ') ' || substr(EXTRA, 1, instr(EXTRA, ' ') - 1))
       || iif(IS_NULLABLE = 'NO', ' NOT NULL', '')
       || CASE WHEN COLUMN_DEFAULT IS NULL THEN
@@ -69,6 +80,7 @@ const CREATE_TABLE = (named: Named): string =>
             iif(DATA_TYPE = 'timestamp', ' NULL', '') || ' DEFAULT NULL')
         WHEN COLUMN_DEFAULT LIKE 'CURRENT!_TIMESTAMP%' ESCAPE '!' THEN ' DEFAULT ' || COLUMN_DEFAULT
         WHEN EXTRA LIKE 'DEFAULT!_GENERATED%' ESCAPE '!' THEN ' DEFAULT (' || COLUMN_DEFAULT || ')'
+        WHEN COLUMN_DEFAULT LIKE '0x%' AND (DATA_TYPE LIKE '%binary' OR DATA_TYPE LIKE '%blob') THEN ' DEFAULT ' || COLUMN_DEFAULT
         ELSE ' DEFAULT ' || ${escaped("quote(COLUMN_DEFAULT)")} END
       || iif(EXTRA = 'auto_increment', ' AUTO_INCREMENT', '')
       || iif(EXTRA LIKE '%on update%', ' ON UPDATE ' || substr(EXTRA, instr(EXTRA, 'on update ') + 10), '') AS line
@@ -77,7 +89,7 @@ const CREATE_TABLE = (named: Named): string =>
       || CASE WHEN INDEX_NAME = 'PRIMARY' THEN 'PRIMARY KEY' ELSE iif(NON_UNIQUE, '', 'UNIQUE ') || 'KEY ' || ${
     inTicks("INDEX_NAME")
   } END
-      || ' (' || ${NAMES} SEQ_IN_INDEX) || ')'
+      || ' (' || ${KEY_PARTS} || ')'
     FROM information_schema.STATISTICS WHERE TABLE_NAME = ${quoted(named.table)} GROUP BY INDEX_NAME
     UNION ALL SELECT 10003, '  CONSTRAINT ' || ${
     inTicks("k.CONSTRAINT_NAME")
@@ -97,9 +109,11 @@ const CREATE_TABLE = (named: Named): string =>
   } AND CHECK_CLAUSE IS NOT NULL)`;
 
 const VIEW_TEXT = ({ table }: Named): string =>
-  `(SELECT 'CREATE ALGORITHM=UNDEFINED VIEW ' || ${inTicks("TABLE_NAME")} || ' AS ' || ${
-    escaped("VIEW_DEFINITION")
-  }
+  `(SELECT 'CREATE ALGORITHM=UNDEFINED VIEW ' || ${
+    inTicks("TABLE_NAME")
+  } || coalesce((SELECT ' (' || group_concat(${inTicks("c.name")}, ',') || ')'
+      FROM main.sqlite_schema s JOIN pragma_table_info(s.name) c
+      WHERE s.name = TABLE_NAME AND instr(s.sql, ') AS ') = instr(s.sql, ' AS ') - 1), '') || ' AS ' || VIEW_DEFINITION
     FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(table)})`;
 
 /** The pattern of each SHOW variant and the query that implements it. */
@@ -127,7 +141,8 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   [
     `CREATE\\s+TRIGGER${TABLE}`,
     ({ table }) =>
-      `SELECT TRIGGER_NAME AS "Trigger", SQL_MODE AS sql_mode, ACTION_STATEMENT AS "SQL Original Statement",
+      `SELECT TRIGGER_NAME AS "Trigger", SQL_MODE AS sql_mode, (SELECT ${PREFIX}trigger_parts(sql, name, tbl_name) ->> 'statement'
+          FROM main.sqlite_schema WHERE type = 'trigger' AND name = TRIGGER_NAME) AS "SQL Original Statement",
         CHARACTER_SET_CLIENT AS character_set_client, COLLATION_CONNECTION AS collation_connection,
         DATABASE_COLLATION AS "Database Collation", CREATED AS Created
       FROM information_schema.TRIGGERS WHERE TRIGGER_NAME = ${quoted(table)}`,
@@ -135,7 +150,8 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   [
     `CREATE\\s+(?:DATABASE|SCHEMA)(?:\\s+IF\\s+NOT\\s+EXISTS)?\\s+(?<database>${NAME})`,
     ({ database }) =>
-      `SELECT SCHEMA_NAME AS "Database", 'CREATE DATABASE \`' || SCHEMA_NAME || '\`' AS "Create Database"
+      `SELECT SCHEMA_NAME AS "Database", 'CREATE DATABASE \`' || SCHEMA_NAME || '\`'
+        || iif(DEFAULT_COLLATION_NAME = '${EXACT_COLLATION}', ' COLLATE ${EXACT_COLLATION}', '') AS "Create Database"
         FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${quoted(database)}`,
   ],
   [
@@ -152,7 +168,9 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
     `TRIGGERS${IN_DATABASE}`,
     () =>
       `SELECT TRIGGER_NAME AS "Trigger", EVENT_MANIPULATION AS Event, EVENT_OBJECT_TABLE AS "Table",
-        ACTION_STATEMENT AS Statement, ACTION_TIMING AS Timing FROM information_schema.TRIGGERS`,
+        ACTION_STATEMENT AS Statement, ACTION_TIMING AS Timing, CREATED AS Created, SQL_MODE AS sql_mode,
+        DEFINER AS Definer, CHARACTER_SET_CLIENT AS character_set_client, COLLATION_CONNECTION AS collation_connection,
+        DATABASE_COLLATION AS "Database Collation" FROM information_schema.TRIGGERS`,
   ],
   ...SERVER_FORMS,
 ];
@@ -197,10 +215,10 @@ export function shown(text: string, current: string): Shown | undefined {
   throw unsupported(`SHOW ${head}`);
 }
 
-/** Applies a WHERE or LIKE filter. LIKE matches against the first column. */
+/** Applies a WHERE or LIKE filter. LIKE matches against the first column, except in SHOW TRIGGERS. */
 function filtered(select: string, like: string | undefined, where: string | undefined): string {
   if (where !== undefined) return `SELECT * FROM (${select}) WHERE ${where}`;
   if (like === undefined) return select;
-  const first = / AS ("[^"]+"|\w+)/.exec(select)?.[1];
+  const first = select.startsWith("SELECT TRIGGER_NAME") ? '"Table"' : / AS ("[^"]+"|\w+)/.exec(select)?.[1];
   return `SELECT * FROM (${select}) WHERE ${first} ${like}`;
 }

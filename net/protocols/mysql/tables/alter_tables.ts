@@ -11,7 +11,10 @@ import { failureOf } from "../failure_codes.ts";
 import { type PlannedStatement, planOf, type TableState } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens, nameOf } from "../sql/definition/definition_tokens.ts";
-import type { TableAlteration } from "../sql/definition/table_change.ts";
+import { GUARD, guardedTimestamps } from "../sql/definition/trigger_guards.ts";
+import { noteOf } from "../sql/definition/notes.ts";
+import { cannotDrop } from "../sql/definition/table_draft.ts";
+import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
 
 type Value = string | number | null;
 type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly Value[][]>;
@@ -63,10 +66,12 @@ export async function alterTables(
 
 async function alterTable(
   run: Run,
-  { table, changes }: TableAlteration,
+  { table: named, changes }: TableAlteration,
   database: string,
   needsTables: boolean,
 ): Promise<void> {
+  const table = named ?? await tableOfKey(run, changes[0]!);
+  if (table === undefined) return;
   const state = await stateOf(run, table, database);
   const renamed = withColumnNames(state, changes);
   for (const sql of renamed.statements) await run(sql);
@@ -75,6 +80,43 @@ async function alterTable(
     if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
   }
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
+  if (state.triggers.length > 0) {
+    await restoreGuards(
+      run,
+      changes.findLast((change) => change.kind === "rename table")?.to ?? table,
+    );
+  }
+}
+
+const TRIGGERS =
+  "SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY rowid";
+
+/** Adds guards to the timestamp triggers that the plan created, if the table's other triggers rely on guards. */
+async function restoreGuards(run: Run, table: string): Promise<void> {
+  const triggers = (await run(TRIGGERS, [table])).map(([name, sql]) => ({
+    name: String(name),
+    sql: String(sql),
+  }));
+  if (!triggers.some(({ sql }) => sql.includes(GUARD) || noteOf(sql)?.assigns?.length)) return;
+  for (const sql of guardedTimestamps(triggers)) await run(sql);
+}
+
+const KEY_OWNERS = `SELECT tbl_name, name = ?1 COLLATE NOCASE FROM sqlite_schema
+  WHERE type = 'index' AND name COLLATE NOCASE IN (?1, tbl_name || '.' || ?1) ORDER BY 2 DESC, 1`;
+
+/** Finds the table for DROP INDEX without ON. Returns undefined if there is nothing to drop. */
+async function tableOfKey(run: Run, change: TableChange): Promise<string | undefined> {
+  if (change.kind !== "drop key") return undefined;
+  const [first, second] = await run(KEY_OWNERS, [change.name]);
+  if (first === undefined && !change.isConditional) throw cannotDrop(change.name);
+  if (second === undefined || first![1] === 1) return first && String(first[0]);
+  throw new MysqlFailure(
+    1052,
+    "23000",
+    `Tables ${first![0]} and ${
+      second[0]
+    } both have an index ${change.name}; use DROP INDEX ${change.name} ON table`,
+  );
 }
 
 /** Checks that the referenced table exists, because SQLite would otherwise reject every row inserted afterward. */

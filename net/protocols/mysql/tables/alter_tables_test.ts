@@ -20,7 +20,7 @@ const FACTS: ServerFacts = {
   own: () => null,
   lock: () => null,
   table: () => NO_TABLE,
-  isUpgraded: false,
+  isUpgraded: true,
 };
 
 /** Runs MySQL statements against a database without a node. */

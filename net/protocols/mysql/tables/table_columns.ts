@@ -5,6 +5,7 @@ import type { ReadLevel, Sql } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
+import { noteOf, type ViewColumn } from "../sql/definition/notes.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
 import { inBackticks, toBinary } from "../sql/literals.ts";
 import { type Column, NO_TABLE, TABLE_MARKER, type TableFacts } from "../sql/table_facts.ts";
@@ -76,6 +77,8 @@ export async function factsOf(
   const isMarked = text?.constraints.some(({ name }) => name === TABLE_MARKER) === true;
   const hasRowid = first.type === "table" && rows[0]?.[6] === 0;
   const keyLength = rows.filter(([, , place]) => place !== 0).length;
+  const note = first.type === "view" ? noteOf(first.sql) : undefined;
+  const recorded = new Map(note?.columns?.map((column) => [column.name.toLowerCase(), column]));
   const columns = rows.map(
     ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
       const own = text?.columns[at];
@@ -93,12 +96,27 @@ export async function factsOf(
         isMarked,
       };
     },
-  );
+  ).map((column) => inView(column, recorded.get(column.name.toLowerCase())));
   const source = new Map(columns.map((column) => {
     const name = toBinary(column.name);
     return [name.toLowerCase(), { name, type: column.type, column }];
   }));
   return { columns, source, hasRowid, schema };
+}
+
+/** Completes a view's column with the type that CREATE VIEW recorded. */
+function inView(column: Column, recorded: ViewColumn | undefined): Column {
+  if (recorded === undefined) return column;
+  const { declared, collation, stored } = recorded;
+  const type = typeOfDeclared(
+    declared,
+    collation === "insensitive" || collation === "sensitive" ? collation : "sqlite",
+  );
+  const facts = { ...column, isMarked: stored?.isMarked !== false, isIndexed: stored?.isIndexed === true };
+  // SQLite reports the current type of a table's column, which ALTER TABLE may have changed, except for strings.
+  const isRecorded = stored === undefined ||
+    (/^(?:text|binary)$/.test(type.kind) && type.kind === typeOfDeclared(column.declared, "sqlite").kind);
+  return isRecorded ? { ...facts, declared, type } : facts;
 }
 
 /** @param text the column's definition, which a view or virtual table lacks */

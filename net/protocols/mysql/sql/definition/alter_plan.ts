@@ -4,6 +4,8 @@ import { MysqlFailure } from "../../failure.ts";
 import { quoted, quotedName } from "../literals.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
 import { finds, freeName, keyNameOf, ownName, timestampTrigger } from "./names.ts";
+import { hasMarker } from "./marker.ts";
+import { PREFIX_SUFFIX, prefixesOf, prefixIndex } from "./prefix_keys.ts";
 import type { NewColumn, NewKey, TableChange } from "./table_change.ts";
 import { cannotDrop, noKeyColumn, TableDraft } from "./table_draft.ts";
 import { type ColumnText, type ConstraintText, constraintText, tableText } from "./table_text.ts";
@@ -32,11 +34,11 @@ export interface PlannedStatement {
 
 /** MySQL applies drops first, then column changes, then new keys, regardless of their order in the statement. */
 const ORDER: readonly (readonly TableChange["kind"][])[] = [
-  ["drop key", "drop constraint", "drop primary key"],
+  ["drop key", "drop constraint", "drop primary key", "set collation"],
+  ["rename key"],
   ["drop column"],
   ["add column", "change column"],
   ["set default", "convert"],
-  ["rename key"],
   ["add constraint", "add key"],
   ["count from"],
   ["rename table"],
@@ -55,6 +57,8 @@ class Plan {
   readonly #state: TableState;
   readonly #draft: TableDraft;
   #indexes: readonly IndexState[];
+  /** The hidden indexes of unique keys on prefixes. */
+  #prefixIndexes: readonly IndexState[];
   /** The columns that have ON UPDATE CURRENT_TIMESTAMP. */
   #keepers: readonly string[];
   /** The new foreign keys. MySQL creates an index for every foreign key that has no index yet. */
@@ -67,7 +71,8 @@ class Plan {
   constructor(state: TableState) {
     this.#state = state;
     this.#draft = new TableDraft(state.name, tableText(state.sql));
-    this.#indexes = state.indexes;
+    this.#prefixIndexes = state.indexes.filter(({ name }) => name.endsWith(PREFIX_SUFFIX));
+    this.#indexes = state.indexes.filter((index) => !this.#prefixIndexes.includes(index));
     this.#keepers = this.#draft.columns.map(({ name }) => name).filter((name) =>
       state.triggers.some((trigger) => isSame(trigger, ownName(state.name, name)))
     );
@@ -88,6 +93,8 @@ class Plan {
         return draft.setDefault(change.name, change.value);
       case "convert":
         return draft.convert(change.ignoresCase);
+      case "set collation":
+        return draft.setCollation(change.ignoresCase);
       case "add key":
         return this.#addKey(change.key, change.isConditional);
       case "drop key":
@@ -125,9 +132,31 @@ class Plan {
       const own = name === undefined ? undefined : freeName(name, taken);
       this.#addKey({ isUnique: false, name: own, columns: parts, condition: "" }, false);
     }
+    this.#settlePrefixes();
     const definition = this.#draft.finish();
     const own = definition === undefined ? [] : [{ sql: REDEFINE_TABLE, parameters: definition }];
     return [...this.#before, ...own, ...this.#after, ...this.#last];
+  }
+
+  /** Creates and drops hidden indexes, so that they match the keys and columns. */
+  #settlePrefixes(): void {
+    const { table, columns, constraints } = this.#draft;
+    if (!hasMarker(constraints)) return;
+    const primary = constraints.find(({ kind }) => kind === "PRIMARY")?.text;
+    const keys = [...this.#indexes, { name: ownName(table, "PRIMARY"), sql: primary, isUnique: true }];
+    const old = this.#prefixIndexes;
+    this.#prefixIndexes = keys.flatMap(({ name, sql, isUnique }) => {
+      const prefixes = isUnique && sql !== undefined ? prefixesOf(sql, columns) : undefined;
+      if (prefixes === undefined) return [];
+      const kept = old.find((index) => index.name === name + PREFIX_SUFFIX && index.sql!.endsWith(prefixes));
+      if (kept === undefined) this.#after.push(plain(prefixIndex(table, name, prefixes)));
+      return [kept ?? { name: name + PREFIX_SUFFIX, sql: prefixes, isUnique, columns: [] }];
+    });
+    for (const index of old) {
+      if (!this.#prefixIndexes.includes(index)) {
+        this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+      }
+    }
   }
 
   /** Applies a column's UNIQUE and ON UPDATE CURRENT_TIMESTAMP attributes. */
@@ -161,7 +190,11 @@ class Plan {
       this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
       const rest = index.columns.filter((column) => !isSame(column ?? "", name));
       this.#indexes = this.#indexes.flatMap((each) =>
-        each !== index ? [each] : rest.length === 0 ? [] : [{ ...each, columns: rest }]
+        each !== index
+          ? [each]
+          : rest.length === 0
+          ? []
+          : [{ ...each, sql: withoutColumn(index, name), columns: rest }]
       );
       if (rest.length > 0) this.#after.push(plain(withoutColumn(index, name)));
     }
@@ -274,6 +307,7 @@ class Plan {
   #renameTable(to: string): void {
     const { name } = this.#state;
     if (name === to) return;
+    this.#settlePrefixes();
     this.#last.push(plain(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(to)}`));
     const keepers = this.#draft.columns.filter((column) =>
       this.#keepers.some((keeper) => isSame(keeper, column.name))
@@ -284,7 +318,7 @@ class Plan {
         plain(timestampTrigger(to, column.name)),
       );
     }
-    for (const index of this.#indexes) {
+    for (const index of [...this.#indexes, ...this.#prefixIndexes]) {
       const key = keyNameOf(name, index.name);
       if (index.sql === undefined || key === index.name) continue;
       this.#last.push({ sql: RENAME_INDEX, parameters: [index.name, ownName(to, key)] });
@@ -312,9 +346,13 @@ function columnNameOf({ text }: NewColumn): string {
   return tableText(`CREATE TABLE t (${text})`).columns[0]?.name ?? "";
 }
 
-function withoutColumn({ sql = "", columns }: IndexState, name: string): string {
-  const list = definitionTokens(sql).find(({ inner }) => inner !== undefined)!;
+function withoutColumn({ name: index, sql = "", columns, isUnique }: IndexState, name: string): string {
+  const tokens = definitionTokens(sql);
+  const list = tokens.find(({ inner }) => inner !== undefined)!;
   const rest = partsOf(list.inner!).filter((_, at) => !isSame(columns[at] ?? "", name));
   const texts = rest.map((part) => textOf(sql, part));
-  return `${sql.slice(0, list.start)}(${texts.join(", ")})${sql.slice(list.end)}`;
+  // The statement may have renamed the index, so its stored name is not used.
+  const head = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quotedName(index)}`;
+  const on = sql.slice(tokens.find(({ word }) => word === "ON")!.start, list.start);
+  return `${head} ${on}(${texts.join(", ")})${sql.slice(list.end)}`;
 }

@@ -1,6 +1,7 @@
 /** Generates MySQL's default names for keys and constraints, and maps them to SQLite names. */
 import { inBackticks } from "../literals.ts";
 import { isSame } from "./definition_tokens.ts";
+import { isOfType } from "./implied_values.ts";
 import type { ConstraintText, Part, TableText } from "./table_text.ts";
 
 /**
@@ -52,7 +53,9 @@ export function withNames(table: string, text: TableText): TableText {
     ...text.columns.flatMap(({ parts }) => parts.filter(({ kind }) => kind === "REFERENCES")),
     ...text.constraints.filter(({ kind }) => kind === "FOREIGN"),
   ];
-  const taken = [...references, ...text.constraints].flatMap(({ name }) => name ?? []);
+  const taken = [...text.columns.flatMap(({ parts }) => parts), ...text.constraints].flatMap(({ name }) =>
+    name ?? []
+  );
   const named = <T extends Part>(part: T): T => {
     const isKey = references.includes(part);
     if (part.name !== undefined || (!isKey && part.kind !== "CHECK")) return part;
@@ -64,12 +67,13 @@ export function withNames(table: string, text: TableText): TableText {
     taken.push(name);
     return { ...part, name };
   };
+  const constraints = text.constraints.map((constraint): ConstraintText => named(constraint));
   return {
     ...text,
     columns: text.columns.map((column) => ({
       ...column,
-      parts: column.parts.map((part) => part.kind === "REFERENCES" ? named(part) : part),
+      parts: column.parts.map((part) => isOfType(column, part) ? part : named(part)),
     })),
-    constraints: text.constraints.map((constraint): ConstraintText => named(constraint)),
+    constraints,
   };
 }

@@ -9,6 +9,8 @@ export type TableChange =
   | { readonly kind: "drop key"; readonly name: string; readonly isConditional: boolean }
   /** Changes the collation of all text columns. */
   | { readonly kind: "convert"; readonly ignoresCase: boolean }
+  /** Changes the default collation, which applies to columns that are defined later. */
+  | { readonly kind: "set collation"; readonly ignoresCase: boolean }
   | { readonly kind: "drop primary key" }
   /** `type` is FOREIGN, CHECK or CONSTRAINT. CONSTRAINT matches any kind of constraint. */
   | { readonly kind: "drop constraint"; readonly type: string; readonly name: string }
@@ -53,6 +55,7 @@ export interface KeyPart {
 }
 
 export interface TableAlteration {
-  readonly table: string;
+  /** Undefined for DROP INDEX without ON, which applies to the table that has the key. */
+  readonly table: string | undefined;
   readonly changes: readonly TableChange[];
 }

@@ -4,7 +4,7 @@ import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";
 import { fillOf, isOfType } from "./implied_values.ts";
-import { isHidden } from "./marker.ts";
+import { CASE_SENSITIVE, hasMarker, isHidden, markersOf } from "./marker.ts";
 import { withNames } from "./names.ts";
 import type { NewColumn } from "./table_change.ts";
 import {
@@ -75,7 +75,7 @@ export class TableDraft {
     const at = this.#index(name);
     const old = this.columns[at]!;
     const own = columnText(text);
-    const ignoresCase = isText(old) ? hasNoCase(old) : this.#ignoresCase;
+    const ignoresCase = isText(old) && !hasMarker(this.constraints) ? hasNoCase(old) : this.#ignoresCase;
     const column = isCollated ? own : collated(own, ignoresCase);
     const isKey = column.parts.some(isPrimary);
     const isSole = this.constraints.some((each) =>
@@ -100,15 +100,22 @@ export class TableDraft {
   }
 
   /**
-   * Whether the table's default collation is case-insensitive. SQLite has no table-level collation, so this
-   * is inferred from the text columns.
+   * Whether the table's default collation is case-insensitive. An unmarked table does not record its collation, so
+   * the result is inferred from its text columns.
    */
   get #ignoresCase(): boolean {
+    if (hasMarker(this.constraints)) return !hasMarker(this.constraints, CASE_SENSITIVE);
     const texts = this.columns.filter(isText);
     return texts.length === 0 || texts.some(hasNoCase);
   }
 
+  setCollation(ignoresCase: boolean): void {
+    if (!hasMarker(this.constraints) || ignoresCase === this.#ignoresCase) return;
+    this.constraints = [...this.constraints.filter(({ name }) => !isHidden(name)), ...markersOf(ignoresCase)];
+  }
+
   convert(ignoresCase: boolean): void {
+    this.setCollation(ignoresCase);
     this.columns = this.columns.map((column) => collated(column, ignoresCase));
   }
 

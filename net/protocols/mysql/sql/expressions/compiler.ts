@@ -78,9 +78,9 @@ function column(writer: SqlWriter, path: Tokens): Value {
   if (result !== undefined && (scope.prefersResults || scope.ownColumn(table, name) === undefined)) {
     return result;
   }
-  const sql = columnNearLateral(scope, table, name) ??
-    (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   const found = scope.column(table, name);
+  const sql = columnNearLateral(scope, table, name) ?? found?.sql ??
+    (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
     ? { sql, type: found?.type ?? UNKNOWN }
     : { sql, type: found.type, column: found.column };

@@ -10,7 +10,7 @@ export interface SourceColumn {
   readonly type: MysqlType;
   /** Set if the source is a table. */
   readonly column?: Column;
-  /** The expression that reads the column, if the source is a LATERAL subquery. */
+  /** The expression that reads the column, for a LATERAL subquery and for some columns of NEW in a trigger. */
   readonly sql?: string;
 }
 
@@ -22,6 +22,8 @@ export interface Source {
   readonly alias?: string | undefined;
   /** The columns by key, in order. It is undefined if they are not known, as for a table-valued function. */
   readonly columns: ReadonlyMap<string, SourceColumn> | undefined;
+  /** Whether only a qualified name can refer to the columns, as with NEW and OLD. */
+  readonly isQualified?: boolean;
   /** The keys of the columns that USING or NATURAL merges with those of an earlier source. */
   readonly merged?: ReadonlySet<string> | undefined;
 }
@@ -41,14 +43,15 @@ export class Scope {
   /** Finds a column in the tables of this scope only. */
   ownColumn(table: string | undefined, name: string): SourceColumn | undefined {
     for (const source of this.sources) {
-      const found = table === undefined || table === source.name ? source.columns?.get(name) : undefined;
+      const isSearched = table === undefined ? source.isQualified !== true : table === source.name;
+      const found = isSearched ? source.columns?.get(name) : undefined;
       if (found !== undefined) return found;
     }
     return undefined;
   }
 
   /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */
-  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column"> | undefined {
+  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column" | "sql"> | undefined {
     const found = this.ownColumn(table, name) ?? (table === undefined ? this.results.get(name) : undefined);
     const mayBeHere = this.sources.some((source) =>
       table === undefined ? source.columns === undefined : source.name === table

@@ -8,29 +8,61 @@ import { type AlterAction, alterTableOf } from "../grammar/alter_actions.ts";
 import { type ColumnDefinition, partOf } from "../grammar/column_definition.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
-import { plainName, toText } from "../literals.ts";
+import type { TableName } from "../grammar/tables.ts";
+import { CASE_SENSITIVE } from "../definition/marker.ts";
+import { keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { columnText, defaultText, isExact } from "./columns.ts";
+import {
+  columnText,
+  defaultText,
+  isExact,
+  newSourceColumn,
+  optionsIgnoreCase,
+  type TableTraits,
+} from "./columns.ts";
 import { constraintText, keyColumnText } from "./keys.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
   writer.isDefinition = true;
-  const { name: { database, table }, actions } = alterTableOf(tokens);
-  writer.table(database, table);
+  const { name, actions } = alterTableOf(tokens);
+  writer.table(name.database, name.table);
+  const table = enterTable(
+    writer,
+    name,
+    actions.flatMap((action) => "column" in action ? [action.column] : []),
+  );
   writer.alterations.push({
-    table: nameText(table),
-    changes: actions.flatMap((action) => changeOf(writer, action)),
+    table: nameText(name.table),
+    changes: actions.flatMap((action) => changeOf(writer, action, table)),
   });
 }
 
-function changeOf(writer: SqlWriter, action: AlterAction): readonly TableChange[] {
+/** Adds an existing table to the scope, together with the columns that the statement defines. */
+export function enterTable(
+  writer: SqlWriter,
+  name: TableName,
+  defined: readonly ColumnDefinition[],
+): TableTraits {
+  const { columns, source, schema } = writer.tableFacts(name);
+  const table = {
+    name: plainName(name.table.text),
+    key: [],
+    ignoresCase: schema[0]?.sql.includes(CASE_SENSITIVE) !== true,
+    isMarked: columns[0]?.isMarked === true,
+  };
+  const added = defined.map((column) => newSourceColumn(writer, column, table));
+  writer.scope.sources.push({ name: keyOf(name.table.text), columns: new Map([...source, ...added]) });
+  return table;
+}
+
+function changeOf(writer: SqlWriter, action: AlterAction, table: TableTraits): readonly TableChange[] {
   switch (action.kind) {
     case "nothing":
       return [];
     case "add column":
-      return [{ ...action, column: newColumn(writer, action.column) }];
+      return [{ ...action, column: newColumn(writer, action.column, table) }];
     case "change column":
-      return [{ ...action, name: nameText(action.name), column: newColumn(writer, action.column) }];
+      return [{ ...action, name: nameText(action.name), column: newColumn(writer, action.column, table) }];
     case "add key": {
       const { key, isConditional } = action;
       if (!/^(?:FOREIGN|CHECK|PRIMARY)$/.test(key.kind)) {
@@ -48,7 +80,8 @@ function changeOf(writer: SqlWriter, action: AlterAction): readonly TableChange[
       return [{ ...action, ignoresCase: !isExact(action.collation) }];
     case "set default": {
       const { value } = action;
-      const own = value === undefined ? undefined : text(defaultText(writer, value));
+      const column = writer.scope.ownColumn(undefined, keyOf(action.name.text))?.column;
+      const own = value === undefined ? undefined : text(defaultText(writer, value, column));
       return [{ ...action, name: nameText(action.name), value: own }];
     }
     case "rename column":
@@ -59,13 +92,17 @@ function changeOf(writer: SqlWriter, action: AlterAction): readonly TableChange[
       return [{ kind: "rename table", to: nameText(action.to.table) }];
     case "set options": {
       const next = action.options.findLast(({ name }) => name === "AUTO_INCREMENT");
-      return next === undefined ? [] : [{ kind: "count from", next: BigInt(next.value.text) }];
+      const ignoresCase = optionsIgnoreCase(action.options);
+      return [
+        ...next === undefined ? [] : [{ kind: "count from", next: BigInt(next.value.text) } as const],
+        ...ignoresCase === undefined ? [] : [{ kind: "set collation", ignoresCase } as const],
+      ];
     }
   }
 }
 
-function newColumn(writer: SqlWriter, column: ColumnDefinition): NewColumn {
-  const { text: own, updatesTimestamp, isUnique } = columnText(writer, column);
+function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTraits): NewColumn {
+  const { text: own, updatesTimestamp, isUnique } = columnText(writer, column, table);
   const after = partOf(column, "AFTER")?.value[0];
   const isFirst = partOf(column, "FIRST") !== undefined;
   const behind = after !== undefined ? nameText(after) : isFirst ? null : undefined;

@@ -1,10 +1,18 @@
 /** Translates the column definitions of CREATE TABLE and ALTER TABLE to SQLite syntax. */
-import { syntaxFailure } from "../../failure.ts";
+import { MysqlFailure, syntaxFailure } from "../../failure.ts";
+import { mysqlTypeOf } from "../../functions/schema_functions.ts";
+import { convertValue } from "../../values/convert.ts";
+import { digitsType, typeOfDeclared } from "../../values/types.ts";
+import { columnText as parsedColumn } from "../definition/table_text.ts";
+import type { SourceColumn } from "../expressions/scope.ts";
 import type { ColumnDefinition, ColumnPart, ColumnType } from "../grammar/column_definition.ts";
 import type { Token } from "../grammar/statement.ts";
+import type { TableOption } from "../grammar/table_definition.ts";
 import { tableNameAt } from "../grammar/tables.ts";
-import { asName, inBackticks, plainName } from "../literals.ts";
+import { asName, inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import type { Column } from "../table_facts.ts";
+import { checkText, noted, storedIn } from "./definitions.ts";
 import { rawText } from "./query.ts";
 
 export interface SqliteColumn {
@@ -19,20 +27,54 @@ export interface SqliteColumn {
   readonly isUnique: boolean;
 }
 
+/** The properties of a table that affect its column definitions. */
+export interface TableTraits {
+  readonly name: string;
+  /** The lowercase column names of a table-level PRIMARY KEY. */
+  readonly key: readonly string[];
+  /** Whether the table's default collation is case-insensitive. */
+  readonly ignoresCase: boolean;
+  readonly isMarked: boolean;
+}
+
 const IS_TEXT = /CHAR|TEXT$|^(?:ENUM|SET)$/;
+const IS_UNSIGNED = /^(?:UNSIGNED|ZEROFILL)$/;
 const IS_INTEGER = /^(?:\w*INT\w*|SERIAL)\b/;
 
-/**
- * @param key the lowercase column names of a table-level PRIMARY KEY
- * @param collation the table's collation
- */
-export function columnText(
+function nameOf({ name }: ColumnDefinition): string {
+  return name.kind === "string" ? `'${name.text}'` : asName(name.text);
+}
+
+/** Describes a column that does not exist yet, so that the table's expressions can use its type. */
+export function newSourceColumn(
   writer: SqlWriter,
-  column: ColumnDefinition,
-  key: readonly string[] = [],
-  collation = "",
-): SqliteColumn {
-  const quoted = column.name.kind === "string" ? `'${column.name.text}'` : asName(column.name.text);
+  definition: ColumnDefinition,
+  table: TableTraits,
+): readonly [key: string, SourceColumn & { readonly column: Column }] {
+  const name = plainName(definition.name.text);
+  const type = definition.type &&
+    typeText(writer, nameOf(definition), definition.type, table.isMarked).join(" ");
+  const text = parsedColumn(toText(`${nameOf(definition)} ${type ?? ""}`) ?? "a");
+  const declared = mysqlTypeOf(text) ?? text.type.toLowerCase();
+  const column: Column = {
+    name: text.name,
+    table: table.name,
+    declared,
+    type: typeOfDeclared(declared, ignoresCase(definition, table) ? "insensitive" : "sensitive"),
+    isId: false,
+    isGenerated: false,
+    isNullable: !definition.parts.some(({ kind }) => kind === "NOT NULL"),
+    defaultSql: undefined,
+    isIndexed: false,
+    isMarked: table.isMarked,
+  };
+  return [keyOf(definition.name.text), { name, type: column.type, column }];
+}
+
+export function columnText(writer: SqlWriter, column: ColumnDefinition, table: TableTraits): SqliteColumn {
+  const { key } = table;
+  const quoted = nameOf(column);
+  const [, { column: facts }] = newSourceColumn(writer, column, table);
   const name = plainName(column.name.text);
   const has = (kind: ColumnPart["kind"]): boolean => column.parts.some((part) => part.kind === kind);
   const updatesTimestamp = has("ON UPDATE");
@@ -41,7 +83,7 @@ export function columnText(
     kind === "UNIQUE" && column.parts[at + 1]?.kind !== "OTHER"
   );
   const rest = column.parts.flatMap((part) =>
-    part.kind === "UNIQUE" && isUnique ? [] : partText(writer, part)
+    part.kind === "UNIQUE" && isUnique ? [] : partText(writer, part, facts)
   );
   if (has("AUTO_INCREMENT") || column.type?.name === "SERIAL") {
     if (!IS_INTEGER.test(column.type?.name ?? "")) {
@@ -65,8 +107,8 @@ export function columnText(
   const isRowid = column.type?.tokens.length === 1 && column.type.name === "INTEGER" && key.length < 2;
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
-  const type = column.type === undefined ? [] : typeText(writer, quoted, column.type);
-  if (!has("COLLATE") && ignoresCase(column, collation)) rest.push("COLLATE NOCASE");
+  const type = column.type === undefined ? [] : typeText(writer, quoted, column.type, table.isMarked);
+  if (!has("COLLATE") && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
   return { name, text: [quoted, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
 }
 
@@ -77,7 +119,7 @@ export function columnText(
  */
 function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): string {
   const type = name === "SERIAL" ? "bigint" : name === "INTEGER" ? "int" : name.toLowerCase();
-  const isUnsigned = name === "SERIAL" || further.includes("UNSIGNED");
+  const isUnsigned = name === "SERIAL" || further.some((word) => IS_UNSIGNED.test(word));
   const own = IS_INTEGER.test(name)
     ? `${type}${isUnsigned ? " unsigned" : ""}`
     : type + (size === undefined ? "" : writer.verbatim([size]).trim().replaceAll(", ", ","));
@@ -85,19 +127,26 @@ function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): str
 }
 
 /** Text columns are case-insensitive unless the column or the table specifies otherwise. */
-function ignoresCase({ type, parts }: ColumnDefinition, collation: string): boolean {
+function ignoresCase({ type, parts }: ColumnDefinition, table: TableTraits): boolean {
   if (!IS_TEXT.test(type?.name ?? "") || type!.further.includes("BINARY")) return false;
-  const charset = parts.find(({ kind }) => kind === "CHARSET")?.value[0]?.text;
-  return !isExact(charset ?? collation);
+  const named = parts.find(({ kind }) => kind === "COLLATE") ?? parts.find(({ kind }) => kind === "CHARSET");
+  return named === undefined ? table.ignoresCase : !isExact(named.value[0]?.text ?? "");
+}
+
+/** Returns whether the options choose a case-insensitive collation, or undefined if they choose none. */
+export function optionsIgnoreCase(options: readonly TableOption[]): boolean | undefined {
+  const named = options.findLast(({ name }) => name === "COLLATE") ??
+    options.findLast(({ name }) => name === "CHARSET");
+  return named && !isExact(named.value.text);
 }
 
 /** Whether the collation is case-sensitive, such as `utf8mb4_bin`, `utf8mb4_0900_as_cs` or `binary`. */
 export function isExact(collation: string): boolean {
-  return /(?:^binary|_bin|_cs)$/i.test(collation);
+  return /(?:^binary|_bin|_cs)$/i.test(plainName(collation));
 }
 
 /** Translates a column attribute. Returns an empty list for attributes that SQLite does not need. */
-function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): readonly string[] {
+function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart, column: Column): readonly string[] {
   switch (kind) {
     case "AUTO_INCREMENT":
     case "ON UPDATE":
@@ -121,21 +170,41 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart): reado
     case "CONSTRAINT":
       return [rawText(tokens).trim()];
     case "DEFAULT":
-      return [defaultText(writer, value)];
+      return [defaultText(writer, value, column)];
     case "CHECK":
-    case "GENERATED":
-      return [`${rawText(tokens.slice(0, -1)).trim()} (${writer.value(value).sql})`];
+      return [checkText(writer, value)];
+    case "GENERATED": {
+      const sql = `(${storedIn(writer, writer.value(value), column).sql})`;
+      return [`${rawText(tokens.slice(0, -1)).trim()} ${noted(writer, value[0]?.inner ?? value, sql)}`];
+    }
   }
   return [writer.verbatim(tokens).trim()];
 }
 
 /** Translates the value after DEFAULT. SQLite needs parentheses around anything but a literal or the current time. */
-export function defaultText(writer: SqlWriter, tokens: readonly Token[]): string {
-  const { sql, constant } = writer.value(tokens);
-  const isBare = tokens[0]!.kind !== "group" &&
-    (tokens.length === 1 || constant !== undefined || sql.startsWith("CURRENT_"));
-  return isBare && !sql.endsWith(")") ? `DEFAULT ${sql}` : `DEFAULT (${sql})`;
+export function defaultText(writer: SqlWriter, tokens: readonly Token[], column: Column | undefined): string {
+  const given = writer.value(tokens);
+  const { sql, constant } = column === undefined ? given : storedIn(writer, given, column);
+  if (column?.isMarked === true && given.constant !== undefined && given.constant !== null) {
+    const { type, name } = column;
+    const isNumber = /^(?:integer|decimal|double)$/.test(type.kind);
+    if (
+      constant === null || (isNumber && typeof given.constant === "string" && !NUMBER.test(given.constant))
+    ) {
+      throw new MysqlFailure(1067, "42000", `Invalid default value for '${name}'`);
+    }
+    // Clients read a DECIMAL default with all its places. SQLite converts the string when it stores the value.
+    if (type.kind === "decimal") {
+      return `DEFAULT '${convertValue(given.constant, given.type, digitsType(type.scale))}'`;
+    }
+  }
+  const isBare = tokens[0]!.kind !== "group" && (constant !== undefined || /^(?:[\w$]+|`.*`)$/.test(sql));
+  if (isBare && !sql.endsWith(")")) return `DEFAULT ${sql}`;
+  const source = tokens.length === 1 && tokens[0]!.kind === "group" ? tokens[0]!.inner : tokens;
+  return `DEFAULT ${constant === undefined ? noted(writer, source, `(${sql})`) : `(${sql})`}`;
 }
+
+const NUMBER = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
 
 /**
  * Translates a clause such as `REFERENCES t (a) ON DELETE CASCADE`.
@@ -151,9 +220,61 @@ export function referencesText(writer: SqlWriter, tokens: readonly Token[]): str
   return `REFERENCES ${asName(table.text)}${rest.join("")}`;
 }
 
+const SYNONYMS: Readonly<Record<string, string>> = {
+  "CHARACTER": "CHAR",
+  "NCHAR": "CHAR",
+  "DEC": "DECIMAL",
+  "FIXED": "DECIMAL",
+  "NUMERIC": "DECIMAL",
+  "INT1": "TINYINT",
+  "INT2": "SMALLINT",
+  "INT3": "MEDIUMINT",
+  "MIDDLEINT": "MEDIUMINT",
+  "INT4": "INT",
+  "INT8": "BIGINT",
+};
+/** The size prefixes of TEXT and BLOB, with their capacities in bytes. */
+const CAPACITIES = [["tiny", 2 ** 8], ["", 2 ** 16], ["medium", 2 ** 24], ["long", Infinity]] as const;
+
+/** Returns the SQLite type for a MySQL type that implies more than it spells out, and undefined for other types. */
+function fullType({ name: given, size, further }: ColumnType): string | undefined {
+  const name = SYNONYMS[given] ?? given;
+  const [length, scale] = (size?.inner ?? []).filter(({ kind }) => kind === "number").map(({ text }) =>
+    Number(text)
+  );
+  const isUnsigned = further.some((word) => IS_UNSIGNED.test(word));
+  const signed = (type: string): string => isUnsigned ? `${type} CONSTRAINT \`${type} unsigned\` NULL` : type;
+  switch (name) {
+    case "DECIMAL":
+      return signed(`decimal(${length ?? 10},${scale ?? 0})`);
+    case "FLOAT":
+    case "DOUBLE":
+    case "DOUBLE PRECISION":
+    case "REAL": {
+      const isSingle = name === "FLOAT" && (scale !== undefined || (length ?? 0) <= 24);
+      const type = `${isSingle ? "float" : "double"}${scale === undefined ? "" : `(${length},${scale})`}`;
+      return size === undefined && !isUnsigned ? undefined : signed(type);
+    }
+    case "CHAR":
+      return `char(${length ?? 1})`;
+    case "BINARY":
+      return `blob CONSTRAINT \`binary(${length ?? 1})\` NULL`;
+    case "TEXT":
+    case "BLOB": {
+      // A character takes up to four bytes.
+      const bytes = (length ?? 0) * (name === "TEXT" ? 4 : 1);
+      return bytes === 0 ? undefined : CAPACITIES.find(([, limit]) => bytes < limit)![0] + name.toLowerCase();
+    }
+  }
+  const isRespelled = name !== given || further.includes("ZEROFILL");
+  return isRespelled && IS_INTEGER.test(name) ? `${name}${isUnsigned ? " UNSIGNED" : ""}` : undefined;
+}
+
 /** Returns the SQLite type, plus any constraints needed to preserve the MySQL type's meaning. */
-function typeText(writer: SqlWriter, column: string, type: ColumnType): readonly string[] {
+function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked: boolean): readonly string[] {
   const { name, size, further, tokens } = type;
+  const full = isMarked ? fullType(type) : undefined;
+  if (full !== undefined) return [full];
   switch (name) {
     case "ENUM":
       return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.verbatim([size]).trim()})`];

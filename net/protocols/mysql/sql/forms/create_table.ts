@@ -1,15 +1,26 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
-import { isHidden, markersOf } from "../definition/marker.ts";
-import { partText } from "../definition/table_text.ts";
+import { CASE_SENSITIVE, isHidden, markersOf } from "../definition/marker.ts";
+import { columnText as parsedColumn, partText } from "../definition/table_text.ts";
 import { finds, freeName, timestampTrigger } from "../definition/names.ts";
 import { clausesOf, NO_TOKENS } from "../grammar/clauses.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
-import type { Token } from "../grammar/statement.ts";
+import { columnOf } from "../grammar/column_definition.ts";
+import { made, readStatement, type Token } from "../grammar/statement.ts";
+import { MysqlTokens } from "../mysql_tokens.ts";
+import type { SourceColumn } from "../expressions/scope.ts";
+import { declaredOf, storedIn } from "./definitions.ts";
 import { type TableDefinition, tableOf } from "../grammar/table_definition.ts";
-import { inBackticks, plainName, quoted } from "../literals.ts";
+import { inBackticks, plainName, quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";
 import { nameText } from "./alter_table.ts";
-import { columnText, isExact, type SqliteColumn } from "./columns.ts";
+import {
+  columnText,
+  newSourceColumn,
+  optionsIgnoreCase,
+  type SqliteColumn,
+  type TableTraits,
+} from "./columns.ts";
 import { copyTable } from "./copy_table.ts";
 import { constraintText, indexTexts, keyColumnsText } from "./keys.ts";
 import { forSqlite } from "../expressions/conversions.ts";
@@ -35,25 +46,26 @@ export function createTable(
   if (like !== undefined) return copyTable(writer, definition.name, like, isConditional);
   const condition = isConditional ? "IF NOT EXISTS " : "";
   const head = `CREATE TABLE ${condition}${writer.table(database, table).trim()}`;
-  if (query.length > 0) return filledTable(writer, definition, head);
   if (isConditional) writer.unless = nameText(table);
+  if (query.length > 0) return filledTable(writer, definition, head);
   if (columns.length === 0) throw syntaxFailure(`The table ${table.text} needs columns`);
   const primary = keys.find(({ kind }) => kind === "PRIMARY");
-  const keyNames = (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase());
-  const collation = definition.options.findLast(({ name }) => name === "COLLATE" || name === "CHARSET");
-  const own = columns.map((column) => columnText(writer, column, keyNames, collation?.value.text));
+  const traits = traitsOf(writer, definition);
+  const keyNames = traits.key;
+  const source = new Map(columns.map((column) => newSourceColumn(writer, column, traits)));
+  writer.scope.sources.push({ name: traits.name.toLowerCase(), columns: source });
+  const own = columns.map((column) => columnText(writer, column, traits));
   // A dump that was taken through an older node lists the markers as ordinary constraints.
   const named = withReferenceNames(table, keys.filter(({ name }) => !isHidden(name && plainName(name.text))));
-  // An older node would write values in other forms, so tables are marked only after the upgrade.
-  const markers = writer.facts.isUpgraded
-    ? markersOf(!isExact(collation?.value.text ?? "")).map(partText)
-    : [];
+  const markers = traits.isMarked ? markersOf(traits.ignoresCase).map(partText) : [];
   const parts = [...own.map(({ text }) => text), ...constraints(writer, named, own, keyNames), ...markers];
   writer.add(`${head} (${parts.join(",\n")})${rawText(definition.ownOptions)}`);
   const unique = own.flatMap(({ isUnique }, at) => isUnique ? [keyOfColumn(columns[at]!.name)] : []);
   const indexes = [...unique, ...keys.filter(isIndex)];
   const all = [...indexes, ...keysOfReferences(keys, own, [keyNames, ...indexes.map(namesOf)])];
-  for (const index of indexTexts(writer, table, all, condition)) writer.add(index);
+  if (primary !== undefined) all.push({ ...primary, name: made("word", "PRIMARY") });
+  const stored = traits.isMarked ? own.map(({ text }) => parsedColumn(text)) : [];
+  for (const index of indexTexts(writer, table, all, condition, stored)) writer.add(index);
   for (const { updatesTimestamp, name } of own) {
     if (updatesTimestamp) writer.add(timestampTrigger(plainName(table.text), name, condition));
   }
@@ -63,6 +75,21 @@ export function createTable(
     writer.add(`INSERT INTO sqlite_sequence (name, seq) SELECT ${name}, ${BigInt(first.value.text) - 1n}
       WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${name})`);
   }
+}
+
+function traitsOf(
+  writer: SqlWriter,
+  { name: { database, table }, keys, options }: TableDefinition,
+): TableTraits {
+  const primary = keys.find(({ kind }) => kind === "PRIMARY");
+  const collation = { database, table: made("sqlite", inBackticks(CASE_SENSITIVE)) };
+  return {
+    name: plainName(table.text),
+    key: (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase()),
+    ignoresCase: optionsIgnoreCase(options) ?? writer.tableFacts(collation).columns.length === 0,
+    // An older node would write values in other forms, so tables are marked only after the upgrade.
+    isMarked: writer.facts.isUpgraded,
+  };
 }
 
 function withReferenceNames(table: Token, keys: readonly KeyDefinition[]): readonly KeyDefinition[] {
@@ -128,7 +155,8 @@ function constraints(
 }
 
 /** Translates `CREATE TABLE t SELECT …`. The table gets the query's columns and no keys. */
-function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinition, named: string): void {
+function filledTable(writer: SqlWriter, definition: TableDefinition, head: string): void {
+  const { name, columns, keys, query } = definition;
   if (columns.length > 0 || keys.length > 0) {
     throw unsupported("CREATE TABLE with columns and a query (run CREATE TABLE, then INSERT … SELECT)");
   }
@@ -136,5 +164,36 @@ function filledTable(writer: SqlWriter, { columns, keys, query }: TableDefinitio
     throw syntaxFailure("CREATE TABLE needs columns or a query");
   }
   writer.isDefinition = false;
-  writer.add(`${named} AS ${queryOf(writer, query, "table").text((value) => forSqlite(writer, value))}`);
+  const rows = queryOf(writer, query, "table");
+  const traits = traitsOf(writer, definition);
+  // An unmarked table may hold values that do not fit their column, so its copy stays unmarked too.
+  if (!traits.isMarked || rows.columns?.every(({ column }) => column?.isMarked !== false) !== true) {
+    return writer.add(`${head} AS ${rows.text((value) => forSqlite(writer, value))}`);
+  }
+  const definitions = rows.columns.map((column) =>
+    columnOf(readStatement(new MysqlTokens(copiedColumn(column)), false).tokens)
+  );
+  const targets = definitions.map((column) => newSourceColumn(writer, column, traits)[1].column);
+  const select = rows.text((value, at) => storedIn(writer, value, targets[at]!));
+  const hasOuterRows = /\b(?:(?:LEFT|RIGHT|FULL)(?: OUTER)? JOIN|count\(|sum\(|min\(|max\(|avg\()/i.test(
+    select,
+  );
+  const parts = definitions.map((own, at) => {
+    const { isNullable = true, isId = false, defaultSql } = rows.columns![at]!.column ?? {};
+    return columnText(writer, own, traits).text + (hasOuterRows || (isNullable && !isId) ? "" : " NOT NULL") +
+      (defaultSql === undefined ? "" : ` DEFAULT (${toBinary(defaultSql)})`);
+  });
+  writer.add(`${head} (${[...parts, ...markersOf(traits.ignoresCase).map(partText)].join(",\n")})`);
+  writer.add(`INSERT INTO ${writer.table(name.database, name.table).trim()} ${select}`);
+}
+
+/** Returns the MySQL definition of a column that stores a query's result column. */
+function copiedColumn({ name, type, column }: SourceColumn): string {
+  const declared = toBinary(column?.declared ?? declaredOf(type)).replaceAll("\\", "\\\\");
+  const collation = type.kind !== "text"
+    ? ""
+    : type.collation === "insensitive"
+    ? COLLATION
+    : EXACT_COLLATION;
+  return `${inBackticks(name)} ${declared}${collation && ` COLLATE ${collation}`}`;
 }

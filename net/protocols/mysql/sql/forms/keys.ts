@@ -1,5 +1,8 @@
 /** Translates table keys into separate indexes. */
 import type { KeyColumn, KeyDefinition } from "../grammar/key_definition.ts";
+import { prefixComment, prefixesOf, prefixIndex } from "../definition/prefix_keys.ts";
+import type { ColumnText } from "../definition/table_text.ts";
+import { groupKey } from "../expressions/comparisons.ts";
 import { compile } from "../expressions/compiler.ts";
 import type { Ordering } from "../grammar/expression_tree.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -7,62 +10,64 @@ import { freeName, ownName } from "../definition/names.ts";
 import { asName, inBackticks, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { referencesText } from "./columns.ts";
+import { checkText, noted } from "./definitions.ts";
 
-/** Returns the quoted name of the key's index. */
-function keyName(table: Token, name: string): string {
-  return inBackticks(ownName(plainName(table.text), name));
-}
-
-/** Returns a column list such as `a, b DESC`. Prefix lengths are dropped because SQLite indexes whole values. */
+/** Returns a column list such as `a, b DESC`. */
 export function keyColumnsText(writer: SqlWriter, columns: readonly KeyColumn[]): string {
   return columns.map((column) => keyColumnText(writer, column)).join(", ");
 }
 
-export function keyColumnText(writer: SqlWriter, { column, rest }: KeyColumn): string {
-  if (column !== undefined) return asName(column.text) + writer.verbatim(rest);
+export function keyColumnText(writer: SqlWriter, { column, length, rest }: KeyColumn): string {
+  if (column !== undefined) {
+    const order = writer.verbatim(rest);
+    if (length === undefined) return asName(column.text) + order;
+    return `${asName(column.text)} ${prefixComment(Number(length.inner[0]!.text))} ${order.trim() || "ASC"}`;
+  }
   const [{ expression, direction }] = writer.parser.orderings(rest) as readonly [Ordering];
-  return `(${compile(writer, expression).sql})${direction}`;
+  const source = rest[0]!.kind === "group" && rest.length === (direction === "" ? 1 : 2)
+    ? rest[0]!.inner
+    : undefined;
+  const { sql } = groupKey(writer, compile(writer, expression));
+  return `(${source === undefined ? sql : noted(writer, source, sql)})${direction}`;
 }
 
 /**
  * Returns the CREATE INDEX statements for a new table. An unnamed key is named after its first column.
  * @param condition `IF NOT EXISTS ` or an empty string
+ * @param columns the table's columns if it enforces unique prefixes, or an empty list
  */
 export function indexTexts(
   writer: SqlWriter,
   table: Token,
   keys: readonly KeyDefinition[],
   condition: string,
+  columns: readonly ColumnText[],
 ): readonly string[] {
   const taken = keys.flatMap(({ name }) => name === undefined ? [] : [plainName(name.text)]);
-  return keys.map((key) => {
+  return keys.flatMap((key) => {
     const column = key.columns[0]?.column;
     const name = key.name === undefined
       ? freeName(column === undefined ? "functional_index" : plainName(column.text), taken)
       : plainName(key.name.text);
     if (key.name === undefined) taken.push(name);
-    return indexText(writer, table, { ...key, name }, condition);
+    const index = ownName(plainName(table.text), name);
+    const list = `(${keyColumnsText(writer, key.columns)})`;
+    const prefixes = key.kind === "UNIQUE" || key.kind === "PRIMARY" ? prefixesOf(list, columns) : undefined;
+    const hidden = prefixes === undefined ? [] : [prefixIndex(plainName(table.text), index, prefixes)];
+    if (key.kind === "PRIMARY") return hidden;
+    const unique = key.kind === "UNIQUE" ? "UNIQUE " : "";
+    return [
+      `CREATE ${unique}INDEX ${condition}${inBackticks(index)} ON ${asName(table.text)} ${list}`,
+      ...hidden,
+    ];
   });
-}
-
-function indexText(
-  writer: SqlWriter,
-  table: Token,
-  key: Omit<KeyDefinition, "name"> & { readonly name: string },
-  condition: string,
-): string {
-  const unique = key.kind === "UNIQUE" ? "UNIQUE " : "";
-  const columns = keyColumnsText(writer, key.columns);
-  return `CREATE ${unique}INDEX ${condition}${keyName(table, key.name)} ON ${
-    asName(table.text)
-  } (${columns})`;
 }
 
 /** Returns the key as a table constraint for CREATE TABLE. */
 export function constraintText(writer: SqlWriter, key: KeyDefinition): string {
   const name = key.name === undefined ? "" : `CONSTRAINT ${key.name.text} `;
   if (key.kind === "CHECK") {
-    return `${name}CHECK (${writer.value(key.rest.slice(0, 1)).sql})${writer.verbatim(key.rest.slice(1))}`;
+    return `${name}${checkText(writer, key.rest.slice(0, 1))}${writer.verbatim(key.rest.slice(1))}`;
   }
   const columns = keyColumnsText(writer, key.columns);
   if (key.kind !== "FOREIGN") {

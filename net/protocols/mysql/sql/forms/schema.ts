@@ -4,12 +4,18 @@ import { isNext, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { keyColumnsOf } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import { isName, tableNameAt } from "../grammar/tables.ts";
-import { plainName, quoted } from "../literals.ts";
+import { plainName, quoted, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { nameText, newKey } from "./alter_table.ts";
+import type { ViewColumn } from "../definition/notes.ts";
+import { forSqlite } from "../expressions/conversions.ts";
+import { groupKey } from "../expressions/comparisons.ts";
+import { declaredOf, noted } from "./definitions.ts";
+import { conditionOf } from "./select.ts";
+import { createTrigger } from "./trigger.ts";
+import { enterTable, nameText, newKey } from "./alter_table.ts";
 import { createTable } from "./create_table.ts";
 import { deallocate } from "./prepared.ts";
-import { queryOf, rawText } from "./query.ts";
+import { queryOf, rawText, sourceColumns } from "./query.ts";
 
 type Tokens = readonly Token[];
 
@@ -28,7 +34,7 @@ export function create(writer: SqlWriter, tokens: Tokens, statement: (tokens: To
       if (!isTemporary) return createView(writer, tokens, at + 1, isReplacing);
       break;
     case "TRIGGER":
-      if (!isTemporary) return writer.add(`CREATE${triggerText(writer, tokens.slice(at), statement)}`);
+      if (!isTemporary) return createTrigger(writer, tokens.slice(at), statement);
       break;
     case "UNIQUE":
     case "FULLTEXT":
@@ -65,23 +71,24 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     ? tokens.findLastIndex(({ word }) => word === "WITH")
     : undefined;
   const body = tokens.slice(as + 1, option);
-  const query = queryOf(
-    writer,
-    body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body,
-    "table",
-  ).text();
+  const select = body.length === 1 && body[0]!.kind === "group" ? body[0]!.inner : body;
+  const query = queryOf(writer, select, "table");
+  const results = sourceColumns(query.columns, columns === "" ? undefined : tokens[end]);
+  // SQLite does not report the types of a view's expressions, so a note records them.
+  const recorded = [...results?.values() ?? []].map(({ name, type, column }): ViewColumn => ({
+    name: toText(name) ?? name,
+    declared: column?.declared ?? declaredOf(type),
+    collation: type.kind === "text" ? type.collation : undefined,
+    stored: column && { isMarked: column.isMarked, isIndexed: column.isIndexed },
+  }));
+  // Give each string its collation in SQLite too, as a table column has.
+  const text = query.text((value) => {
+    const { constant: _, ...computed } = value;
+    return value.type.kind === "text" ? groupKey(writer, computed) : forSqlite(writer, value);
+  });
   if (isReplacing) writer.add(`DROP VIEW IF EXISTS ${name}`);
-  writer.add(`CREATE VIEW ${isConditional ? "IF NOT EXISTS " : ""}${name}${columns} AS ${query.trim()}`);
-}
-
-function triggerText(writer: SqlWriter, tokens: Tokens, statement: (tokens: Tokens) => string): string {
-  const begin = tokens.findIndex(({ word }) => word === "BEGIN");
-  if (begin < 0) return writer.plain(tokens);
-  const body = listOf(tokens.slice(begin + 1), ";");
-  const texts = body.map((each) => each.length === 1 && each[0]!.word === "END" ? " END" : statement(each));
-  const when = tokens.findIndex(({ word }, at) => at < begin && word === "WHEN");
-  const condition = when < 0 ? "" : ` WHEN ${writer.value(tokens.slice(when + 1, begin)).sql}`;
-  return `${writer.plain(tokens.slice(0, when < 0 ? begin : when))}${condition} BEGIN${texts.join(";")}`;
+  const definition = noted(writer, select, text.trim(), { columns: recorded });
+  writer.add(`CREATE VIEW ${isConditional ? "IF NOT EXISTS " : ""}${name}${columns} AS ${definition}`);
 }
 
 /** Translates a statement such as `CREATE UNIQUE INDEX i USING BTREE ON t (a(10), b DESC)`. */
@@ -95,8 +102,9 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
   const columns = tokens[end];
   if (columns?.kind !== "group") throw syntaxFailure(`CREATE INDEX needs columns after ${table.text}`);
   writer.table(database ?? name.database, table);
+  enterTable(writer, { database: database ?? name.database, table, end }, []);
   const where = tokens.findIndex(({ word }, at) => at > end && word === "WHERE");
-  const condition = where < 0 ? "" : ` WHERE ${writer.value(tokens.slice(where + 1)).sql}`;
+  const condition = where < 0 ? "" : ` WHERE ${conditionOf(writer, tokens.slice(where + 1)).sql}`;
   const kind = tokens[start]!.word === "UNIQUE" ? "UNIQUE" : "INDEX";
   const definition = { kind, name: name.table, columns: keyColumnsOf(columns), rest: NO_TOKENS } as const;
   const key = newKey(writer, definition, condition);
@@ -109,13 +117,15 @@ export function drop(writer: SqlWriter, all: Tokens): void {
   const kind = tokens[1]?.word ?? "";
   if (kind === "PREPARE") return deallocate(writer, tokens);
   if (kind === "INDEX") {
-    const on = tokens.findIndex(({ word }) => word === "ON");
-    if (on < 0 || !isName(tokens[on - 1]!)) return writer.add(writer.plain(tokens));
-    const { database, table } = tableNameAt(tokens, on + 1);
-    writer.table(database, table);
-    const name = nameText(tokens[on - 1]!);
     const isConditional = isNext(tokens, 2, "IF", "EXISTS");
-    writer.alterations.push({ table: nameText(table), changes: [{ kind: "drop key", name, isConditional }] });
+    const [name, on] = tokens.slice(isConditional ? 4 : 2);
+    if (name === undefined || !isName(name) || (on !== undefined && on.word !== "ON")) {
+      return writer.add(writer.plain(tokens));
+    }
+    const owner = on && tableNameAt(tokens, tokens.indexOf(on) + 1);
+    if (owner !== undefined) writer.table(owner.database, owner.table);
+    const changes = [{ kind: "drop key", name: nameText(name), isConditional }] as const;
+    writer.alterations.push({ table: owner && nameText(owner.table), changes });
     return;
   }
   if (kind !== "TABLE" && kind !== "VIEW" && kind !== "TABLES") return writer.add(writer.plain(tokens));

@@ -34,16 +34,17 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
-  let isTrigger = false;
+  /** The open blocks and CASE expressions of a trigger, whose body contains semicolons. */
+  let blocks: string[] | undefined;
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
-    if (word === ";" && !(isTrigger && !isEndOfBody(tokens))) break;
+    if (word === ";" && !blocks?.length) break;
     // Limit the statement's size, as for other requests, because parsing runs on the thread that sends
     // heartbeats.
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
-      isTrigger ||= word === "BEGIN" && tokens[0]?.word === "CREATE" &&
-        tokens.slice(0, HEAD_LENGTH).some((each) => each.word === "TRIGGER");
+      if (blocks !== undefined && open.length === 0) trackBlocks(blocks, word, tokens.at(-1)!.word);
+      else if (word === "TRIGGER" && tokens[0]?.word === "CREATE" && tokens.length < HEAD_LENGTH) blocks = [];
     } else if (kind === "symbol") {
       if (word === "(") {
         const group = { ...token, kind: "group" as const, word: "", inner: [] };
@@ -75,9 +76,15 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   return { tokens, isPrepared, parameterCount, textOf };
 }
 
-/** A trigger body contains semicolons, so the statement ends only after `; END`. */
-function isEndOfBody(tokens: readonly Token[]): boolean {
-  return tokens.at(-1)?.word === "END" && tokens.at(-2)?.word === ";";
+/** Opens or closes a block. BEGIN and END can also be column names, and IF can also be a function. */
+function trackBlocks(blocks: string[], word: string, before: string): void {
+  if (before === "." || (before === "END" && (word === "IF" || word === "CASE"))) return;
+  const isInCase = blocks.at(-1) === "CASE";
+  const isStart = !isInCase && /^(?:ROW|;|BEGIN|THEN|ELSE)$/.test(before);
+  const isFirst = blocks.length === 0 && !/^(?:SET|WHERE|AND|OR|,|=)$/.test(before);
+  if (word === "CASE" || (word === "IF" && isStart) || (word === "BEGIN" && (isStart || isFirst))) {
+    blocks.push(word);
+  } else if (word === "END" && (isInCase || isStart)) blocks.pop();
 }
 
 /** Creates a synthetic token. */

@@ -1,0 +1,65 @@
+/**
+ * Records facts that translation would lose, such as the MySQL text of a view. A note is a SQL comment in the stored
+ * definition, so SQLite and older nodes ignore it. It holds base64-encoded JSON.
+ */
+import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
+import { TABLE_MARKER } from "../table_facts.ts";
+import { definitionTokens } from "./definition_tokens.ts";
+
+export interface Note {
+  /** The MySQL text of the expression, query or trigger body. */
+  readonly source?: string | undefined;
+  /** The `checksumOf` the SQL after the note. SQLite rewrites that SQL in a rename, which outdates `source`. */
+  readonly checksum?: number;
+  /** The columns of a view. */
+  readonly columns?: readonly ViewColumn[];
+  /** The lowercase names of the columns that a trigger sets with SET NEW. */
+  readonly assigns?: readonly string[];
+}
+
+export interface ViewColumn {
+  readonly name: string;
+  readonly declared: string;
+  readonly collation?: string | undefined;
+  /** Set if the view selects a table column unchanged. */
+  readonly stored?: { readonly isMarked: boolean; readonly isIndexed: boolean } | undefined;
+}
+
+const NOTE = new RegExp(`/\\* ${TABLE_MARKER} ([\\w+/=]+) \\*/`);
+
+export function noteText(note: Note): string {
+  return `/* ${TABLE_MARKER} ${Buffer.from(JSON.stringify(note)).toString("base64")} */`;
+}
+
+/** @param sql a binary string */
+export function checksumOf(sql: string): number {
+  return crc32(Buffer.from(sql.trim(), "latin1"));
+}
+
+/** Returns the first note in a definition. A malformed note counts as an ordinary comment. */
+export function noteOf(sql: string): Note | undefined {
+  const found = NOTE.exec(sql);
+  if (found === null) return undefined;
+  try {
+    const note: Note = JSON.parse(Buffer.from(found[1]!, "base64").toString());
+    const strings = [
+      note.source ?? "",
+      ...note.assigns?.map((name) => name) ?? [],
+      ...note.columns?.flatMap(({ name, declared }) => [name, declared]) ?? [],
+    ];
+    if (strings.some((each) => typeof each !== "string")) return undefined;
+    const rest = Buffer.from(sql.slice(found.index + found[0].length).trim());
+    return note.checksum === undefined || note.checksum === crc32(rest)
+      ? note
+      : { ...note, source: undefined };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the SQL that follows the first top-level occurrence of a keyword, without any note. */
+export function textAfter(sql: string, keyword: string): string {
+  const tokens = definitionTokens(sql);
+  return sql.slice(tokens[tokens.findIndex(({ word }) => word === keyword) + 1]?.start);
+}

@@ -1,0 +1,67 @@
+/**
+ * SQLite cannot change NEW, so SET NEW and ON UPDATE CURRENT_TIMESTAMP update the row after it is written. That
+ * second write must not fire the table's update triggers. The writing trigger therefore sets `last_insert_rowid()` to
+ * a sentinel, which the other triggers check. SQLite restores the value when the writing trigger ends.
+ */
+import { unsupported } from "../../failure.ts";
+import { inBackticks, toBinary } from "../literals.ts";
+import type { TableFacts } from "../table_facts.ts";
+import { definitionTokens } from "./definition_tokens.ts";
+import { HIDDEN } from "./marker.ts";
+import { noteOf } from "./notes.ts";
+
+export interface StoredTrigger {
+  readonly name: string;
+  readonly sql: string;
+}
+
+/** Triggers keep their working state in this table. It is empty between statements. */
+export const SCRATCH = inBackticks(`${HIDDEN}triggers`);
+export const CREATE_SCRATCH = `CREATE TABLE IF NOT EXISTS ${SCRATCH} (name TEXT, branch INTEGER)`;
+
+const SENTINEL = "-9223372036854775807";
+export const GUARD = `last_insert_rowid() <> ${SENTINEL}`;
+
+const lastRowid = (value: string): string =>
+  `INSERT INTO ${SCRATCH} (rowid) VALUES (${value}); DELETE FROM ${SCRATCH} WHERE rowid = ${value}`;
+export const SUSPEND = lastRowid(SENTINEL);
+export const RESUME = lastRowid("0");
+
+/** Whether the trigger implements ON UPDATE CURRENT_TIMESTAMP. See `timestampTrigger`. */
+export function isTimestampTrigger({ name, sql }: StoredTrigger): boolean {
+  return name.includes(".") && sql.endsWith(" WHERE rowid = new.rowid; END") && noteOf(sql) === undefined;
+}
+
+/** Returns INSERT, UPDATE or DELETE. */
+export function eventOf(sql: string): string {
+  return definitionTokens(sql).find(({ word }) => /^(?:INSERT|UPDATE|DELETE)$/.test(word))?.word ?? "";
+}
+
+/** Returns the statements that recreate a table's timestamp triggers with guards, which also makes them fire first. */
+export function guardedTimestamps(triggers: readonly StoredTrigger[]): readonly string[] {
+  return triggers.filter(isTimestampTrigger).flatMap(({ name, sql }) => {
+    const tokens = definitionTokens(sql);
+    const [when, begin] = ["WHEN", "BEGIN"].map((keyword) =>
+      tokens.find(({ word }) => word === keyword)?.end
+    );
+    const guarded = sql.includes(GUARD)
+      ? sql
+      : `${sql.slice(0, when)} ${GUARD} AND${sql.slice(when, begin)} ${SUSPEND};${sql.slice(begin)}`;
+    return [CREATE_SCRATCH, `DROP TRIGGER ${inBackticks(name)}`, guarded];
+  });
+}
+
+/**
+ * Rejects an INSERT that handles duplicates if its result depends on a value that a trigger sets too late.
+ * @param isUpsert true for ON DUPLICATE KEY UPDATE, and false for IGNORE and REPLACE
+ */
+export function requireTimelyValues(facts: TableFacts, isUpsert: boolean): void {
+  for (const { type, name, sql } of facts.schema) {
+    const assigns = type === "trigger" ? noteOf(sql)?.assigns ?? [] : [];
+    if (assigns.length === 0 || eventOf(sql) !== "INSERT") continue;
+    if (isUpsert || assigns.some((key) => facts.source.get(toBinary(key))?.column?.isIndexed)) {
+      const form = isUpsert ? "ON DUPLICATE KEY UPDATE" : "INSERT IGNORE or REPLACE";
+      throw unsupported(`${form} together with SET NEW in the BEFORE INSERT trigger ${name}`);
+    }
+  }
+}

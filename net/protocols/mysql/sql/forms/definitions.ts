@@ -1,0 +1,74 @@
+/** Helpers for expressions and queries that are stored in the schema. */
+import { isTemporal, type MysqlType } from "../../values/types.ts";
+import { checksumOf, type Note, noteText } from "../definition/notes.ts";
+import { convert, forSqlite } from "../expressions/conversions.ts";
+import type { Value } from "../expressions/value.ts";
+import type { Token } from "../grammar/statement.ts";
+import { plainName, toText } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import type { Column } from "../table_facts.ts";
+import { conditionOf } from "./select.ts";
+
+type Tokens = readonly Token[];
+
+/**
+ * Returns the client's text for SHOW CREATE. Database names are removed, so that a dump loads into any database. The
+ * result is undefined if `||` concatenates, because the text would mean something else in the default mode.
+ */
+export function sourceOf(writer: SqlWriter, tokens: Tokens): string | undefined {
+  const databases = [writer.facts.database, writer.database];
+  const textOf = (list: Tokens): string => {
+    let text = "";
+    for (let at = 0; at < list.length; at += 1) {
+      const { gap } = list[at]!;
+      const isQualifier = list[at + 1]?.word === "." && databases.includes(plainName(list[at]!.text)) &&
+        (list[at + 3]?.word === "." || /^(?:FROM|JOIN|INTO|UPDATE)$/.test(list[at - 1]?.word ?? ""));
+      if (isQualifier) at += 2;
+      const { kind, inner, start, end } = list[at] ?? list[at - 1]!;
+      text += gap + (kind === "group" ? `(${textOf(inner)})` : writer.statement.textOf(start, end));
+    }
+    return text;
+  };
+  const source = textOf(tokens).trim();
+  return source.includes("||") && /PIPES_AS_CONCAT|ANSI(?!_)/i.test(writer.mode) ? undefined : toText(source);
+}
+
+/** Prepends a note with the client's text, unless the note would add nothing. */
+export function noted(writer: SqlWriter, tokens: Tokens, sql: string, more?: Note): string {
+  const source = sourceOf(writer, tokens);
+  const bare = (text: string | undefined): string | undefined => text?.replace(/[\s()]/g, "");
+  if (more === undefined && bare(source) === bare(toText(sql)) && !sql.includes("||")) return sql;
+  return `${noteText({ ...more, source, checksum: checksumOf(sql) })} ${sql}`;
+}
+
+/** @param tokens the parenthesized condition */
+export function checkText(writer: SqlWriter, tokens: Tokens): string {
+  return `CHECK ${noted(writer, tokens[0]?.inner ?? tokens, `(${conditionOf(writer, tokens).sql})`)}`;
+}
+
+/** Converts a value to the form in which a column stores it, using only built-in SQL. */
+export function storedIn(writer: SqlWriter, value: Value, { type, isMarked }: Column): Value {
+  const isConverted = isMarked && type.kind !== "json" &&
+    !(type.kind === "text" && type.members !== undefined);
+  if (!isConverted) return forSqlite(writer, value);
+  // MySQL rounds a numeric string when it stores it, but truncates it in a cast.
+  const isRounded = type.kind === "integer" && value.type.kind === "text";
+  return convert(writer, isRounded ? convert(writer, value, { kind: "decimal", scale: 0 }) : value, type);
+}
+
+/** Returns a column type that can hold every value of an expression, or an empty string if the type is unknown. */
+export function declaredOf(type: MysqlType): string {
+  if (isTemporal(type)) return type.scale === 0 ? type.kind : `${type.kind}(${type.scale})`;
+  switch (type.kind) {
+    case "integer":
+      return `${type.bits < 32 ? "int" : "bigint"}${type.isUnsigned ? " unsigned" : ""}`;
+    case "decimal":
+      return `decimal(65,${type.scale})`;
+    case "text":
+      return "longtext";
+    case "binary":
+      return "longblob";
+    default:
+      return type.kind === "double" || type.kind === "json" ? type.kind : "";
+  }
+}

@@ -1,0 +1,184 @@
+/** Tests triggers, views, keys and column definitions. The expected values are MySQL 8's. */
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import type { PacketClient } from "./packet_client.ts";
+import { withClient } from "./with_server.ts";
+
+/** A statement that must succeed, or a statement with its error number or its rows. */
+type Case = string | readonly [sql: string, expected: number | string];
+
+async function check(client: PacketClient, cases: readonly Case[]): Promise<void> {
+  for (const each of cases) {
+    if (typeof each === "string") await client.run(each);
+    else if (typeof each[1] === "string") {
+      strictEqual((await client.rows(each[0])).map((row) => row.join()).join(";"), each[1], each[0]);
+    } else {
+      const response = await client.query(each[0]);
+      strictEqual(
+        "error" in response ? response.error : undefined,
+        each[1],
+        `${each[0]}: ${JSON.stringify(response)}`,
+      );
+    }
+  }
+}
+
+const trigger = (rest: string): string => `CREATE TRIGGER ${rest.replace(":", " FOR EACH ROW")}`;
+
+const TRIGGERS: readonly Case[] = [
+  `CREATE TABLE item (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20) NOT NULL UNIQUE, price DECIMAL(8,2),
+    tax DECIMAL(8,2), version INT DEFAULT 0, at DATETIME ON UPDATE CURRENT_TIMESTAMP)`,
+  "CREATE TABLE log (note VARCHAR(40))",
+  trigger("audit AFTER UPDATE ON item: INSERT INTO log VALUES (CONCAT('was ', OLD.price))"),
+  trigger(`fill BEFORE INSERT ON item: BEGIN
+    SET NEW.name = LOWER(NEW.name), NEW.price = NEW.price * 2;
+    IF NEW.price < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'It''s négative';
+    ELSEIF NEW.price > 100 THEN SET NEW.price = 100; SET NEW.tax = CASE WHEN 1 THEN IF(1, 9, 8) END;
+    ELSE SET NEW.tax = NEW.price / 3;
+    END IF;
+  END`),
+  trigger("bump BEFORE UPDATE ON item: SET NEW.version = NEW.version + 1"),
+  trigger(`gone AFTER DELETE ON item: IF (SELECT COUNT(*) FROM log) = 1 THEN
+    INSERT INTO log VALUES ('a'), (OLD.name); UPDATE log SET note = 'b' WHERE note = 'a' OR 0; ELSE DELETE FROM log; END IF`),
+  "INSERT INTO item (name, price) VALUES ('Pen', 0.5), ('Ink', 70)",
+  ["SELECT LAST_INSERT_ID()", "1"],
+  [
+    "SELECT name, price, tax, version, at IS NULL FROM item ORDER BY id",
+    "pen,1.00,0.33,0,1;ink,100.00,9.00,0,1",
+  ],
+  ["INSERT INTO item (name, price) VALUES ('x', -1)", 1644],
+  "ALTER TABLE item CHANGE at changed DATETIME ON UPDATE CURRENT_TIMESTAMP",
+  "UPDATE item SET price = 2 WHERE id = 1",
+  ["SELECT version, changed IS NULL FROM item ORDER BY id", "1,0;0,1"],
+  "DELETE FROM item WHERE id = 1",
+  ["SELECT note FROM log", "was 1.00;b;pen"],
+  "DELETE FROM item",
+  ["SELECT note FROM log", ""],
+  [trigger("t AFTER INSERT ON item: INSERT INTO log VALUES (NEW.tax)"), 1235],
+  [trigger("t BEFORE INSERT ON item: SET NEW.version = (SELECT COUNT(*) FROM item)"), 1235],
+  [trigger("t BEFORE INSERT ON item: SET NEW.version = NEW.id"), 1235],
+  [trigger("t BEFORE INSERT ON item: BEGIN DECLARE a INT; END"), 1235],
+  [trigger("t AFTER INSERT ON item: SET NEW.version = 1"), 1362],
+  [trigger("t BEFORE INSERT ON item: SET NEW.missing = 1"), 1054],
+  [trigger("t BEFORE INSERT ON item: IF 1 THEN DELETE FROM log; END"), 1064],
+  [
+    "SELECT ACTION_TIMING, EVENT_MANIPULATION FROM information_schema.TRIGGERS WHERE TRIGGER_NAME = 'bump'",
+    "BEFORE,UPDATE",
+  ],
+  ["SHOW TABLES", "item;log"],
+];
+
+const PREFIXES: readonly Case[] = [
+  "CREATE TABLE p (t VARCHAR(20), n INT, m INT, UNIQUE k (t(3), m))",
+  "INSERT INTO p VALUES ('abcd', 1, 0)",
+  ["INSERT INTO p VALUES ('ABCe', 2, 0)", 1062],
+  "ALTER TABLE p DROP m, RENAME KEY k TO j, CHANGE t s VARCHAR(30), RENAME TO q",
+  "CREATE TABLE r LIKE q",
+  ["INSERT INTO r VALUES ('abcd', 1), ('abce', 2)", 1062],
+  ["SELECT INDEX_NAME, SUB_PART FROM information_schema.STATISTICS WHERE TABLE_NAME = 'q'", "j,3"],
+  "DROP INDEX j ON q",
+  "INSERT INTO q VALUES ('abce', 2)",
+  ["CREATE UNIQUE INDEX i ON q (s(2))", 1062],
+  "CREATE INDEX i ON q (s)",
+  "CREATE INDEX i ON r (n)",
+  ["DROP INDEX i", 1052],
+  "DROP INDEX i ON r",
+  "DROP INDEX i",
+  ["DROP INDEX i", 1091],
+  "DROP INDEX IF EXISTS i",
+  "CREATE TABLE pk (t TEXT, PRIMARY KEY (t(2)))",
+  ["INSERT INTO pk VALUES ('abc'), ('abd')", 1062],
+];
+
+const TYPES: readonly Case[] = [
+  `CREATE TABLE d (id INT PRIMARY KEY, b BOOL DEFAULT true, v VARBINARY(4) DEFAULT 'ab', u DECIMAL(5,2) UNSIGNED DEFAULT 1.5,
+    w NUMERIC, at DATETIME DEFAULT '2020-1-2', x TEXT(10), z INT ZEROFILL DEFAULT '7', c CHAR DEFAULT (CONCAT('', 'y')))`,
+  [
+    "SELECT COLUMN_TYPE, COLUMN_DEFAULT FROM information_schema.COLUMNS WHERE TABLE_NAME = 'd' AND ORDINAL_POSITION > 1",
+    "tinyint(1),1;varbinary(4),0x6162;decimal(5,2) unsigned,1.50;decimal(10,0),;datetime,2020-01-02 00:00:00;tinytext,;" +
+    "int unsigned,7;char(1),CONCAT('', 'y')",
+  ],
+  "INSERT INTO d (id) VALUES (1)",
+  ["SELECT id FROM d WHERE v = x'6162' AND at = '2020-01-02' AND u = 1.5", "1"],
+  ["CREATE TABLE wrong (d DATE DEFAULT 'soon')", 1067],
+  ["CREATE TABLE wrong (n INT DEFAULT 'x')", 1067],
+  `CREATE TABLE g (a DECIMAL(5,2) CHECK (a / 3 < 2), s VARCHAR(9), third DECIMAL(5,1) AS (a / 3),
+    label VARCHAR(20) AS (CONCAT(s, a)) STORED, CHECK (TRIM(s) <> 'no' || a = 0), UNIQUE ((CONCAT(s, '!'))))`,
+  "INSERT INTO g (a, s) VALUES (0.5, 'Al')",
+  ["INSERT INTO g (a, s) VALUES (1, 'NO')", 3819],
+  ["INSERT INTO g (a, s) VALUES (1, 'AL')", 1062],
+  ["SELECT third, label FROM g WHERE third = 0.2", "0.2,Al0.50"],
+  "CREATE VIEW v (twice, name, j, s) AS SELECT a * 2, CONCAT(s, 'x'), JSON_OBJECT('a', 1), s FROM g",
+  ["SELECT twice, twice - 0.9 FROM v WHERE name = 'ALX' AND TRIM(s) = 'al'", "1.00,0.10"],
+  ["SELECT JSON_TYPE(JSON_EXTRACT(JSON_ARRAY(j), '$[0]')) FROM v", "OBJECT"],
+  "CREATE TABLE c AS SELECT a, a * 3 AS b, CONCAT(s, 'x') AS name FROM g",
+  ["SELECT a, b - 1.4 FROM c WHERE name = 'ALX'", "0.50,0.10"],
+];
+
+const COLLATIONS: readonly Case[] = [
+  "CREATE DATABASE exact COLLATE utf8mb4_bin",
+  "USE exact",
+  "CREATE TABLE a (n INT)",
+  "ALTER DATABASE CHARACTER SET utf8mb4",
+  "CREATE TABLE b (s TEXT)",
+  "ALTER TABLE a ADD s TEXT",
+  "ALTER DATABASE CHARACTER SET utf8mb4 COLLATE = 'utf8mb4_bin'",
+  "CREATE TABLE c (s TEXT, t TEXT COLLATE utf8mb4_general_ci)",
+  [
+    `SELECT TABLE_NAME, COLLATION_NAME = 'utf8mb4_bin' FROM information_schema.COLUMNS
+      WHERE TABLE_SCHEMA = 'exact' AND COLUMN_NAME = 's' ORDER BY 1`,
+    "a,1;b,0;c,1",
+  ],
+  ["SHOW TABLES", "a;b;c"],
+];
+
+/** Recreates an object from its SHOW CREATE output, and checks that the output stays the same. */
+async function reload(client: PacketClient, kind: string, name: string): Promise<string> {
+  const shown = async (): Promise<string> =>
+    String((await client.rows(`SHOW CREATE ${kind} ${name}`))[0]![kind === "TRIGGER" ? 2 : 1]);
+  const text = await shown();
+  await client.run(`DROP ${kind} ${name}`, text);
+  strictEqual(await shown(), text);
+  doesNotMatch(text, /walraft/);
+  return text;
+}
+
+Deno.test("definitions behave as in MySQL", async ({ step }) => {
+  await withClient(async (client) => {
+    await step("triggers", async () => {
+      await check(client, TRIGGERS);
+      for (const name of ["fill", "gone"]) await reload(client, "TRIGGER", name);
+      match(
+        JSON.stringify(await client.query("INSERT INTO item (name, price) VALUES ('x', -1)")),
+        /"It's négative"/,
+      );
+      deepStrictEqual((await client.rows("SHOW TRIGGERS LIKE 'item'")).length, 4);
+    });
+    await step("keys on prefixes", async () => {
+      await check(client, PREFIXES);
+      match(await reload(client, "TABLE", "r"), /UNIQUE KEY `j` \(`s`\(3\)\)/);
+      match(await reload(client, "TABLE", "pk"), /PRIMARY KEY \(`t`\(2\)\)/);
+      match(String(await client.rows("EXPLAIN SELECT n FROM r WHERE s = 'abcd'")), /\bj\b/);
+    });
+    await step("types", async () => {
+      await check(client, TYPES);
+      await reload(client, "TABLE", "d");
+      match(
+        await reload(client, "VIEW", "v"),
+        /\(`twice`,`name`,`j`,`s`\) AS SELECT a \* 2, CONCAT\(s, 'x'\)/,
+      );
+      match(await reload(client, "TABLE", "g"), /CHECK \(a \/ 3 < 2\)/);
+      await client.run("DROP VIEW v", "ALTER TABLE g RENAME COLUMN s TO t");
+      match(await reload(client, "TABLE", "g"), /CONCAT\(`t`, /);
+    });
+    await step("information_schema column names", async () => {
+      const response = await client.query(
+        "SELECT table_name, c.column_name, extra AS e FROM information_schema.columns c",
+      );
+      match(JSON.stringify(response), /"TABLE_NAME".*"COLUMN_NAME".*"e"/);
+    });
+    await step("database collations", async () => {
+      await check(client, COLLATIONS);
+      match(await reload(client, "TABLE", "c"), /`t` text COLLATE \w+_ci\n.*COLLATE=utf8mb4_bin$/);
+    });
+  });
+});

@@ -1,5 +1,6 @@
 /** What the translator knows about an existing table. */
 import type { MysqlType } from "../values/types.ts";
+import type { KeyExpression } from "./definition/key_expressions.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
 
 export interface Column {
@@ -17,6 +18,8 @@ export interface Column {
   readonly defaultSql: string | undefined;
   /** Whether the column is part of any key. */
   readonly isIndexed: boolean;
+  /** The expressions in the functional keys of the column's table. */
+  readonly tableKeys?: readonly KeyExpression[];
   /**
    * Whether the table carries `TABLE_MARKER`, and so stores each value in one canonical form. Older releases and
    * other protocols create unmarked tables, which may hold any value in any form.

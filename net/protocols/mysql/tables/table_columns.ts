@@ -6,6 +6,7 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
 import { noteOf, type ViewColumn } from "../sql/definition/notes.ts";
+import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
 import { inBackticks, toBinary } from "../sql/literals.ts";
 import { type Column, NO_TABLE, TABLE_MARKER, type TableFacts } from "../sql/table_facts.ts";
@@ -79,6 +80,7 @@ export async function factsOf(
   const keyLength = rows.filter(([, , place]) => place !== 0).length;
   const note = first.type === "view" ? noteOf(first.sql) : undefined;
   const recorded = new Map(note?.columns?.map((column) => [column.name.toLowerCase(), column]));
+  const tableKeys = schema.flatMap(({ type, sql }) => type === "index" ? keyExpressionsOf(sql) : []);
   const columns = rows.map(
     ([name, sqliteType, place, isRequired, fallback, hidden, , isIndexed], at): Column => {
       const own = text?.columns[at];
@@ -93,6 +95,7 @@ export async function factsOf(
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),
         isIndexed: isIndexed === 1,
+        tableKeys,
         isMarked,
       };
     },

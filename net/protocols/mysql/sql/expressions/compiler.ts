@@ -92,7 +92,7 @@ export function columnName({ text, word }: Token): string {
   return word === "INFORMATION_SCHEMA" ? `\`${text}\`` : asName(text);
 }
 
-function operation(context: Context, name: string, values: readonly Value[]): Value {
+export function operation(context: Context, name: string, values: readonly Value[]): Value {
   const [a, b, c] = values as readonly [Value, Value, Value];
   switch (name) {
     case "AND":

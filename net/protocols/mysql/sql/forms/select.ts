@@ -3,7 +3,8 @@ import { syntaxFailure, unsupported } from "../../failure.ts";
 import { BOOLEAN, UNKNOWN } from "../../values/types.ts";
 import { windowText } from "../calls/aggregates.ts";
 import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
-import { asCondition, compile } from "../expressions/compiler.ts";
+import { compile } from "../expressions/compiler.ts";
+import { indexedCondition } from "../expressions/functional_keys.ts";
 import { infix, Level, operand, type Value } from "../expressions/value.ts";
 import { type Clause, isNext, listOf } from "../grammar/clauses.ts";
 import type { Expression } from "../grammar/expression_tree.ts";
@@ -72,7 +73,7 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
 }
 
 export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
-  return asCondition(writer, writer.value(tokens));
+  return indexedCondition(writer, writer.parser.whole(tokens));
 }
 
 /** Returns GROUP BY, and the keys of the plain columns in it. */

@@ -93,7 +93,9 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     JSON_ARRAY({member}[[, {member}]]) ;; JSON_OBJECT('s', {member}[[, 'a', {member}]]) ;; JSON_KEYS({json})
     {JSON_SET|JSON_INSERT|JSON_REPLACE}({json}, ${PATH}, {member}) ;; JSON_REMOVE({json}, ${PATH})
     JSON_ARRAY_APPEND({json}, {'$'|'$.k'}, {member}) ;; JSON_MERGE_PATCH({json}, {json})
-    CAST({#json} AS JSON) ;; COALESCE({@json}, JSON_OBJECT())`),
+    CAST({#json} AS JSON) ;; COALESCE({@json}, JSON_OBJECT()) ;; IF({bool}, {json}, {json})
+    JSON_EXTRACT({json}, {'$.*'|'$**.a'|'$[0]'|'$.k[0 to 1]'}[[, '$.a']]) ;; JSON_MERGE_PRESERVE({json}, {json})
+    JSON_ARRAY_INSERT({json}, {'$[0]'|'$.k[last]'}, {member}) ;; (SELECT MAX({s.@json}) FROM u s)`),
   member: templates(
     `{int} ;; {text} ;; {json} ;; {@json} ;; {@dec} ;; {@date} ;; {@enum} ;; {TRUE|FALSE|NULL}`,
   ),
@@ -108,6 +110,7 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {@moment} LIKE '2026-01%' ;; {text} REGEXP {'^a'|'[A-C]+$'|'^[0-9]+$'|'É'}
     {@json}->${PATH} {=|<>} {1|'5'|'Zoe'|2.5} ;; {@json}->>${PATH} ${OP} {?int} ;; JSON_VALID({text})
     JSON_CONTAINS({json}, {'1'|'"a"'|'[1, 2]'}[[, '$.k']]) ;; JSON_CONTAINS_PATH({json}, 'one', ${PATH})
+    {@json}->${PATH} ${OP} {member} ;; {member} MEMBER OF ({json}) ;; {@json}->>${PATH} = {'true'|'null'|'5'|'Zoe'}
     {int} [[NOT ]]IN (SELECT {s.@int} FROM u s[[ WHERE {s.bool}]]) ;; {text} IN (SELECT {s.@text} FROM u s)
     [[NOT ]]EXISTS (SELECT 1 FROM u s WHERE s.parent = t.id[[ AND {s.bool}]])`),
   total: templates(`
@@ -144,6 +147,7 @@ export const STATEMENTS: readonly (readonly [weight: number, shape: Shape, templ
       SELECT t.id, u.id[[, {tu.any}]] FROM t [[LEFT ]]JOIN u ON ${ON}[[ WHERE {tu.bool}]]
       SELECT t.id, u.id FROM t, u WHERE {tu.bool} ;; SELECT JSON_ARRAYAGG({member}) FROM t WHERE id = {?int}
       SELECT x.id FROM (SELECT id, {exact} AS v FROM t${WHERE}) x WHERE x.v ${OP} {?exact}
+      SELECT t.id, x.v FROM t [[LEFT ]]JOIN LATERAL (SELECT {s.@scalar} AS v FROM u s WHERE s.parent = t.id) x ON TRUE
       SELECT x.v FROM (SELECT {@scalar} AS v FROM t${WHERE}) x
       WITH x AS (SELECT id, {text} AS v FROM t) SELECT id FROM x WHERE v ${OP} {?text}
       SELECT {exact} FROM t${WHERE} UNION [[ALL ]]SELECT {u.@exact} FROM u

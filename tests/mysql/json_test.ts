@@ -29,6 +29,8 @@ Deno.test("lookups in JSON and in LATERAL subqueries use indexes", async () => {
     await client.run(
       ...setup,
       "CREATE INDEX by_name ON j ((a->>'$.name'))",
+      "CREATE INDEX by_value ON j ((a->'$.n'))",
+      "CREATE VIEW named AS SELECT * FROM j WHERE a->>'$.name' = 'x'",
       "CREATE INDEX by_s ON j (s)",
       "CREATE INDEX by_n ON j (n)",
       "ALTER TABLE j ADD tag VARCHAR(9) AS (a->>'$.tags[last]'), ADD INDEX by_tag (tag)",
@@ -36,6 +38,10 @@ Deno.test("lookups in JSON and in LATERAL subqueries use indexes", async () => {
     const lookups = {
       "j WHERE a->>'$.name' = 'x'": /by_name/,
       "j WHERE JSON_UNQUOTE(JSON_EXTRACT(a, '$.name')) = '5'": /by_name/,
+      "j WHERE a->>'$.name' IN ('x', 'y')": /by_name/,
+      "named": /by_name/,
+      "j WHERE a->'$.n' = 9": /by_value/,
+      "j WHERE a->'$.n' > 9": /by_value/,
       "j WHERE tag = 'z'": /by_tag/,
       "k CROSS JOIN j ON j.s = k.v": /by_s/,
       "k CROSS JOIN j ON j.n = k.v": /by_n/,

@@ -60,7 +60,7 @@ function triggerOf(sql: string, name: string, table: string): Readonly<Record<st
 
 /** See `forms/columns.ts`. */
 const TYPE_NAME =
-  /^(?:\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\)|(?:decimal|float|double)\S* unsigned)$/;
+  /^(?:json|\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\)|(?:decimal|float|double)\S* unsigned)$/;
 
 /** Returns the column's MySQL type if SQLite stores the column under a different type name. */
 export function mysqlTypeOf(column: ColumnText): string | undefined {

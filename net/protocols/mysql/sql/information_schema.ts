@@ -44,6 +44,7 @@ const FACTS: Readonly<Record<string, string>> = {
   schema_types: `SELECT *, CASE
         WHEN own IS NOT NULL THEN substr(own, 1, instr(replace(own, ' ', '(') || '(', '(') - 1)
         WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN 'tinyint'
+        WHEN declared = 'json text' THEN 'json'
         WHEN word IN ('date', 'datetime', 'timestamp', 'time', 'year', 'bit', 'json', 'float', 'double', 'tinytext', 'mediumtext',
           'longtext', 'tinyblob', 'mediumblob', 'longblob') THEN word
         WHEN word IN ('varchar', 'char', 'decimal') AND size <> '' THEN word

@@ -1,7 +1,6 @@
 /** Translates MySQL's JSON functions. */
 import { MysqlFailure, unsupported } from "../../failure.ts";
 import {
-  ASCII_TEXT,
   BOOLEAN,
   INT,
   isNumeric,
@@ -88,7 +87,14 @@ export function withArrow(call: Call): Call {
 
 function extractText(context: Context, [target, path]: readonly Value[]): Value {
   const plain = (): Value => infix(UNKNOWN, target!, "->>", sqlitePath(path!), Level.concatenation);
-  if (context.isDefinition) return plain();
+  if (context.isDefinition) {
+    // SQLite's `->>` returns 1 for `true`, and NULL for `null`.
+    const isString = `json_type(${target!.sql}, ${sqlitePath(path!).sql}) = 'text'`;
+    return {
+      ...builtIn(JSON_TEXT, "iif", isString, plain(), extraction(context, target!, path!)),
+      extracted: plain(),
+    };
+  }
   const text = added(
     JSON_TEXT,
     context.isPortable ? "json_unquote" : "json_text",
@@ -198,11 +204,11 @@ export const JSON_CALLS: CallForms = {
   JSON_TABLE: form([0, Infinity], () => {
     throw unsupported("JSON_TABLE (use json_each)");
   }),
-  JSON_TYPE: own(
-    "json_type",
-    { ...ASCII_TEXT, collation: "sensitive", coercibility: JSON_TEXT.coercibility },
-    1,
-  ),
+  JSON_TYPE: form([1, 2], (context, [target, path]) =>
+    // The form with a path is SQLite's. SHOW CREATE TABLE may print it for `->>`.
+    path === undefined
+      ? added({ ...JSON_TEXT, isAscii: true }, "json_type", document(context, target!))
+      : builtIn(JSON_TEXT, "json_type", target!, path)),
   JSON_UNQUOTE: form(
     1,
     (context, [value]) =>

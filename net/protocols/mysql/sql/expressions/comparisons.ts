@@ -36,6 +36,9 @@ import { added, type Context, infix, isGiven, Level, operand, precomputed, type 
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
 
+/** The longest IN list that is looked up in an index on JSON. SQLite limits the depth of an expression. */
+const LOOKUPS_MAX = 100;
+
 /** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
 export function compare(context: Context, left: Value, sign: string, right: Value): Value {
   const [subject, other] = [left, right].map((value) => value.type);
@@ -52,9 +55,8 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
   const [a, b] = comparable(context, [left, right], isOrdered);
   const exact = condition(a!, sign === "<=>" ? "IS" : sign, b!);
-  const lookup = sign === "="
-    ? jsonLookup(context, left, right) ?? jsonLookup(context, right, left)
-    : undefined;
+  const lookup = jsonLookup(context, left, sign, right) ??
+    (sign === "=" ? jsonLookup(context, right, sign, left) : undefined);
   if (lookup !== undefined) return infix(BOOLEAN, lookup, "AND", exact, Level.and);
   if (!isOrdered) return exact;
   const isAbove = sign.startsWith(">");
@@ -83,10 +85,10 @@ export function among(context: Context, value: Value, list: readonly Value[]): V
     const sql = `${operand(subject!, Level.bitwise)} IN (${others.map((each) => each.sql).join(", ")})`;
     return { sql, type: BOOLEAN, level: Level.comparison };
   });
-  return tests.reduce<Value>(
-    (all, test) => all === test ? all : infix(BOOLEAN, all, "OR", test, Level.or),
-    tests[0]!,
-  );
+  const anyOf = (all: readonly Value[]): Value => all.reduce((a, b) => infix(BOOLEAN, a, "OR", b, Level.or));
+  const lookups = list.slice(0, LOOKUPS_MAX).flatMap((item) => jsonLookup(context, value, "=", item) ?? []);
+  if (list.length === 0 || lookups.length < list.length) return anyOf(tests);
+  return infix(BOOLEAN, anyOf(lookups), "AND", anyOf(tests), Level.and);
 }
 
 function condition(left: Value, sign: string, right: Value): Value {

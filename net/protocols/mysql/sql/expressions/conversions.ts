@@ -150,7 +150,9 @@ export function cast({ sql }: Value, sqliteType: string, type: MysqlType): Value
 
 /** Replaces an ENUM value with its position, and a hexadecimal literal with its number. Both look like strings. */
 function withoutLabel(context: Context, value: Value): Value {
-  const { type, isHex } = value;
+  const { type, isHex, extracted } = value;
+  // A schema cannot reject the string `null` as MySQL does. SQLite's own extraction returns NULL instead.
+  if (context.isDefinition && type.kind === "text" && extracted !== undefined) return { ...extracted, type };
   if (isHex === true) {
     return precomputed(
       context,

@@ -96,12 +96,14 @@ export function withoutJson(context: Context, values: readonly Value[]): readonl
 }
 
 /**
- * Returns a condition that an index can answer, and that is never false unless `subject = other` is false. The
+ * Returns a condition that an index can answer, and that is never false unless the comparison is false. The
  * index is on SQLite's own extraction from a document, or on a text column that is compared with JSON.
  */
-export function jsonLookup(context: Context, subject: Value, other: Value): Value | undefined {
+export function jsonLookup(context: Context, subject: Value, sign: string, other: Value): Value | undefined {
   const equals = (left: Value, right: Value): Value => infix(BOOLEAN, left, "=", right, Level.comparison);
-  if (context.isPortable) return undefined;
+  // A portable comparison with JSON uses SQLite's extraction already.
+  if (context.isPortable && [subject, other].some(({ type }) => type.kind === "json")) return undefined;
+  if (sign !== "=") return rangeLookup(context, subject, sign, other);
   if (other.type.kind === "json") {
     const isIndexed = subject.type.kind === "text" && subject.column?.isIndexed === true;
     return isIndexed ? equals(subject, jsonSortKey(context, other, true)) : undefined;
@@ -128,6 +130,21 @@ export function jsonLookup(context: Context, subject: Value, other: Value): Valu
   );
   const key = operand(extracted, Level.bitwise);
   return { sql: `${key} BETWEEN ${low} AND ${high} OR ${key} IS ${scalar}`, type: BOOLEAN, level: Level.or };
+}
+
+/** JSON `null` is less than every number, and booleans are greater. SQLite extracts them as NULL, 0 and 1. */
+function rangeLookup(
+  context: Context,
+  { type, extracted }: Value,
+  sign: string,
+  other: Value,
+): Value | undefined {
+  if (type.kind !== "json" || extracted === undefined || !isNumeric(other.type) || !/^[<>]=?$/.test(sign)) {
+    return undefined;
+  }
+  const range = infix(BOOLEAN, extracted, sign, asSqliteNumber(context, other), Level.comparison);
+  const rest = sign.startsWith("<") ? "IS NULL" : "IN (0, 1)";
+  return { sql: `${range.sql} OR ${extracted.sql} ${rest}`, type: BOOLEAN, level: Level.or };
 }
 
 /** Returns the result of SQLite's `->>` for the JSON scalar that is printed as this text. */

@@ -255,6 +255,9 @@ function fullType({ name: given, size, further }: ColumnType): string | undefine
       const type = `${isSingle ? "float" : "double"}${scale === undefined ? "" : `(${length},${scale})`}`;
       return size === undefined && !isUnsigned ? undefined : signed(type);
     }
+    case "JSON":
+      // Without text affinity, SQLite would store the document `1.0` as the integer 1.
+      return "json text CONSTRAINT `json` NULL";
     case "CHAR":
       return `char(${length ?? 1})`;
     case "BINARY":

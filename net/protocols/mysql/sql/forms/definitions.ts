@@ -2,12 +2,13 @@
 import { isTemporal, type MysqlType } from "../../values/types.ts";
 import { checksumOf, type Note, noteText } from "../definition/notes.ts";
 import { convert, forSqlite } from "../expressions/conversions.ts";
-import type { Value } from "../expressions/value.ts";
+import { constant, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
 import { plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
 import { conditionOf } from "./select.ts";
+import { normalizedJson } from "../../values/json.ts";
 
 type Tokens = readonly Token[];
 
@@ -50,7 +51,12 @@ export function checkText(writer: SqlWriter, tokens: Tokens): string {
 export function storedIn(writer: SqlWriter, value: Value, { type, isMarked }: Column): Value {
   const isConverted = isMarked && type.kind !== "json" &&
     !(type.kind === "text" && type.members !== undefined);
-  if (!isConverted) return forSqlite(writer, value);
+  if (isMarked && type.kind === "json" && typeof value.constant === "string" && value.type.kind === "text") {
+    return constant(writer, normalizedJson(value.constant, true), type);
+  }
+  if (!isConverted) {
+    return forSqlite(writer, type.kind === "text" || type.kind === "json" ? value : value.extracted ?? value);
+  }
   // MySQL rounds a numeric string when it stores it, but truncates it in a cast.
   const isRounded = type.kind === "integer" && value.type.kind === "text";
   return convert(writer, isRounded ? convert(writer, value, { kind: "decimal", scale: 0 }) : value, type);

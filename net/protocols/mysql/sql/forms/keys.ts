@@ -27,7 +27,8 @@ export function keyColumnText(writer: SqlWriter, { column, length, rest }: KeyCo
   const source = rest[0]!.kind === "group" && rest.length === (direction === "" ? 1 : 2)
     ? rest[0]!.inner
     : undefined;
-  const { sql } = groupKey(writer, compile(writer, expression));
+  const value = compile(writer, expression);
+  const { sql } = value.extracted ?? groupKey(writer, value);
   return `(${source === undefined ? sql : noted(writer, source, sql)})${direction}`;
 }
 

@@ -72,6 +72,7 @@ Deno.test("every form of locking read holds the write lock until the transaction
     await (await a.prepare("SELECT n FROM t WHERE id = ? FOR UPDATE"))("1");
     await expect(b, `${N} FOR SHARE OF main.t NOWAIT`, 3572);
     await expect(b, `INSERT INTO t SELECT 3, n FROM t LIMIT 1 FOR UPDATE NOWAIT`, 3572);
+    await expect(b, `${N} FOR UPDATE NO WAIT`, 1064);
     await a.run("COMMIT", `EXPLAIN ${N} FOR UPDATE`, "SELECT 'FOR UPDATE' FROM t");
     await expect(b, PROBE, "1");
   }));
@@ -254,6 +255,11 @@ Deno.test("with snapshot isolation off for the listener, transactions that count
       clients.map((client, at) => client.run(`INSERT INTO t VALUES (${at + 3}, 0)`, "COMMIT")),
     );
     await expect(a, "SELECT count(*), @@innodb_snapshot_isolation FROM t", "8,0");
+    await a.run("SET TRANSACTION READ ONLY", "COMMIT", "BEGIN", "SELECT 1");
+    await clients[0]!.run("UPDATE t SET n = 20");
+    await expect(a, N, "20");
+    await a.run("DELETE FROM t WHERE id > 2", "COMMIT AND CHAIN", "DELETE FROM t", "ROLLBACK");
+    await expect(a, "SELECT count(*) FROM t", "2");
     await a.run("SET innodb_snapshot_isolation = ON");
     deepStrictEqual(await a.rows("SHOW VARIABLES LIKE 'tx_isolation'"), [["tx_isolation", "SERIALIZABLE"]]);
   }, false));

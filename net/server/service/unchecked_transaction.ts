@@ -16,6 +16,11 @@ import type { EncodedFields, Statement } from "../../../core/sql/values.ts";
  */
 export type Isolation = "serializable" | "repeatable_read" | "read_committed";
 
+/** Whether a query may read a table. A query without FROM, such as `SELECT 1`, does not. */
+export function readsTables(sql: string): boolean {
+  return /\bFROM\b/i.test(sql);
+}
+
 /**
  * A transaction whose queries are not validated when it takes the write lock, so it never conflicts. The
  * queries run on this node, and the first write begins a separate write transaction on the leader.
@@ -54,8 +59,9 @@ export class UncheckedTransaction implements Transaction {
     if (options.needsWriter === true && !this.#hasWriter) {
       // A read-only transaction rejects the statement with the usual error.
       if (!this.isReadOnly || this.#current === undefined) await this.#begin(!this.isReadOnly, options);
-    } else if (this.#current === undefined && this.#needsSnapshot && options.isDescribed !== true) {
-      await this.#begin(false, options);
+    } else if (this.#current === undefined && this.#needsSnapshot) {
+      // As in InnoDB, the snapshot starts at the first query that reads a table.
+      if (options.isDescribed !== true && readsTables(statement.sql)) await this.#begin(false, options);
     }
     if (this.#current !== undefined) return await this.#current.run(statement, options);
     const { format, rowShape, timeoutMs, signal, isDescribed } = options;

@@ -9,6 +9,7 @@ import { may, mayCallSome, type Principal } from "../../../common/principal.ts";
 import type { ClientMemory } from "../../../server/service/client_memory.ts";
 import type { CompatibilitySettings } from "../../../server/service/compatibility.ts";
 import { type LockWait, Session, type SessionNode } from "../../../server/service/session.ts";
+import { readsTables } from "../../../server/service/unchecked_transaction.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
 import { Status } from "../packets/protocol.ts";
 import {
@@ -44,8 +45,7 @@ export interface ClientTransactionsDeps {
 
 /** The database for clients that do not specify one. */
 const DATABASE_DEFAULT = "main";
-const READS_TABLES = /\bFROM\b/i;
-const PIN_SNAPSHOT = only("SELECT 1");
+const PIN_SNAPSHOT = only("SELECT 1 FROM sqlite_schema LIMIT 0");
 
 /**
  * Tracks a client's current database, transaction and locks. The session variables determine when a transaction
@@ -142,11 +142,13 @@ export class ClientTransactions {
 
   /** Runs COMMIT or ROLLBACK. With AND CHAIN, a new transaction begins with the same settings. */
   async finish(commits: boolean, chains: boolean): Promise<void> {
-    const { onlyReads, isolation } = this.session;
+    const isReadOnly = this.#isReadOnly;
+    const { isolation } = this.session.hasTransaction ? this.session : this.#settings;
+    this.#settings.consume();
     await this.end(commits ? COMMIT : ROLLBACK);
     if (!chains) return;
-    await this.#tables.release();
-    await this.#begin(onlyReads, isolation);
+    await this.#commitAndUnlock();
+    await this.#begin(isReadOnly, isolation);
   }
 
   /**
@@ -154,7 +156,7 @@ export class ClientTransactions {
    * @returns false if the statement needs no further execution
    */
   async enter({ kind, text }: ClientStatement, signal: CancelSignal): Promise<boolean> {
-    if (!this.session.hasTransaction && (kind !== "read" || READS_TABLES.test(text))) {
+    if (!this.session.hasTransaction && (kind !== "read" || readsTables(text))) {
       if (this.#isAutocommit || kind === "begin_immediate") this.#settings.consume();
       else await this.#begin();
     }

@@ -1,6 +1,6 @@
 /** Finds the locks that a statement requests. The session takes them; see `session/client_transactions.ts`. */
 import { syntaxFailure } from "../failure.ts";
-import { listOf } from "./grammar/clauses.ts";
+import { isNext, listOf } from "./grammar/clauses.ts";
 import type { Token } from "./grammar/statement.ts";
 import { tableNameAt } from "./grammar/tables.ts";
 import { plainName, toText } from "./literals.ts";
@@ -28,10 +28,12 @@ export type Locking =
 
 /** Statements that run their queries. EXPLAIN and CREATE VIEW contain queries but do not run them. */
 const RUNS_QUERIES = /^(?:|SELECT|WITH|VALUES|SET|DO|INSERT|REPLACE|UPDATE|DELETE)$/;
+/** The clauses that may follow a locking clause. */
+const NEXT_CLAUSE = /^(?:FOR|LOCK|INTO|UNION|EXCEPT|INTERSECT|ORDER|LIMIT|ON|RETURNING)$/;
 const TABLES = /^TABLES?$/;
 const LOCK_TYPE = /(?:^| )(READ(?: LOCAL)?|(?:LOW_PRIORITY )?WRITE(?: CONCURRENT)?)$/;
 
-/** @throws MysqlFailure for a malformed LOCK TABLES */
+/** @throws MysqlFailure for a malformed locking clause or LOCK TABLES */
 export function lockingOf(tokens: Tokens): Locking | undefined {
   const command = tokens[0]?.word ?? "";
   if (RUNS_QUERIES.test(command)) return rowLocks(tokens, undefined);
@@ -47,11 +49,12 @@ function rowLocks(tokens: Tokens, found: (Locking & { kind: "rows" }) | undefine
     if (inner.length > 0) found = rowLocks(inner, found);
     if (word !== "FOR" && word !== "LOCK") continue;
     const next = tokens[at + 1]?.word;
-    if (word === "FOR" ? next !== "UPDATE" && next !== "SHARE" : next !== "IN") continue;
-    const wait = Math.min(
-      found?.waitSeconds ?? Infinity,
-      waitAt(tokens, endOfClause(tokens, at)) ?? Infinity,
-    );
+    if (
+      word === "FOR" ? next !== "UPDATE" && next !== "SHARE" : !isNext(tokens, at + 1, "IN", "SHARE", "MODE")
+    ) continue;
+    const end = endOfClause(tokens, at);
+    requireEnd(tokens, end);
+    const wait = Math.min(found?.waitSeconds ?? Infinity, waitAt(tokens, end) ?? Infinity);
     found = {
       kind: "rows",
       isExclusive: next === "UPDATE" || found?.isExclusive === true,
@@ -68,6 +71,15 @@ function endOfClause(tokens: Tokens, start: number): number {
   if (tokens[at]?.word !== "OF") return at;
   do at = tableNameAt(tokens, at + 1).end; while (tokens[at]?.word === ",");
   return at;
+}
+
+/** Rejects unknown options, because the translation drops the whole locking clause. */
+function requireEnd(tokens: Tokens, at: number): void {
+  if (tokens[at]?.word === "NOWAIT") at += 1;
+  else if (isNext(tokens, at, "SKIP", "LOCKED") || waitAt(tokens, at) !== undefined) at += 2;
+  const next = tokens[at];
+  if (next === undefined || NEXT_CLAUSE.test(next.word)) return;
+  throw syntaxFailure(`Unknown locking option ${next.text}: use NOWAIT or SKIP LOCKED`);
 }
 
 function waitAt(tokens: Tokens, at: number): number | undefined {

@@ -136,6 +136,11 @@ function checked(name: string, value: string): string {
     case "innodb_snapshot_isolation":
     case "transaction_read_only":
       if (!SWITCH.test(value)) throw invalid("ON or OFF");
+      break;
+    case "innodb_lock_wait_timeout":
+    case "lock_wait_timeout":
+      // As in MySQL, the minimum is one second.
+      if (Number(value) < 1) return "1";
   }
   return value;
 }

@@ -10,6 +10,8 @@ const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vac
  * declare the types of the query's expressions.
  */
 const EXPRESSION_TYPES = /^(?:SELECT|WITH) \/\*([\w(),|]*)\*\//;
+/** With this leading comment, a protocol asks for the word `untyped` before each declared type. */
+const UNTYPED = "/*untyped*/";
 
 /** A user statement that has been compiled and has passed the statement policy. */
 export class CompiledStatement {
@@ -80,7 +82,12 @@ export class CompiledStatement {
     const types = EXPRESSION_TYPES.exec(this.#sql)?.[1]?.split("|") ?? [];
     return this.#columns = Array.from(
       { length: this.engine.columnCount() },
-      (_, column) => new CompiledColumn(this.engine, column, types[column]),
+      (_, column) =>
+        new CompiledColumn(
+          this.engine,
+          column,
+          this.#sql.startsWith(UNTYPED) ? `untyped ${this.engine.declaredType(column) ?? ""}` : types[column],
+        ),
     );
   }
 }

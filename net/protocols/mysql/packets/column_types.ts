@@ -101,6 +101,10 @@ export function declaredType(text: string | undefined): Declared | undefined {
   }
   const decimals = Math.min(Number(size ?? 0), FRACTION_DIGITS);
   switch (word) {
+    // In the SQLite dialect, the declared type only determines whether strings can be dates.
+    case "untyped":
+      if (!/^untyped (?:date|datetime|timestamp)\b/i.test(text!)) return undefined;
+      return { ...plain, type: TEXT, fits: 0, holds: "datetime" };
     case "bool":
     case "boolean":
       return { ...plain, type: numeric(ColumnType.tiny, 1, 0), fits: Seen.integer8 };

@@ -15,6 +15,7 @@ import {
   SAVEPOINT,
   toStatement,
   UNDO,
+  withoutTypes,
   withTypes,
 } from "../sql/client_statement.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
@@ -149,6 +150,7 @@ export class ClientSession implements ServerFacts {
   /** Returns the columns that a query will produce, or an empty list if they are known only after it runs. */
   async resultColumnsOf(statement: ClientStatement): Promise<readonly DescribedColumn[]> {
     const { database = this.database } = statement;
+    if (statement.isSqliteDialect) return [];
     return await this.#responses.columnsOf(statement, database, async () => {
       const session = this.transactions.sessionFor(statement.database);
       return (await session.describe({ ...statement, text: withTypes(statement) })).columns;
@@ -447,11 +449,15 @@ export class ClientSession implements ServerFacts {
       else this.#writing = session;
     }
     const run = async (text = statement.text, values = parameters): Promise<EncodedFields | undefined> =>
-      await session.run({ ...statement, text }, values, signal);
+      await session.run(
+        { ...statement, text: statement.isSqliteDialect ? withoutTypes(text) : text },
+        values,
+        signal,
+      );
     try {
       const mode = String(this.transactions.variables.get("sql_mode"));
       const keepsZeroIds = /NO_AUTO_VALUE_ON_ZERO/i.test(mode);
-      const { countsFound } = this.#deps;
+      const countsFound = this.#deps.countsFound || statement.isSqliteDialect;
       const place = {
         session,
         database: database ?? this.database,

@@ -28,6 +28,11 @@ export function withTypes({ text, tables: { types } }: ClientStatement): string 
     : text.replace(/^WITH /, `WITH /*${types}*/ `);
 }
 
+/** Requests result columns whose types depend only on their values. Older nodes ignore the comment. */
+export function withoutTypes(text: string): string {
+  return /^(?:SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)\b/i.test(text) ? `/*untyped*/${text}` : text;
+}
+
 export function toStatement({ text, ...facts }: Translated): ClientStatement {
   return { ...(text === "" ? NOTHING : only(text)), ...facts };
 }

@@ -1,4 +1,5 @@
 import { type MysqlType, scaleOf } from "../values/types.ts";
+import { hasAnyForm } from "./expressions/date_forms.ts";
 import type { SourceColumn } from "./expressions/scope.ts";
 import type { Column } from "./table_facts.ts";
 import { plainName, toText } from "./literals.ts";
@@ -53,7 +54,7 @@ export class QueryTablesReader implements QueryTables {
   /** Records the result types. SQLite reports a type only for a column of a table, but clients need them all. */
   resultTypes(columns: readonly SourceColumn[] = []): void {
     const types = columns.map(({ type, column }) =>
-      column === undefined ? declaredName(type) : scaledName(column)
+      column === undefined || hasAnyForm(type) ? declaredName(type) : scaledName(column)
     );
     this.types = types.some((type) => type !== "") ? types.join("|") : "";
   }

@@ -8,7 +8,7 @@ import type { TableAlteration } from "./definition/table_change.ts";
 import { columnName, compile } from "./expressions/compiler.ts";
 import { hexLiteral, stringLiteral } from "./expressions/literal_values.ts";
 import { Scope, type Source } from "./expressions/scope.ts";
-import type { Context, Value } from "./expressions/value.ts";
+import { type Context, Level, type Value } from "./expressions/value.ts";
 import { type Query, queryOf } from "./forms/query.ts";
 import { ExpressionParser } from "./grammar/expressions.ts";
 import { isQuery } from "./grammar/operators.ts";
@@ -23,6 +23,7 @@ import {
 } from "./parameter_sources.ts";
 import { QueryTablesReader } from "./query_tables.ts";
 import { serverTable } from "./server_tables.ts";
+import { sqliteText } from "./sqlite_dialect/text.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
 
 /** The server and connection state that a statement can read. */
@@ -68,6 +69,8 @@ const STRICT = /STRICT_|TRADITIONAL/i;
 export class SqlWriter implements Context {
   readonly facts: ServerFacts;
   readonly statement: Statement;
+  /** Whether the client speaks the dialect of version 0.2. See `sqlite_dialect/`. */
+  readonly isSqliteDialect: boolean;
   readonly parser = new ExpressionParser(() => PIPES_CONCATENATE.test(this.mode));
   readonly tables = new QueryTablesReader();
   /** The columns of the queries that WITH defines, by the `keyOf` each query's name. */
@@ -104,6 +107,7 @@ export class SqlWriter implements Context {
   constructor(statement: Statement, facts: ServerFacts, parameterTypes: readonly MysqlType[]) {
     this.statement = statement;
     this.facts = facts;
+    this.isSqliteDialect = facts.variable("walraft_dialect") === "sqlite";
     this.#parameterTypes = parameterTypes;
   }
 
@@ -232,6 +236,11 @@ export class SqlWriter implements Context {
 
   /** Translates one expression in the current scope. */
   value(tokens: Tokens): Value {
+    const isLiteral = tokens.length === 1 &&
+      (/^(?:string|number|parameter)$/.test(tokens[0]!.kind) || tokens[0]!.word === "NULL");
+    if (this.isSqliteDialect && !isLiteral) {
+      return { sql: sqliteText(this, tokens).trim(), type: UNKNOWN, level: Level.or };
+    }
     return compile(this, this.parser.whole(tokens));
   }
 

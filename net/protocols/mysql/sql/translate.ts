@@ -32,6 +32,7 @@ import type { ParameterSource } from "./parameter_sources.ts";
 import type { QueryTables } from "./query_tables.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import type { MysqlType } from "../values/types.ts";
+import { passesThrough, sqliteStatement } from "./sqlite_dialect/text.ts";
 import { isKept } from "./exact_numbers.ts";
 import { isQuery } from "./grammar/operators.ts";
 
@@ -66,6 +67,7 @@ export interface Translated extends SqliteStatement {
   /** The number of parameters that the client must supply. */
   readonly parameterCount: number;
   readonly locking: Locking | undefined;
+  readonly isSqliteDialect: boolean;
 }
 
 type Tokens = readonly Token[];
@@ -144,7 +146,8 @@ export function translate(
     alterations: writer.alterations,
     action: writer.action,
     unless: writer.unless,
-    emptied: writer.emptied,
+    // In the SQLite dialect, a referenced table can be dropped or truncated if no row refers to it.
+    emptied: writer.isSqliteDialect ? [] : writer.emptied,
     database: writer.database,
     namesTables: writer.namesTables,
     tables: writer.tables,
@@ -153,6 +156,7 @@ export function translate(
     hasLongNumbers: hasLongNumbers(statement.tokens),
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
+    isSqliteDialect: writer.isSqliteDialect,
   };
 }
 
@@ -188,6 +192,7 @@ function write(writer: SqlWriter, tokens: Tokens): void {
   const isAnalyze = word === "ANALYZE" && /^(?:LOCAL|NO_WRITE_TO_BINLOG|TABLES?)$/.test(next);
   const form = isAnalyze ? maintain : ACCOUNT_FORMS.get(`${word} ${next}`);
   if (form !== undefined) return form(writer, tokens);
+  if (writer.isSqliteDialect && passesThrough(tokens)) return writer.add(sqliteStatement(writer, tokens));
   (FORMS.get(tokens[0]?.word ?? "") ?? plain)(writer, tokens);
 }
 

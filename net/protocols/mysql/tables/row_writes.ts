@@ -100,7 +100,7 @@ export class RowWrites {
       needsTable ? table : undefined,
       (known) => {
         if (mayRound) requireExactNumbers(text, parameters, known);
-        return known.length === 0 || (head === undefined && !isUpdate)
+        return known.length === 0 || statement.isSqliteDialect || (head === undefined && !isUpdate)
           ? { text, parameters, warnings: [] }
           : fittedWrite(text, head, known, parameters, place.mode);
       },

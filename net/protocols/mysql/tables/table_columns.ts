@@ -134,6 +134,7 @@ function columnType(declared: string, text: ColumnText | undefined, isMarked: bo
   const type = typeOfDeclared(declared, collation);
   if (text === undefined && (type.kind === "text" || type.kind === "binary")) return UNKNOWN;
   // Nothing has enforced the declared range in an unmarked table.
+  if ((type.kind === "date" || type.kind === "datetime") && !isMarked) return { ...type, hasAnyForm: true };
   return type.kind === "integer" && !isMarked ? { ...type, bits: 63 } : type;
 }
 

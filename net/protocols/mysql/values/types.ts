@@ -54,6 +54,8 @@ export interface TemporalType {
    * other than midnight even for a date, and leaves a value unchanged if it cannot be parsed.
    */
   readonly isCompared?: boolean;
+  /** Whether the value comes from an unmarked table, and so may be stored in any form. See `date_forms.ts`. */
+  readonly hasAnyForm?: boolean;
 }
 
 /**

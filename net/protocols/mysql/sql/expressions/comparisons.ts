@@ -23,6 +23,7 @@ import {
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
 import { asNumber, asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
+import { dateKey, hasAnyForm, withDateIndex } from "./date_forms.ts";
 import {
   comparableJson,
   jsonLookup,
@@ -54,7 +55,9 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
   const [a, b] = comparable(context, [left, right], isOrdered);
-  const exact = condition(a!, sign === "<=>" ? "IS" : sign, b!);
+  const reversed = isOrdered ? (sign.startsWith("<") ? ">" : "<") : sign;
+  const test = withDateIndex(context, condition(a!, sign === "<=>" ? "IS" : sign, b!), left, sign, [right]);
+  const exact = withDateIndex(context, test, right, reversed, [left]);
   const lookup = jsonLookup(context, left, sign, right) ??
     (sign === "=" ? jsonLookup(context, right, sign, left) : undefined);
   if (lookup !== undefined) return infix(BOOLEAN, lookup, "AND", exact, Level.and);
@@ -71,7 +74,10 @@ export function between(context: Context, value: Value, low: Value, high: Value)
     each,
   ) => operand(each, Level.bitwise));
   const exact = { sql: `${subject} BETWEEN ${from} AND ${to}`, type: BOOLEAN, level: Level.comparison };
-  return withRange(context, exact, value, low, high);
+  const bounded = withDateIndex(context, withDateIndex(context, exact, value, "<=", [high]), value, ">=", [
+    low,
+  ]);
+  return withRange(context, bounded, value, low, high);
 }
 
 /** Translates IN with a list. MySQL chooses a comparison for each item, so items of different kinds are tested apart. */
@@ -83,7 +89,7 @@ export function among(context: Context, value: Value, list: readonly Value[]): V
       ? [value, ...items.flatMap((item) => [convert(context, item, BINARY), cast(item, "TEXT", TEXT)])]
       : comparable(context, [value, ...items], false);
     const sql = `${operand(subject!, Level.bitwise)} IN (${others.map((each) => each.sql).join(", ")})`;
-    return { sql, type: BOOLEAN, level: Level.comparison };
+    return withDateIndex(context, { sql, type: BOOLEAN, level: Level.comparison }, value, "=", items);
   });
   const anyOf = (all: readonly Value[]): Value => all.reduce((a, b) => infix(BOOLEAN, a, "OR", b, Level.or));
   const lookups = list.slice(0, LOOKUPS_MAX).flatMap((item) => jsonLookup(context, value, "=", item) ?? []);
@@ -265,6 +271,7 @@ function withRange(
 export function groupKey(context: Context, value: Value): Value {
   const { type } = value;
   if (isLegacyBinary(value)) return cast(value, "BLOB", type);
+  if (hasAnyForm(type)) return dateKey(context, value);
   if (type.kind === "json" && value.column?.isMarked === false) return normalized(context, value);
   if (type.kind !== "text" || isGiven(value)) return value;
   const name = collationName(context, type, true);
@@ -275,12 +282,14 @@ export function groupKey(context: Context, value: Value): Value {
 export function sortsAsItIs(type: MysqlType): boolean {
   return type.kind === "text"
     ? type.members === undefined
-    : type.kind !== "time" && type.kind !== "json" && !isDigits(type);
+    : type.kind !== "time" && type.kind !== "json" && !isDigits(type) && !hasAnyForm(type);
 }
 
 /** Returns an expression that SQLite sorts as MySQL does the value. */
 export function sortKey(context: Context, value: Value): Value {
   if (sortsAsItIs(value.type)) return groupKey(context, value);
+  // An index keeps its order, which is wrong only where one day has forms both with and without a T.
+  if (hasAnyForm(value.type)) return value.column?.isIndexed === true ? value : dateKey(context, value);
   if (value.type.kind === "json") return jsonSortKey(context, value);
   if (value.type.kind === "time") return context.isPortable ? value : convert(context, value, DOUBLE);
   return asSqliteNumber(context, value);

@@ -12,6 +12,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
 import { among, between, comparable, compare, row } from "./comparisons.ts";
 import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
+import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
@@ -240,9 +241,6 @@ function inQuery(writer: SqlWriter, value: Value, tokens: Tokens): Value {
     items[at] = left!;
     return right!.sql === operand(result) ? result : right!;
   });
-  return {
-    sql: `${operand(row(items), Level.bitwise)} IN (${text})`,
-    type: BOOLEAN,
-    level: Level.comparison,
-  };
+  const sql = `${operand(row(items), Level.bitwise)} IN (${text})`;
+  return withQueryDateIndex(writer, { sql, type: BOOLEAN, level: Level.comparison }, value, query);
 }

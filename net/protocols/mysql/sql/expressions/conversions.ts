@@ -24,11 +24,18 @@ import {
   UNSIGNED,
 } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
+import { canonicalDateTime, hasAnyForm } from "./date_forms.ts";
 import { sqlValueOf } from "./json_values.ts";
 import { added, builtIn, type Context, Level, operand, precomputed, type Value } from "./value.ts";
 
 /** Converts a value to another type. An expression of unknown type is left for SQLite to convert. */
 export function convert(context: Context, given: Value, to: MysqlType): Value {
+  if (
+    isTemporal(to) && hasAnyForm(given.type) && (!hasAnyForm(to) || to.kind !== given.type.kind) &&
+    !context.isDefinition
+  ) {
+    return convert(context, canonicalDateTime(context, given), to);
+  }
   const value = isNumeric(to) ? withoutLabel(context, given) : given;
   const from = value.type;
   if (from.kind === "null" || to.kind === "unknown" || to.kind === "null") return value;

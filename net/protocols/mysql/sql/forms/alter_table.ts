@@ -106,7 +106,7 @@ function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTrai
   const after = partOf(column, "AFTER")?.value[0];
   const isFirst = partOf(column, "FIRST") !== undefined;
   const behind = after !== undefined ? nameText(after) : isFirst ? null : undefined;
-  const isCollated = (column.type?.further.includes("BINARY") ?? false) ||
+  const isCollated = writer.isSqliteDialect || (column.type?.further.includes("BINARY") ?? false) ||
     column.parts.some(({ kind }) => kind === "COLLATE" || kind === "CHARSET");
   return { text: text(own), updatesTimestamp, isUnique, isCollated, behind };
 }

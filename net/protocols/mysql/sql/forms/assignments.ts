@@ -157,7 +157,8 @@ export function assignmentsText(
   tables: readonly Token[],
 ): string {
   let text = "";
-  for (const { column, value } of inOrder(assignments, tables)) {
+  // In the SQLite dialect, assignments are simultaneous.
+  for (const { column, value } of writer.isSqliteDialect ? assignments : inOrder(assignments, tables)) {
     text += `${text === "" ? " " : ", "}${asName(column.text)} = ${valueText(writer, column, value)}`;
   }
   return text;

@@ -108,7 +108,7 @@ export function columnText(writer: SqlWriter, column: ColumnDefinition, table: T
   const isKey = has("PRIMARY KEY") || key.includes(name.toLowerCase());
   if (isKey && !has("NOT NULL") && !isRowid) rest.push("NOT NULL");
   const type = column.type === undefined ? [] : typeText(writer, quoted, column.type, table.isMarked);
-  if (!has("COLLATE") && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
+  if (!has("COLLATE") && !writer.isSqliteDialect && ignoresCase(column, table)) rest.push("COLLATE NOCASE");
   return { name, text: [quoted, ...type, ...rest].join(" "), counts: false, updatesTimestamp, isUnique };
 }
 

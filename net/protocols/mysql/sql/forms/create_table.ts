@@ -88,7 +88,7 @@ function traitsOf(
     key: (primary?.columns ?? []).map(({ column }) => plainName(column?.text ?? "").toLowerCase()),
     ignoresCase: optionsIgnoreCase(options) ?? writer.tableFacts(collation).columns.length === 0,
     // An older node would write values in other forms, so tables are marked only after the upgrade.
-    isMarked: writer.facts.isUpgraded,
+    isMarked: writer.facts.isUpgraded && !writer.isSqliteDialect,
   };
 }
 

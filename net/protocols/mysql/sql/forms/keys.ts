@@ -23,6 +23,7 @@ export function keyColumnText(writer: SqlWriter, { column, length, rest }: KeyCo
     if (length === undefined) return asName(column.text) + order;
     return `${asName(column.text)} ${prefixComment(Number(length.inner[0]!.text))} ${order.trim() || "ASC"}`;
   }
+  if (writer.isSqliteDialect) return writer.value(rest).sql;
   const [{ expression, direction }] = writer.parser.orderings(rest) as readonly [Ordering];
   const source = rest[0]!.kind === "group" && rest.length === (direction === "" ? 1 : 2)
     ? rest[0]!.inner

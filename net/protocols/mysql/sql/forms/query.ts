@@ -10,6 +10,7 @@ import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
 import { inBackticks, keyOf, ownVariable, plainName } from "../literals.ts";
 import { FOUND_ROWS, type SqlWriter } from "../sql_writer.ts";
+import { sqliteStatement } from "../sqlite_dialect/text.ts";
 import { limitText, orderingText, selectOf } from "./select.ts";
 
 type Tokens = readonly Token[];
@@ -78,6 +79,7 @@ export function queryOf(
   use: QueryUse,
   onFirst?: (first: Query) => void,
 ): Query {
+  if (writer.isSqliteDialect) return { columns: undefined, text: () => sqliteStatement(writer, tokens) };
   const clauses = clausesOf(tokens, CLAUSES);
   const [first] = clauses;
   if (first?.name !== "" || first.body[0]!.word !== "WITH") return combined(writer, clauses, use, onFirst);

@@ -10,6 +10,7 @@ import type { Token } from "../grammar/statement.ts";
 import { isName } from "../grammar/tables.ts";
 import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { sqliteResults } from "../sqlite_dialect/text.ts";
 import { isLateralSource } from "./lateral.ts";
 import type { ColumnMap, Query, QueryUse } from "./query.ts";
 
@@ -45,6 +46,9 @@ export interface Results extends Query {
 const COLUMN_NAME_MAX = 256;
 
 export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Results {
+  if (writer.isSqliteDialect) {
+    return { columns: undefined, positioned: [], named: [], text: () => sqliteResults(writer, tokens) };
+  }
   const entries = listOf(tokens).map((part) => isStar(part) ? star(writer, part) : single(writer, part, use));
   if (use === "result") {
     writer.tables.columns(

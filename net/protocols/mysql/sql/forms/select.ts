@@ -3,6 +3,7 @@ import { syntaxFailure, unsupported } from "../../failure.ts";
 import { BOOLEAN, UNKNOWN } from "../../values/types.ts";
 import { windowText } from "../calls/aggregates.ts";
 import { groupKey, sortKey, sortsAsItIs } from "../expressions/comparisons.ts";
+import { hasAnyForm } from "../expressions/date_forms.ts";
 import { compile } from "../expressions/compiler.ts";
 import { indexedCondition } from "../expressions/functional_keys.ts";
 import { infix, Level, operand, type Value } from "../expressions/value.ts";
@@ -88,10 +89,9 @@ function groupingOf(
   const expressions = writer.parser.orderings(tokens).map(({ expression }) => expression);
   const keys = expressions.map((expression) => {
     if (expression.kind === "number") {
-      return groupKey(writer, {
-        sql: expression.text,
-        type: results[Number(expression.text) - 1]?.value.type ?? UNKNOWN,
-      });
+      const value = results[Number(expression.text) - 1]?.value;
+      const type = value?.type ?? UNKNOWN;
+      return groupKey(writer, hasAnyForm(type) ? value! : { sql: expression.text, type });
     }
     return withoutPosition(groupKey(writer, compile(writer, expression)));
   });

@@ -1,0 +1,149 @@
+/** Tests MySQL and libSQL clients across upgrades from earlier releases. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { PacketClient } from "../mysql/packet_client.ts";
+import { freePorts } from "../support/free_ports.ts";
+import { RELEASES, writeOlderProgram } from "./older_program.ts";
+import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
+import { walraft } from "./run_walraft.ts";
+
+const [, , VERSION_0_2, UNTYPED_RELEASE] = RELEASES as [string, string, string, string];
+const FLAGS = ["--exit-with-parent", "--readers=1"];
+
+/** Starts a cluster of an earlier release in which each node also serves MySQL clients. */
+function fromRelease(
+  name: string,
+  commit: string,
+  size: number,
+  body: (cluster: ProcessCluster, program: string) => Promise<void>,
+): void {
+  Deno.test(`upgrade from ${commit.slice(0, 7)}: ${name}`, async (test) => {
+    const directory = await Deno.makeTempDir({ prefix: "walraft-upgrade-" });
+    const program = `${directory}/main.ts`;
+    await using cluster = new ProcessCluster(directory, FLAGS, program);
+    const missing = await writeOlderProgram(commit, directory);
+    await test.step({
+      name: missing === undefined ? "clients keep working" : `skipped without the history: ${missing}`,
+      ignore: missing !== undefined,
+      fn: async () => {
+        for (let i = 0; i < size; i++) {
+          const node = cluster.addNode();
+          node.extra.push(`--listen=mysql=127.0.0.1:${freePorts(1)}`);
+          node.start();
+        }
+        await cluster.ready();
+        await body(cluster, program);
+      },
+    });
+  });
+}
+
+async function connect(node: NodeProcess): Promise<PacketClient & Disposable> {
+  const client = await PacketClient.connect(Number(node.extra.at(-1)!.split(":")[1]));
+  strictEqual(await client.logIn("anyone"), 0);
+  return Object.assign(client, { [Symbol.dispose]: () => client.close() });
+}
+
+async function replace(cluster: ProcessCluster, node: NodeProcess, program: string): Promise<void> {
+  await node.stop();
+  node.program = program;
+  node.start();
+  await cluster.ready();
+}
+
+async function compat(node: NodeProcess, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await walraft(["compat", node.url, ...words]);
+  strictEqual(code, 0, stderr);
+  return stdout;
+}
+
+fromRelease("compatibility settings apply from the first statement", VERSION_0_2, 1, async (cluster) => {
+  const [node] = cluster.nodes as [NodeProcess];
+  const duplicateCodes = async (): Promise<string[]> => {
+    const stmt = { sql: "INSERT INTO t VALUES ('aB')" };
+    const requests = [{ type: "execute", stmt }, { type: "sequence", ...stmt }, { type: "close" }];
+    const { results } = (await node.request("POST", "/v2/pipeline", { requests })).body;
+    const single = (await node.request("POST", "/v1/execute", { stmt })).body;
+    return [results[0].error.code, results[1].error.code, single.code];
+  };
+  {
+    using client = await connect(node);
+    await client.run(
+      "CREATE TABLE t (a VARCHAR(2) UNIQUE)",
+      "INSERT INTO t VALUES ('aB')",
+      "CREATE DATABASE other",
+    );
+  }
+  const before = await duplicateCodes();
+  await compat(node, "main", "--mysql-dialect", "sqlite");
+  await compat(node, "--libsql-unique-code", "SQLITE_CONSTRAINT", "--mysql-sql-mode", "pipes_as_concat");
+  await replace(cluster, node, PRESENT_PROGRAM);
+
+  using client = await connect(node);
+  const results = (): Promise<unknown> => client.rows("SELECT 5 / 2, '1' || '0'");
+  deepStrictEqual([await results(), await duplicateCodes()], [[["2", "10"]], before]);
+  await client.run("USE other");
+  deepStrictEqual(await results(), [["2.5000", "10"]]);
+  await client.run("SET walraft_dialect = sqlite");
+  deepStrictEqual(await results(), [["2", "10"]]);
+  await client.run("SET walraft_dialect = DEFAULT");
+
+  // A change reaches open connections.
+  match(await compat(node, "--remove"), /^main +sqlite +- +-$/m);
+  deepStrictEqual(await results(), [["2.5000", "1"]]);
+  deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
+});
+
+/** Each statement needs a function or collation that the untyped release lacks, unless it is translated for that release. */
+const STATEMENTS = [
+  "INSERT INTO t (name, price, at) VALUES ('Émile', 0.30 - 0.10, '2026-01-02T03:04:05.000Z')",
+  "UPDATE t SET price = price * 3 + '1', at = DATE_ADD(at, INTERVAL 1 DAY), name = CONCAT(name, '') WHERE name = 'Émile'",
+  "INSERT INTO t (name, price) SELECT UPPER(name), price / 3 FROM t ORDER BY name LIMIT 1",
+  "SELECT name, SUM(price), AVG(price), MAX(at) FROM t WHERE name LIKE 'É%' AND at > '2026-01-01' GROUP BY name ORDER BY name",
+  "SELECT SUBSTRING_INDEX(name, 'm', 1), JSON_OBJECT('a', price), CAST(price AS CHAR), DATEDIFF(at, '2026-01-01') FROM t",
+  "DELETE FROM t WHERE price / 7 > 0 OR name REGEXP 'm'",
+];
+
+fromRelease(
+  "no MySQL statement fails in a rolling upgrade or downgrade",
+  UNTYPED_RELEASE,
+  3,
+  async (cluster, older) => {
+    const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+    /** Runs the statements through every node. Statements in a transaction run on the leader. */
+    const work = async (leader: NodeProcess): Promise<void> => {
+      const to = (await leader.request("GET", "/v1/cluster")).body.node_id;
+      await eventually("the node leads", async () => {
+        await leader.request("POST", "/v1/cluster/transfer", { to });
+        return await cluster.leader() === leader;
+      });
+      for (const node of cluster.nodes) {
+        using client = await connect(node);
+        await client.run(...STATEMENTS, "BEGIN", ...STATEMENTS, "COMMIT");
+      }
+    };
+    const foldsUnicode = async (client: PacketClient): Promise<boolean> =>
+      await client.value("SELECT 'É' = 'é'") === "1";
+    {
+      using client = await connect(first);
+      await client.run(
+        "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20), price DECIMAL(10,2), at DATETIME)",
+      );
+    }
+    await replace(cluster, third, PRESENT_PROGRAM);
+    // This prepared statement outlives the upgrade and the start of the downgrade.
+    using client = await connect(third);
+    const update = await client.prepare("UPDATE t SET price = price / 3 WHERE name = ?");
+    const unchanged = { changes: 0, insertId: 0 };
+    for (const leader of [first, third]) {
+      await work(leader);
+      deepStrictEqual([await update("Zoë"), await foldsUnicode(client)], [unchanged, false]);
+    }
+    for (const node of [first, second]) await replace(cluster, node, PRESENT_PROGRAM);
+    await eventually("the upgrade is complete", () => foldsUnicode(client));
+    await work(first);
+    deepStrictEqual(await update("Zoë"), unchanged);
+    await replace(cluster, first, older);
+    await work(first);
+    deepStrictEqual([await update("Zoë"), await foldsUnicode(client)], [unchanged, false]);
+  },
+);

@@ -7,7 +7,7 @@
  * It uses the test suite's SQLite client, which blocks on another thread for each gRPC call.
  */
 import { MountedSqlite } from "../tests/grpsqlite/mounted_sqlite.ts";
-import { PagesCluster } from "../tests/grpsqlite/pages_cluster.ts";
+import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../tests/support/seeded_random.ts";
 
 const ROWS = 20_000;
@@ -28,11 +28,11 @@ async function measure(name: string, mounted: MountedSqlite, statements: readonl
 }
 
 async function measureMounted(count: number): Promise<void> {
-  await using cluster = await PagesCluster.three();
+  await using cluster = await ProcessCluster.serving("pages");
   const random = new SeededRandom(1);
   for (const node of [await cluster.leader(), (await cluster.followers())[0]!]) {
     const where = node === await cluster.leader() ? "leader" : "follower";
-    const options = { port: cluster.portOf(node), version: VERSION } as const;
+    const options = { port: node.protocolPort, version: VERSION } as const;
     using writer = await MountedSqlite.open(where, "rw", options);
     await writer.run(
       `CREATE TABLE t (id INTEGER PRIMARY KEY, text TEXT); WITH RECURSIVE c(x) AS (VALUES (1) UNION ALL SELECT x + 1 FROM c ` +

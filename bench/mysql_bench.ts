@@ -7,7 +7,6 @@
 import { Command } from "../net/protocols/mysql/packets/protocol.ts";
 import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { PacketClient } from "../tests/mysql/packet_client.ts";
-import { freePorts } from "../tests/support/free_ports.ts";
 import { prepareRequest, runLoad } from "./http_load.ts";
 
 const CONNECTIONS = 16;
@@ -21,9 +20,9 @@ const SELECT = "SELECT id, name FROM person WHERE id = 4711";
 const PACKETS = { [SELECT]: 6, [INSERT]: 1 };
 
 const durationMs = Number(Deno.args[0] ?? 3) * 1_000;
-const port = freePorts(1);
-await using cluster = await ProcessCluster.start(1, ["--listen", `mysql=127.0.0.1:${port}`]);
+await using cluster = await ProcessCluster.serving("mysql", 1);
 const [node] = cluster.nodes;
+const port = node!.protocolPort;
 const setUp = await PacketClient.connect(port);
 await setUp.logIn("bench");
 await setUp.ask(Command.query, "CREATE TABLE person (id INTEGER PRIMARY KEY, name TEXT)");

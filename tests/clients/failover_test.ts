@@ -7,10 +7,9 @@ import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
 import { drizzle } from "drizzle-orm/libsql";
 import { createPool } from "mysql2/promise";
-import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installJar } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
 
 const INSERT = "INSERT INTO visit (client) VALUES";
 
@@ -29,7 +28,7 @@ Deno.test({
   // CI installs HAProxy, so a missing HAProxy fails the test in CI instead of skipping it.
   ignore: !await hasProgram("haproxy", "haproxy") && Deno.env.get("CI") !== "true",
   fn: async () => {
-    await using cluster = await MysqlCluster.of(3);
+    await using cluster = await ProcessCluster.serving("mysql");
     await using proxy = await startProxy(cluster);
     const url = `http://127.0.0.1:${proxy.httpPort}/v1/databases/main/`;
     const [overHttp, overSocket] = [
@@ -68,13 +67,13 @@ for (
     name: `${name} fails over to its next host`,
     ignore: jar === undefined,
     fn: async () => {
-      await using cluster = await MysqlCluster.of(3);
+      await using cluster = await ProcessCluster.serving("mysql");
       const page = await Deno.readTextFile(new URL("../../docs/deployment.md", import.meta.url));
       const [recipe] = new RegExp(`jdbc:${scheme}:[^\`]+`).exec(page) ?? [];
       ok(recipe !== undefined, "the page has a URL");
       const url = recipe.replace(
         /10\.0\.0\.(\d):3306/g,
-        (_, at: string) => `127.0.0.1:${cluster.portOf(cluster.nodes[Number(at) - 1]!)}`,
+        (_, at: string) => cluster.nodes[Number(at) - 1]!.protocolAddress,
       ).replace("/shop", "/main");
       const program = new Deno.Command("java", {
         args: ["-cp", jar!, `${import.meta.dirname}/MysqlFailover.java`, url],

@@ -1,8 +1,7 @@
 /** Runs HAProxy in front of local nodes, with the configuration from `docs/deployment.md`. */
 import { ok } from "node:assert/strict";
-import { eventually } from "../cluster/process_cluster.ts";
+import { eventually, type ProcessCluster } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
-import type { MysqlCluster } from "./mysql_cluster.ts";
 
 export interface Proxy extends AsyncDisposable {
   readonly httpPort: number;
@@ -11,7 +10,7 @@ export interface Proxy extends AsyncDisposable {
 
 /** Writes the documented configuration with this cluster's ports substituted. */
 async function writeConfiguration(
-  cluster: MysqlCluster,
+  cluster: ProcessCluster,
   ports: Record<"4000" | "3306", number>,
 ): Promise<string> {
   const page = await Deno.readTextFile(new URL("../../docs/deployment.md", import.meta.url));
@@ -23,7 +22,7 @@ async function writeConfiguration(
   )
     .replace(/(server \w+) 10\.0\.0\.(\d):(\d+)/g, (_, server: string, at: string, port: string) => {
       const node = cluster.nodes[Number(at) - 1]!;
-      const own = port === "4001" ? node.httpPort : cluster.portOf(node);
+      const own = port === "4001" ? node.httpPort : node.protocolPort;
       return `${server} 127.0.0.1:${own} port ${node.httpPort}`;
     });
   const path = `${cluster.folder}/haproxy.cfg`;
@@ -32,7 +31,7 @@ async function writeConfiguration(
 }
 
 /** Starts the proxy and waits until it forwards requests. */
-export async function startProxy(cluster: MysqlCluster): Promise<Proxy> {
+export async function startProxy(cluster: ProcessCluster): Promise<Proxy> {
   const [httpPort, mysqlPort] = [freePorts(1), freePorts(1)];
   const path = await writeConfiguration(cluster, { 4000: httpPort, 3306: mysqlPort });
   const program = new Deno.Command("haproxy", { args: ["-db", "-f", path], stdout: "null", stderr: "null" })

@@ -1,12 +1,11 @@
-import { eventually } from "../cluster/process_cluster.ts";
-import type { MysqlCluster } from "./mysql_cluster.ts";
+import { eventually, type ProcessCluster } from "../cluster/process_cluster.ts";
 
 /**
  * Writes strings one after another through an application, and kills the leader partway through.
  * @returns the strings whose writes were acknowledged
  */
 export async function writeWhileTheLeaderDies(
-  cluster: MysqlCluster,
+  cluster: ProcessCluster,
   write: (text: string) => Promise<unknown>,
 ): Promise<string[]> {
   const leader = await cluster.leader();

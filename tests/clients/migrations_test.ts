@@ -6,7 +6,8 @@ import mysql2 from "mysql2";
 import { DataTypes, Sequelize } from "sequelize";
 import { DataSource, EntitySchema, type EntitySchemaOptions } from "typeorm";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { connectMysql } from "./connect_mysql.ts";
 
 const HOST = "127.0.0.1";
 const USER = "anyone";
@@ -164,10 +165,10 @@ async function useSequelize(port: number): Promise<void> {
 }
 
 Deno.test("frameworks can migrate their schemas", async (test) => {
-  await using cluster = await MysqlCluster.of(1);
+  await using cluster = await ProcessCluster.serving("mysql", 1);
   const [node] = cluster.nodes;
-  const port = cluster.portOf(node!);
-  const connection = await cluster.connect(node!);
+  const port = node!.protocolPort;
+  const connection = await connectMysql(node!);
   for (const name of ["knex", "typeorm", "sequelize", "django"]) {
     await connection.query(`CREATE DATABASE ${name}`);
   }

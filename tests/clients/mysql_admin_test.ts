@@ -1,14 +1,14 @@
 /** Tests MySQL administration tools and lock waits against three nodes. */
 import { match, rejects, strictEqual } from "node:assert/strict";
-import type { NodeProcess } from "../cluster/process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, run } from "./foreign_programs.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
+import { connectMysql } from "./connect_mysql.ts";
 
 Deno.test("MySQL administration with three nodes", async (test) => {
-  await using cluster = await MysqlCluster.of(3);
+  await using cluster = await ProcessCluster.serving("mysql");
   const leader = await cluster.leader();
   const [follower, other] = await cluster.followers() as [NodeProcess, NodeProcess];
-  const connection = await cluster.connect(follower);
+  const connection = await connectMysql(follower);
   await connection.query(
     "CREATE DATABASE shop; USE shop; CREATE TABLE a (id INT PRIMARY KEY); CREATE TABLE b (id INT)",
   );
@@ -17,7 +17,7 @@ Deno.test("MySQL administration with three nodes", async (test) => {
     name: "mysqlshow, mysqlcheck and mysqladmin",
     ignore: !await hasProgram("mysqlcheck", "mariadb-client"),
     fn: async () => {
-      const place = ["-h", "127.0.0.1", "-P", String(cluster.portOf(follower)), "-u", "anyone"];
+      const place = ["-h", "127.0.0.1", "-P", String(follower.protocolPort), "-u", "anyone"];
       match(await run("mysqlshow", ...place), /\| shop /);
       match(await run("mysqlshow", ...place, "shop", "a"), /\| id +\| int /);
       match(await run("mysqlcheck", ...place, "shop"), /^shop\.a +OK\nshop\.b +OK$/m);
@@ -27,9 +27,9 @@ Deno.test("MySQL administration with three nodes", async (test) => {
   });
 
   await test.step("a lock wait times out with an error, whichever nodes the connections use", async () => {
-    const holder = await cluster.connect(other, "shop");
+    const holder = await connectMysql(other, "shop");
     for (const node of [leader, follower]) {
-      const waiting = await cluster.connect(node, "shop");
+      const waiting = await connectMysql(node, "shop");
       await waiting.query("SET SESSION innodb_lock_wait_timeout = 1");
       await holder.query("BEGIN; INSERT INTO a VALUES (1)");
       await rejects(waiting.query("INSERT INTO b VALUES (1)"), { code: "ER_LOCK_WAIT_TIMEOUT" });

@@ -4,9 +4,9 @@ import { eq } from "drizzle-orm";
 import { boolean, int, mysqlTable, varchar } from "drizzle-orm/mysql-core";
 import { drizzle } from "drizzle-orm/mysql2";
 import type { Connection, ResultSetHeader } from "mysql2/promise";
-import type { NodeProcess } from "../cluster/process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installJar, installPython, JDBC_DRIVERS, run } from "./foreign_programs.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
+import { connectMysql } from "./connect_mysql.ts";
 
 /** A value that breaks out of a string literal unless it is escaped correctly. */
 const ATTACK = `x'y\\z" OR 1=1 -- \0é`;
@@ -89,13 +89,13 @@ async function useDrizzle(connection: Connection): Promise<void> {
 }
 
 Deno.test("MySQL's clients with three nodes", async (test) => {
-  await using cluster = await MysqlCluster.of(3);
+  await using cluster = await ProcessCluster.serving("mysql");
   const leader = await cluster.leader();
   const [follower] = await cluster.followers() as [NodeProcess];
 
   for (const [place, node] of [["leader", leader], ["follower", follower]] as const) {
     await test.step(`mysql2, and Drizzle over it, at the ${place}`, async () => {
-      const connection = await cluster.connect(node);
+      const connection = await connectMysql(node);
       await connection.query(`CREATE DATABASE ${place}`);
       await connection.changeUser({ database: place });
       await useMysql2(connection);
@@ -105,7 +105,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
   }
 
   await test.step("a follower immediately lists databases that it created, and omits those that it dropped", async () => {
-    const connection = await cluster.connect(follower);
+    const connection = await connectMysql(follower);
     for (let at = 0; at < 10; at += 1) {
       const list = `SHOW DATABASES LIKE 'new${at}'`;
       const [created] = await connection.query(`CREATE DATABASE new${at}; ${list}`);
@@ -121,14 +121,14 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     ignore: !await hasProgram("mysql", "mariadb-client"),
     fn: async () => {
       const shell = async (sql: string): Promise<string> => {
-        const port = String(cluster.portOf(follower));
+        const port = String(follower.protocolPort);
         return await run("mysql", "-h", "127.0.0.1", "-P", port, "-u", "anyone", "-B", "-e", sql, "follower");
       };
       strictEqual(await shell("SHOW DATABASES LIKE '%ER'"), "Database\nfollower\nleader\n");
       strictEqual(await shell("SHOW TABLES; SELECT id FROM item"), "Tables_in_follower\ncity\nitem\nid\n2\n");
       match(await shell("DESCRIBE item"), /^id\tint\tNO\tPRI\tNULL\tauto_increment$/m);
       match(await shell("SHOW CREATE TABLE item"), /`made` datetime.*PRIMARY KEY \(`id`\)/);
-      const port = String(cluster.portOf(follower));
+      const port = String(follower.protocolPort);
       const dump = await run("mysqldump", "-h", "127.0.0.1", "-P", port, "-u", "anyone", "follower");
       await shell(`CREATE DATABASE copy; USE copy; ${dump}`);
       strictEqual(await shell("SELECT count(*) FROM copy.item"), "count(*)\n1\n");
@@ -150,7 +150,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
         python!,
         `${import.meta.dirname}/mysql_client.py`,
         "127.0.0.1",
-        String(cluster.portOf(follower)),
+        String(follower.protocolPort),
         "anyone",
       );
     },
@@ -160,7 +160,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     name: "Go's driver, with prepared statements and without",
     ignore: !await hasProgram("go", "golang"),
     fn: async () => {
-      const source = `anyone@tcp(127.0.0.1:${cluster.portOf(follower)})/main`;
+      const source = `anyone@tcp(${follower.protocolAddress})/main`;
       await run("go", "run", "-C", `${import.meta.dirname}/go_mysql`, ".", source);
     },
   });
@@ -173,11 +173,11 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
       fn: async () => {
         for (const options of ["", "?useServerPrepStmts=true"]) {
           const database = `${name}${options}`.replace(/\W/g, "_");
-          const connection = await cluster.connect(follower);
+          const connection = await connectMysql(follower);
           await connection.query(`CREATE DATABASE ${database}`);
           await connection.end();
           const scheme = name.startsWith("mysql") ? "mysql" : "mariadb";
-          const url = `jdbc:${scheme}://127.0.0.1:${cluster.portOf(follower)}/${database}${options}`;
+          const url = `jdbc:${scheme}://${follower.protocolAddress}/${database}${options}`;
           await run("java", "-cp", jar!, `${import.meta.dirname}/MysqlClient.java`, url);
         }
       },
@@ -185,8 +185,8 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
   }
 
   await test.step("KILL QUERY cancels a query or write on another node", async () => {
-    const victim = await cluster.connect(follower);
-    const killer = await cluster.connect(leader);
+    const victim = await connectMysql(follower);
+    const killer = await connectMysql(leader);
     await victim.query("CREATE TABLE number (i)");
     const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
     const killed = async (sql: string): Promise<void> => {
@@ -209,7 +209,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
   });
 
   await test.step("killing the leader during a transaction returns an error stating that nothing was committed", async () => {
-    const connection = await cluster.connect(follower, "follower");
+    const connection = await connectMysql(follower, "follower");
     await connection.beginTransaction();
     await connection.query("INSERT INTO item (name) VALUES ('lost')");
     await leader.kill();

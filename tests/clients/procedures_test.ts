@@ -2,10 +2,10 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";
 import { createClient as createSocketClient } from "@libsql/client/ws";
-import type { NodeProcess } from "../cluster/process_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { deployment } from "../support/module_text.ts";
 import { hasProgram, installJar, JDBC_DRIVERS, run } from "./foreign_programs.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
+import { connectMysql } from "./connect_mysql.ts";
 
 const ORDERS = `
   buy: ({ item }) => {
@@ -17,7 +17,7 @@ const ORDERS = `
 const INPUT = '{"item":7}';
 
 Deno.test("clients of other databases call procedures on any node", async (test) => {
-  await using cluster = await MysqlCluster.of(3);
+  await using cluster = await ProcessCluster.serving("mysql");
   const nodes = [await cluster.leader(), ...await cluster.followers()];
   const url = (node: NodeProcess) => `${node.url}/v1/databases/main/`;
   const setup = createHttpClient({ url: url(nodes[0]!) });
@@ -54,7 +54,7 @@ Deno.test("clients of other databases call procedures on any node", async (test)
       }
     });
     await test.step(`mysql2, node ${at}`, async () => {
-      const connection = await cluster.connect(node);
+      const connection = await connectMysql(node);
       // As in MySQL, a CALL returns its rows followed by its own status result.
       const [[bought]] = await connection.query(`CALL orders_buy('${INPUT}')`) as unknown as [
         [{ result: unknown }[]],
@@ -80,7 +80,7 @@ Deno.test("clients of other databases call procedures on any node", async (test)
       fn: async () => {
         for (const isPrepared of [false, true]) {
           const scheme = name.startsWith("mysql") ? "mysql" : "mariadb";
-          const address = `127.0.0.1:${cluster.portOf(nodes[1]!)}/main?useServerPrepStmts=${isPrepared}`;
+          const address = `${nodes[1]!.protocolAddress}/main?useServerPrepStmts=${isPrepared}`;
           const shown = await run(
             "java",
             "-cp",
@@ -98,7 +98,7 @@ Deno.test("clients of other databases call procedures on any node", async (test)
     name: "the mysql shell",
     ignore: !await hasProgram("mysql", "mariadb-client"),
     fn: async () => {
-      const port = String(cluster.portOf(nodes[1]!));
+      const port = String(nodes[1]!.protocolPort);
       const given = ["-h", "127.0.0.1", "-P", port, "-u", "anyone", "--skip-ssl", "-N", "main", "-e"];
       const shown = await run("mysql", ...given, `CALL orders_buy('${INPUT}'); SELECT 'next'`);
       strictEqual(shown, `{"left":${--stock}}\tNULL\nnext\n`);

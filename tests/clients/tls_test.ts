@@ -2,21 +2,20 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { createConnection } from "mysql2/promise";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
-import { freePorts } from "../support/free_ports.ts";
 import { run } from "./foreign_programs.ts";
 
 const PROGRAM = new URL("tls_client.ts", import.meta.url).pathname;
 const CONFIG = new URL("deno.json", import.meta.url).pathname;
 
 Deno.test("@libsql/client and mysql2 connect over TLS with certificates from `walraft certs`", async () => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-tls-" }), []);
+  await using cluster = await ProcessCluster.empty();
   const certs = `${cluster.folder}/certs`;
   const made = await walraft(["certs", certs, "node-1", "--host", "127.0.0.1"]);
   strictEqual(made.code, 0, made.stderr);
   const node = cluster.addNode();
   node.extra.push("--tls-cert", `${certs}/node-1/cert.pem`, "--tls-key", `${certs}/node-1/key.pem`);
-  const port = freePorts(1);
-  node.extra.push("--listen", `mysql=127.0.0.1:${port}`);
+  node.listen("mysql");
+  const port = node.protocolPort;
   node.authority = await Deno.readTextFile(`${certs}/ca.pem`);
   node.start();
   await cluster.ready();

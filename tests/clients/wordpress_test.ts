@@ -3,7 +3,8 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { hasProgram } from "./foreign_programs.ts";
 import { startProxy } from "./haproxy.ts";
 import { writeWhileTheLeaderDies } from "./leader_loss.ts";
-import { MysqlCluster } from "./mysql_cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { connectMysql } from "./connect_mysql.ts";
 import { ADMIN, installWordPress, WordPress } from "./wordpress.ts";
 
 /** A plugin that creates a table, and then adds a column and an index to it. */
@@ -118,9 +119,9 @@ Deno.test({
   fn: async () => {
     ok(installed !== undefined, "WordPress could not be installed");
     try {
-      await using cluster = await MysqlCluster.of(3);
+      await using cluster = await ProcessCluster.serving("mysql");
       await using proxy = await startProxy(cluster);
-      const database = await cluster.connect(cluster.nodes[0]!);
+      const database = await connectMysql(cluster.nodes[0]!);
       await database.query("CREATE DATABASE wp");
       await using site = await WordPress.start(installed, proxy.mysqlPort);
       await install(site);

@@ -3,7 +3,7 @@ import { freePorts } from "../support/free_ports.ts";
 import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 Deno.test("three empty nodes with the same command line form one cluster that survives a lost disk", async (test) => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
+  await using cluster = await ProcessCluster.empty();
   const names = ["node-1", "node-2", "node-3"];
   cluster.nodes.push(...names.map((name) => new NodeProcess(name, `${cluster.folder}/${name}`, [], [])));
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
@@ -116,7 +116,7 @@ Deno.test("a node that fails to start or is unreachable at its advertised addres
 });
 
 Deno.test("a node with a secret does not create a cluster without --bootstrap", async () => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
+  await using cluster = await ProcessCluster.empty();
   const node = new NodeProcess("lone", `${cluster.folder}/lone`, [], ["--cluster-secret", "s".repeat(32)]);
   cluster.nodes.push(node);
   node.start();

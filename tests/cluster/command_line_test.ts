@@ -5,7 +5,7 @@ import { PRESENT_PROGRAM } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 /** A running `walraft cluster` process. */
-class RunningCluster {
+class ClusterCommand {
   readonly #child: Deno.ChildProcess;
   readonly #ended: Promise<unknown>;
   printed = "";
@@ -69,7 +69,7 @@ Deno.test("a new user can start and use a cluster from the command line", async 
     "--raft-port",
     `${port + 3}`,
   ];
-  const cluster = new RunningCluster(args);
+  const cluster = new ClusterCommand(args);
   const [url = "", second = ""] = await cluster.urls;
 
   await test.step("shell: one command, piped input, a file, exit codes", async () => {
@@ -117,7 +117,7 @@ Deno.test("a new user can start and use a cluster from the command line", async 
     strictEqual(processIds.length, 3, cluster.printed);
     strictEqual(await cluster.stop(), 0, cluster.printed);
     deepStrictEqual(processIds.map(isAlive), [false, false, false]);
-    const again = new RunningCluster(args);
+    const again = new ClusterCommand(args);
     const [node = ""] = await again.urls;
     const read = await walraft(["shell", node, "--mode", "list", "-c", "SELECT count(*) FROM note"]);
     ok(read.stdout.includes("2"), read.stdout + read.stderr);

@@ -159,7 +159,7 @@ class CrashRun {
  * @throws Error describing the failure
  */
 export async function runCrashRounds(options: CrashOptions): Promise<CrashReport> {
-  const cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-crash-" }), nodeFlags());
+  const cluster = await ProcessCluster.empty(nodeFlags());
   for (let i = 0; i < NODE_COUNT; i++) cluster.addNode();
   for (const node of cluster.nodes) node.start();
   const report = await new CrashRun(options, cluster).run();

@@ -187,7 +187,7 @@ Deno.test("five nodes tolerate two failures, and reject writes and linearizable 
 });
 
 Deno.test("a partitioned leader acknowledges no write that is later lost (promise 5)", async () => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), []);
+  await using cluster = await ProcessCluster.empty();
   const proxies: TcpProxy[] = [];
   for (let i = 0; i < 3; i++) {
     const node = cluster.addNode();

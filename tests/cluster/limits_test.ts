@@ -101,7 +101,7 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
 
 Deno.test("with --token, only health checks work unauthenticated, and the token is never logged", async () => {
   const token = "s3cret-token-of-this-test";
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), [
+  await using cluster = await ProcessCluster.empty([
     "--token",
     token,
     "--log-level",

@@ -1,6 +1,5 @@
 import { deepStrictEqual, equal, match } from "node:assert/strict";
-import { freePorts } from "../support/free_ports.ts";
-import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { ProcessCluster } from "./process_cluster.ts";
 
 interface Response {
   readonly status: string;
@@ -8,25 +7,9 @@ interface Response {
   readonly body: string;
 }
 
-/** Starts three nodes that serve the line protocol. */
-async function start(
-  ...options: string[]
-): Promise<{ cluster: ProcessCluster; ports: Map<NodeProcess, number> }> {
-  const cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-line-" }), options);
-  const ports = new Map<NodeProcess, number>();
-  for (let count = 0; count < 3; count += 1) {
-    const [node, port] = [cluster.addNode(), freePorts(1)];
-    ports.set(node, port);
-    node.extra.push("--listen", `line=127.0.0.1:${port}`);
-    node.start();
-  }
-  await cluster.ready();
-  return { cluster, ports };
-}
-
 /** Behaves like `printf TEXT | nc -N 127.0.0.1 PORT`, which half-closes the connection right after sending. */
-async function nc(port: number | undefined, text: string): Promise<Response[]> {
-  using socket = await Deno.connect({ port: port ?? 0 });
+async function nc(port: number, text: string): Promise<Response[]> {
+  using socket = await Deno.connect({ port });
   const bytes = new TextEncoder().encode(text);
   for (let at = 0; at < bytes.length;) at += await socket.write(bytes.subarray(at));
   await socket.closeWrite();
@@ -52,11 +35,10 @@ async function* responsesOf(socket: Deno.TcpConn): AsyncGenerator<Response> {
 }
 
 Deno.test("the line protocol supports pipelining, half-closed connections and read-your-writes on any node", async () => {
-  const { cluster, ports } = await start("--token", "secret");
-  await using _ = cluster;
+  await using cluster = await ProcessCluster.serving("line", 3, ["--token", "secret"]);
   const [leader, [follower, other]] = [await cluster.leader(), await cluster.followers()];
   const token = "Authorization: Bearer secret\n";
-  const port = ports.get(follower!);
+  const port = follower!.protocolPort;
 
   const responses = await nc(
     port,
@@ -97,30 +79,32 @@ Deno.test("the line protocol supports pipelining, half-closed connections and re
   // A read that specifies `commitCount` sees the client's earlier write, even on another node and after
   // quorum is lost.
   const [insert] = await nc(port, `Query: INSERT INTO note VALUES (7, 'mine')\n${token}\n`);
-  await nc(ports.get(other!), `Query: SELECT 1\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`);
+  await nc(
+    other!.protocolPort,
+    `Query: SELECT 1\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`,
+  );
   // If a read requests an index that no node has reached yet, it waits instead of ignoring the index.
   const [future] = await nc(port, `Query: SELECT 1\ncommitCount: 1000000\nTimeout: 100\n${token}\n`);
   equal(future?.status, "503 index_not_reached");
   await leader.kill();
   await follower!.kill();
   const [own] = await nc(
-    ports.get(other!),
+    other!.protocolPort,
     `Query: SELECT text FROM note WHERE id = 7\ncommitCount: ${insert?.headers["commitCount"]}\n${token}\n`,
   );
   deepStrictEqual([own?.status, own?.body], ["200 OK", "text\nmine\n"]);
 });
 
 Deno.test("line protocol responses stay in order across a failover, and keyed retries apply once", async () => {
-  const { cluster, ports } = await start();
-  await using _ = cluster;
+  await using cluster = await ProcessCluster.serving("line");
   const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];
-  const port = ports.get(follower!);
+  const port = follower!.protocolPort;
   await nc(port, "Query: CREATE TABLE n (i INTEGER)\n\n");
   const insert = (i: number) => `Query: INSERT INTO n VALUES (${i}) RETURNING i\nIdempotency-Key: ${i}\n\n`;
   let left = Array.from({ length: 60 }, (_, i) => i);
   let hasKilled = false;
   for (let round = 0; left.length > 0; round += 1) {
-    using socket = await Deno.connect({ port: port ?? 0 });
+    using socket = await Deno.connect({ port });
     await socket.write(new TextEncoder().encode(left.map(insert).join("")));
     await socket.closeWrite();
     const failed: number[] = [];

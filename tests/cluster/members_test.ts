@@ -239,7 +239,7 @@ async function rejected(node: NodeProcess): Promise<{ code: number; output: stri
 }
 
 Deno.test("a misconfigured node exits with an explanation", async (test) => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), [
+  await using cluster = await ProcessCluster.empty([
     "--cluster-secret",
     SECRET,
   ]);

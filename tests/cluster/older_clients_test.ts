@@ -97,7 +97,7 @@ Deno.test("clients of older versions work with current nodes", async (test) => {
 });
 
 Deno.test("a 0.1 data directory still works with its original options", async (test) => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-folder-" }), [
+  await using cluster = await ProcessCluster.empty([
     "--exit-with-parent",
     "--cluster-secret=short",
   ]);

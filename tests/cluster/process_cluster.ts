@@ -35,6 +35,7 @@ export class NodeProcess {
   environment: Readonly<Record<string, string>> = {};
   #firstStart: readonly string[];
   readonly extra: string[];
+  #protocolPort: number | undefined;
   #child: Deno.ChildProcess | undefined;
   /** Whether the process has exited. Sending a signal to an exited process would throw. */
   #hasEnded = false;
@@ -51,6 +52,21 @@ export class NodeProcess {
 
   get url(): string {
     return `${this.authority === undefined ? "http" : "https"}://127.0.0.1:${this.httpPort}`;
+  }
+
+  /** Enables an additional protocol, such as `mysql`, on a free port. The change applies at the next start. */
+  listen(protocol: string): void {
+    this.#protocolPort = freePorts(1);
+    this.extra.push("--listen", `${protocol}=${this.protocolAddress}`);
+  }
+
+  /** The port of the protocol that `listen` enabled. */
+  get protocolPort(): number {
+    return this.#protocolPort ?? fail(`${this.name} serves no additional protocol`);
+  }
+
+  get protocolAddress(): string {
+    return `127.0.0.1:${this.protocolPort}`;
   }
 
   get isRunning(): boolean {
@@ -245,13 +261,26 @@ export class ProcessCluster {
     program = PRESENT_PROGRAM,
     environment: Readonly<Record<string, string>> = {},
   ): Promise<ProcessCluster> {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-test-" });
-    const cluster = new ProcessCluster(directory, extra, program);
+    const cluster = await ProcessCluster.empty(extra, program);
     cluster.environment = environment;
     for (let i = 0; i < size; i++) cluster.addNode();
     for (const node of cluster.nodes) node.start();
     await cluster.ready();
     return cluster;
+  }
+
+  /** Starts a cluster in which every node also serves the given protocol. */
+  static async serving(protocol: string, size = 3, extra: readonly string[] = []): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.empty(["--exit-with-parent", ...extra]);
+    for (let i = 0; i < size; i++) cluster.addNode().listen(protocol);
+    for (const node of cluster.nodes) node.start();
+    await cluster.ready();
+    return cluster;
+  }
+
+  /** Creates a cluster that has a temporary directory and no nodes. */
+  static async empty(extra: readonly string[] = [], program = PRESENT_PROGRAM): Promise<ProcessCluster> {
+    return new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-test-" }), extra, program);
   }
 
   /** Adds a node without starting it. */
@@ -264,6 +293,10 @@ export class ProcessCluster {
     node.environment = this.environment;
     this.nodes.push(node);
     return node;
+  }
+
+  get protocolAddresses(): string[] {
+    return this.nodes.map((node) => node.protocolAddress);
   }
 
   get running(): NodeProcess[] {

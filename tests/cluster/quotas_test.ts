@@ -1,8 +1,7 @@
 /** Tests setting and enforcing quotas on a real cluster. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { WireClient } from "../dqlite/wire_client.ts";
-import { WireCluster } from "../dqlite/wire_cluster.ts";
-import { eventually, type JsonResponse, type NodeProcess } from "./process_cluster.ts";
+import { eventually, type JsonResponse, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const KIB_200 = "INSERT INTO t VALUES (zeroblob(204800))";
@@ -32,7 +31,7 @@ function assertSuccess({ status, body }: JsonResponse): void {
 }
 
 /** Checks that every node and protocol reports the size quota with the same message. */
-async function assertFull(cluster: WireCluster, database: string, bytes: number): Promise<void> {
+async function assertFull(cluster: ProcessCluster, database: string, bytes: number): Promise<void> {
   const words = new RegExp(`the database is full \\(its quota is ${bytes} bytes`);
   for (const node of cluster.running) {
     const { status, body } = await execute(node, database, KIB_200);
@@ -47,7 +46,7 @@ async function assertFull(cluster: WireCluster, database: string, bytes: number)
     strictEqual(error.code, "SQLITE_FULL");
     match(error.message, words);
   }
-  const dqlite = await WireClient.connect(Number(cluster.addressOf(await cluster.leader()).split(":")[1]));
+  const dqlite = await WireClient.connect((await cluster.leader()).protocolPort);
   await dqlite.expect("database", { kind: "open", name: database, flags: 0, vfs: "" });
   const [code, message] = await dqlite.failure(KIB_200);
   dqlite.close();
@@ -56,7 +55,7 @@ async function assertFull(cluster: WireCluster, database: string, bytes: number)
 }
 
 Deno.test("quota errors give the quota's name and value under any leader, and other databases are unaffected", async (test) => {
-  await using cluster = await WireCluster.three();
+  await using cluster = await ProcessCluster.serving("dqlite");
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   for (const name of ["greedy", "modest"]) assertSuccess(await execute(first, name, "CREATE TABLE t (v)"));
   const assertNeighborWorks = async (): Promise<void> => {

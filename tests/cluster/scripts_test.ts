@@ -272,7 +272,7 @@ Deno.test("load runs a script with VACUUM under the program's normal permissions
 const OLDER_COMMIT = "d8f59a3de960a67902263e694d3df98a9c0d0be4";
 
 Deno.test("an older leader does not silently ignore a batch's foreign key option", async (test) => {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-older-" }), []);
+  await using cluster = await ProcessCluster.empty();
   const missing = await writeOlderProgram(OLDER_COMMIT, cluster.folder);
   await test.step({
     name: missing === undefined

@@ -4,32 +4,25 @@ import { WebSocket } from "ws";
 import { connect, type Fetch } from "../../net/client/mod.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { TestAuthority } from "../support/certificates.ts";
-import { freePorts } from "../support/free_ports.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
 const TOKEN = "the-first-admin";
 
-class TlsCluster extends ProcessCluster {
-  readonly dqlitePorts: number[] = [];
-
-  static async three(authority: TestAuthority): Promise<TlsCluster> {
-    const directory = await Deno.makeTempDir({ prefix: "walraft-tls-" });
-    const cluster = new TlsCluster(directory, ["--token", TOKEN, "--tls-ca", authority.file]);
-    for (let i = 0; i < 3; i++) {
-      const node = cluster.addNode();
-      node.authority = authority.text;
-      const { certificate, key } = await authority.sign(node.name);
-      const port = freePorts(1);
-      cluster.dqlitePorts.push(port);
-      node.extra.push("--tls-cert", certificate, "--tls-key", key, "--listen", `dqlite=127.0.0.1:${port}`);
-      // This node also accepts plain HTTP, as during a rolling migration to TLS.
-      if (i === 2) node.extra.push("--insecure", "http");
-      node.start();
-    }
-    await cluster.ready();
-    return cluster;
+async function startCluster(authority: TestAuthority): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.empty(["--token", TOKEN, "--tls-ca", authority.file]);
+  for (let i = 0; i < 3; i++) {
+    const node = cluster.addNode();
+    node.authority = authority.text;
+    const { certificate, key } = await authority.sign(node.name);
+    node.extra.push("--tls-cert", certificate, "--tls-key", key);
+    node.listen("dqlite");
+    // This node also accepts plain HTTP, as during a rolling migration to TLS.
+    if (i === 2) node.extra.push("--insecure", "http");
+    node.start();
   }
+  await cluster.ready();
+  return cluster;
 }
 
 /** Sends a libSQL hello and returns the first response. */
@@ -47,7 +40,7 @@ async function hello(url: string, ca: string): Promise<unknown> {
 }
 
 /** Checks that the client discovers the leader's HTTPS address through a follower. */
-async function useClient(cluster: TlsCluster, trusting: Fetch): Promise<void> {
+async function useClient(cluster: ProcessCluster, trusting: Fetch): Promise<void> {
   const asked = new Set<string>();
   const noting: Fetch = (url, init) => {
     asked.add(new URL(url).origin);
@@ -64,12 +57,16 @@ async function useClient(cluster: TlsCluster, trusting: Fetch): Promise<void> {
  * Connects to the leader, because only the leader runs SQL over dqlite's protocol.
  * @param name the name on the client certificate
  */
-async function openDqlite(cluster: TlsCluster, authority: TestAuthority, name: string): Promise<WireClient> {
+async function openDqlite(
+  cluster: ProcessCluster,
+  authority: TestAuthority,
+  name: string,
+): Promise<WireClient> {
   const own = await authority.sign(name, "client");
   const client = await WireClient.over(
     await Deno.connectTls({
       hostname: "127.0.0.1",
-      port: cluster.dqlitePorts[cluster.nodes.indexOf(await cluster.leader())]!,
+      port: (await cluster.leader()).protocolPort,
       caCerts: [authority.text],
       cert: await Deno.readTextFile(own.certificate),
       key: await Deno.readTextFile(own.key),
@@ -80,7 +77,11 @@ async function openDqlite(cluster: TlsCluster, authority: TestAuthority, name: s
 }
 
 /** Checks that a certificate named after a token ID has that token's permissions until the token is revoked. */
-async function useCustomer(cluster: TlsCluster, authority: TestAuthority, trusting: Fetch): Promise<void> {
+async function useCustomer(
+  cluster: ProcessCluster,
+  authority: TestAuthority,
+  trusting: Fetch,
+): Promise<void> {
   const admin = connect(cluster.nodes[0]!.url, { token: TOKEN, fetch: trusting });
   const { id } = await admin.createToken({ grants: [{ database: "main", right: "read" }] });
   const customer = await openDqlite(cluster, authority, id);
@@ -112,7 +113,7 @@ async function useCommands(url: string, authority: TestAuthority, other: TestAut
 Deno.test("every protocol supports TLS, and a certificate can be rotated without downtime", async () => {
   using authority = await TestAuthority.create();
   using other = await TestAuthority.create();
-  await using cluster = await TlsCluster.three(authority);
+  await using cluster = await startCluster(authority);
   const node = await cluster.leader();
   using http = Deno.createHttpClient({ caCerts: [authority.text] });
   const trusting: Fetch = (url, init) => fetch(url, { ...init, client: http });

@@ -8,7 +8,6 @@ import { connect } from "../../net/client/mod.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { WireClient } from "./wire_client.ts";
-import { WireCluster } from "./wire_cluster.ts";
 
 /** The ID that dqlite gives to a bootstrap node. */
 const BOOTSTRAP_ID = "3297041220608546238";
@@ -43,70 +42,69 @@ async function isInstalled(program: string): Promise<boolean> {
 const hasShell = await isInstalled("dqlite");
 const hasBenchmark = await isInstalled("dqlite-benchmark");
 
-const portOf = (address: string): number => Number(address.split(":")[1]);
+/** Runs one command in the dqlite shell and returns its output. */
+function shell(cluster: ProcessCluster, line: string, addresses = cluster.protocolAddresses): Promise<Ended> {
+  return run("dqlite", ["-s", addresses.join(","), "test.db", line], cluster.folder);
+}
 
-class ShellCluster extends WireCluster {
-  /** Runs one command in the dqlite shell and returns its output. */
-  async shell(line: string, addresses: readonly string[] = this.addresses): Promise<Ended> {
-    return await run("dqlite", ["-s", addresses.join(","), "test.db", line], this.folder);
-  }
-
-  async prints(line: string, expected: string): Promise<void> {
-    const { code, out, err } = await this.shell(line);
-    deepStrictEqual({ line, code, out: out.trimEnd() }, { line, code: 0, out: expected }, err);
-  }
+async function assertPrints(cluster: ProcessCluster, line: string, expected: string): Promise<void> {
+  const { code, out, err } = await shell(cluster, line);
+  deepStrictEqual({ line, code, out: out.trimEnd() }, { line, code: 0, out: expected }, err);
 }
 
 Deno.test({
   name: "the stock dqlite shell works against three nodes, including after kill -9 of the leader",
   ignore: !hasShell,
   fn: async (test) => {
-    await using cluster = await ShellCluster.three();
-    const { addresses } = cluster;
+    await using cluster = await ProcessCluster.serving("dqlite");
+    const addresses = cluster.protocolAddresses;
 
     await test.step("it finds the leader through any node and lists the members", async () => {
-      const leader = cluster.addressOf(await cluster.leader());
-      await cluster.prints(".leader", leader);
-      const { out } = await cluster.shell(".cluster");
+      const leader = (await cluster.leader()).protocolAddress;
+      await assertPrints(cluster, ".leader", leader);
+      const { out } = await shell(cluster, ".cluster");
       const lines = out.trim().split("\n").map((line) => line.split("|"));
       deepStrictEqual(
         lines.map(([, address, role]) => `${address} ${role}`).sort(),
         addresses.map((a) => `${a} voter`).sort(),
       );
       for (const address of addresses) {
-        const alone = await cluster.shell(".leader", [address]);
+        const alone = await shell(cluster, ".leader", [address]);
         strictEqual(alone.out.trim(), leader, alone.err);
       }
     });
 
     await test.step("it creates tables, writes typed values and reads them", async () => {
-      await cluster.prints(
+      await assertPrints(
+        cluster,
         "CREATE TABLE t (i INTEGER PRIMARY KEY, f FLOAT, s TEXT, b BLOB, dt DATETIME, bo BOOLEAN)",
         "",
       );
-      await cluster.prints(
+      await assertPrints(
+        cluster,
         "INSERT INTO t VALUES (1, 1.5, 'é, ''quoted''', x'6869', '2024-01-02 03:04:05', 1)",
         "",
       );
-      await cluster.prints("INSERT INTO t (i, dt, bo) VALUES (9007199254740993, 1700000000, 0)", "");
-      await cluster.prints("SELECT i, f, s FROM t WHERE i = 1", "1|1.5|é, 'quoted'");
-      await cluster.prints("SELECT i, f FROM t WHERE i > 1", "9007199254740993|<nil>");
-      await cluster.prints("SELECT dt, bo FROM t WHERE i = 1", "2024-01-02 03:04:05 +0000 UTC|true");
-      await cluster.prints(
+      await assertPrints(cluster, "INSERT INTO t (i, dt, bo) VALUES (9007199254740993, 1700000000, 0)", "");
+      await assertPrints(cluster, "SELECT i, f, s FROM t WHERE i = 1", "1|1.5|é, 'quoted'");
+      await assertPrints(cluster, "SELECT i, f FROM t WHERE i > 1", "9007199254740993|<nil>");
+      await assertPrints(cluster, "SELECT dt, bo FROM t WHERE i = 1", "2024-01-02 03:04:05 +0000 UTC|true");
+      await assertPrints(
+        cluster,
         "SELECT bo, typeof(dt), unixepoch(dt, 'unixepoch') FROM t WHERE i > 1",
         "false|integer|1700000000",
       );
-      await cluster.prints("UPDATE t SET s = 'changed'", "");
-      await cluster.prints("DELETE FROM t WHERE i > 1", "");
-      await cluster.prints("SELECT s, count(*) FROM t", "changed|1");
-      const { code, err } = await cluster.shell("INSERT INTO t (i) VALUES (1)");
+      await assertPrints(cluster, "UPDATE t SET s = 'changed'", "");
+      await assertPrints(cluster, "DELETE FROM t WHERE i > 1", "");
+      await assertPrints(cluster, "SELECT s, count(*) FROM t", "changed|1");
+      const { code, err } = await shell(cluster, "INSERT INTO t (i) VALUES (1)");
       ok(code !== 0);
       match(err, /UNIQUE constraint failed: t\.i/);
-      match((await cluster.shell("SELEC 1")).err, /near "SELEC": syntax error/);
+      match((await shell(cluster, "SELEC 1")).err, /near "SELEC": syntax error/);
     });
 
     await test.step("it dumps a database to a file", async () => {
-      const { code, err } = await cluster.shell(`.dump ${addresses[1]} test.db`);
+      const { code, err } = await shell(cluster, `.dump ${addresses[1]} test.db`);
       strictEqual(code, 0, err);
       const file = await Deno.readFile(`${cluster.folder}/test.db`);
       strictEqual(new TextDecoder().decode(file.subarray(0, 15)), "SQLite format 3");
@@ -115,24 +113,24 @@ Deno.test({
 
     await test.step("it shows member roles and sets weights", async () => {
       const [follower] = await cluster.followers();
-      const address = cluster.addressOf(follower as NodeProcess);
-      await cluster.prints(`.describe ${address}`, `${address}|0|0`);
-      strictEqual((await cluster.shell(`.weight ${address} 7`)).code, 0);
-      await cluster.prints(`.describe ${address}`, `${address}|0|7`);
-      const leader = await WireClient.connect(portOf(cluster.addressOf(await cluster.leader())));
+      const address = (follower as NodeProcess).protocolAddress;
+      await assertPrints(cluster, `.describe ${address}`, `${address}|0|0`);
+      strictEqual((await shell(cluster, `.weight ${address} 7`)).code, 0);
+      await assertPrints(cluster, `.describe ${address}`, `${address}|0|7`);
+      const leader = await WireClient.connect((await cluster.leader()).protocolPort);
       const { nodes } = await leader.expect("nodes", { kind: "cluster", format: 1 });
       const nodeId = nodes.find((node) => node.address === address)?.nodeId ?? 0;
       const shown = async () => {
-        const { out } = await cluster.shell(".cluster");
+        const { out } = await shell(cluster, ".cluster");
         return out.trim().split("\n").find((line) => line.includes(address))?.split("|")[2];
       };
       for (const [role, name] of [[1, "stand-by"], [2, "spare"], [0, "voter"]] as const) {
         await leader.expect("empty", { kind: "assign", nodeId, role });
         strictEqual(await shown(), name);
-        await cluster.prints("SELECT s FROM t", "changed");
+        await assertPrints(cluster, "SELECT s FROM t", "changed");
       }
-      await cluster.prints(`.describe ${address}`, `${address}|0|7`);
-      strictEqual((await cluster.shell(`.weight ${address} 0`)).code, 0);
+      await assertPrints(cluster, `.describe ${address}`, `${address}|0|7`);
+      strictEqual((await shell(cluster, `.weight ${address} 0`)).code, 0);
       leader.close();
     });
 
@@ -140,14 +138,14 @@ Deno.test({
       const database = connect(cluster.nodes.map(({ url }) => url), { database: "test.db" });
       strictEqual((await database.first<{ n: number }>("SELECT count(*) AS n FROM t"))?.n, 1);
       const [follower] = await cluster.followers();
-      const other = await WireClient.connect(portOf(cluster.addressOf(follower as NodeProcess)));
+      const other = await WireClient.connect((follower as NodeProcess).protocolPort);
       deepStrictEqual(await other.failure("SELECT 1"), [10250, "not leader"]);
       deepStrictEqual(await other.failure("COMMIT"), [10250, "not leader"]);
-      const leader = await WireClient.connect(portOf(cluster.addressOf(await cluster.leader())));
+      const leader = await WireClient.connect((await cluster.leader()).protocolPort);
       await leader.expect("database", { kind: "open", name: "test.db", flags: 0, vfs: "" });
       await leader.run("BEGIN; INSERT INTO t (s) VALUES ('lost')");
       const to = await other.expect("nodes", { kind: "cluster", format: 1 });
-      const target = to.nodes.find(({ address }) => address === cluster.addressOf(follower as NodeProcess));
+      const target = to.nodes.find(({ address }) => address === (follower as NodeProcess).protocolAddress);
       await leader.expect("empty", { kind: "transfer", nodeId: target?.nodeId ?? 0 });
       deepStrictEqual(await leader.failure("INSERT INTO t (s) VALUES ('alone')"), [10250, "not leader"]);
       strictEqual((await database.execute("UPDATE t SET s = 'changed'")).changes, 1);
@@ -159,19 +157,19 @@ Deno.test({
       const killed = await cluster.leader();
       await killed.kill();
       await eventually("another node responds", async () => {
-        const { code, out } = await cluster.shell("SELECT s FROM t");
+        const { code, out } = await shell(cluster, "SELECT s FROM t");
         return code === 0 && out.trim() === "changed";
       });
-      ok((await cluster.shell(".leader")).out.trim() !== cluster.addressOf(killed));
-      await cluster.prints("INSERT INTO t (s) VALUES ('after')", "");
-      await cluster.prints("SELECT count(*) FROM t", "2");
+      ok((await shell(cluster, ".leader")).out.trim() !== killed.protocolAddress);
+      await assertPrints(cluster, "INSERT INTO t (s) VALUES ('after')", "");
+      await assertPrints(cluster, "SELECT count(*) FROM t", "2");
     });
 
     await test.step("it removes a member", async () => {
       const gone = cluster.nodes.find((node) => !node.isRunning) as NodeProcess;
-      const { code, err } = await cluster.shell(`.remove ${cluster.addressOf(gone)}`);
+      const { code, err } = await shell(cluster, `.remove ${gone.protocolAddress}`);
       strictEqual(code, 0, err);
-      strictEqual((await cluster.shell(".cluster")).out.trim().split("\n").length, 2);
+      strictEqual((await shell(cluster, ".cluster")).out.trim().split("\n").length, 2);
     });
   },
 });
@@ -207,11 +205,11 @@ Deno.test({
   name: "the stock dqlite-benchmark runs against three nodes, including during kill -9 of the leader",
   ignore: !hasBenchmark || !hasShell,
   fn: async () => {
-    await using cluster = await ShellCluster.three();
+    await using cluster = await ProcessCluster.serving("dqlite");
     const workers = 8;
     const benchmark = async (directory: string): Promise<{ calls: number; failures: number }> => {
       const own = `127.0.0.1:${freePorts(1)}`;
-      await prepareBenchmark(directory, own, cluster.addresses);
+      await prepareBenchmark(directory, own, cluster.protocolAddresses);
       const args = [
         "--db",
         own,
@@ -259,23 +257,33 @@ Deno.test({
   ignore: !hasShell,
   fn: async () => {
     using authority = await TestAuthority.create();
-    const directory = await Deno.makeTempDir({ prefix: "walraft-dqlite-" });
-    await using cluster = new ProcessCluster(directory, ["--tls-ca", authority.file]);
-    const address = `127.0.0.1:${freePorts(1)}`;
+    await using cluster = await ProcessCluster.empty(["--tls-ca", authority.file]);
     const node = cluster.addNode();
     const files = await authority.sign(node.name);
     node.authority = authority.text;
-    node.extra.push("--tls-cert", files.certificate, "--tls-key", files.key, "--listen", `dqlite=${address}`);
+    node.extra.push("--tls-cert", files.certificate, "--tls-key", files.key);
+    node.listen("dqlite");
     node.start();
     await cluster.ready();
     const { certificate, key } = await authority.sign("admin", "client");
     await Deno.writeTextFile(certificate, authority.text, { append: true });
     const tls = ["-c", certificate, "-k", key];
-    const { code, out, err } = await run("dqlite", ["-s", address, ...tls, "main", "SELECT 'over TLS'"]);
+    const { code, out, err } = await run("dqlite", [
+      "-s",
+      node.protocolAddress,
+      ...tls,
+      "main",
+      "SELECT 'over TLS'",
+    ]);
     deepStrictEqual([code, out], [0, "over TLS\n"], err);
   },
 });
 
-function rowCount(cluster: ShellCluster): Promise<Ended> {
-  return run("dqlite", ["-s", cluster.addresses.join(","), "benchmark", "SELECT count(*) FROM model"]);
+function rowCount(cluster: ProcessCluster): Promise<Ended> {
+  return run("dqlite", [
+    "-s",
+    cluster.protocolAddresses.join(","),
+    "benchmark",
+    "SELECT count(*) FROM model",
+  ]);
 }

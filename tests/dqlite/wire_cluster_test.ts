@@ -2,21 +2,20 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { isWalraftError } from "../../net/client/walraft_error.ts";
 import { WireDatabase } from "../../net/client/wire/wire_database.ts";
-import type { NodeProcess } from "../cluster/process_cluster.ts";
-import { WireCluster } from "./wire_cluster.ts";
+import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 
 const ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 const WRITERS = 8;
 const WRITES_EACH = 25;
 
 Deno.test("WireDatabase with three nodes", async (test) => {
-  await using cluster = await WireCluster.three();
+  await using cluster = await ProcessCluster.serving("dqlite");
   const [follower] = await cluster.followers() as [NodeProcess];
-  const db = new WireDatabase(cluster.addresses, { database: "main" });
+  const db = new WireDatabase(cluster.protocolAddresses, { database: "main" });
   const { index } = await db.execute("CREATE TABLE t (writer, number, PRIMARY KEY (writer, number))");
 
   await test.step("a follower serves every consistency level and forwards writes", async () => {
-    const only = cluster.addressOf(follower);
+    const only = follower.protocolAddress;
     const alone = new WireDatabase(only, { database: "main", discover: false });
     const read = (level: "index" | "stale" | "linearizable") =>
       alone.query("SELECT count(*) AS n FROM t", [], { level, ...(level === "index" ? { index } : {}) });
@@ -34,7 +33,7 @@ Deno.test("WireDatabase with three nodes", async (test) => {
 
   await test.step("an aborted query is stopped, and later calls succeed", async () => {
     let dialled = 0;
-    const one = new WireDatabase(cluster.addressOf(await cluster.leader()), {
+    const one = new WireDatabase((await cluster.leader()).protocolAddress, {
       database: "main",
       connectionsMax: 1,
       discover: false,

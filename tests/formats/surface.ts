@@ -141,7 +141,7 @@ async function* sourcesIn(directory: string): AsyncGenerator<string> {
 
 /** Starts a node to collect the parts of the interface that are available only at run time. */
 async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotCommands" | "openapi">> {
-  await using cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "walraft-surface-" }), [
+  await using cluster = await ProcessCluster.empty([
     "--exit-with-parent",
   ]);
   const node: NodeProcess = cluster.addNode();

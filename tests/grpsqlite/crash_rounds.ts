@@ -1,8 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { eventually, type NodeProcess } from "../cluster/process_cluster.ts";
+import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import { MountedSqlite } from "./mounted_sqlite.ts";
-import { PagesCluster } from "./pages_cluster.ts";
 
 /** The targets of kill -9: the leader, the node that the client is connected to, or the client itself. */
 export const VICTIMS = ["leader", "own member", "program"] as const;
@@ -17,7 +16,7 @@ const SETUP = "CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER); "
 
 /** Runs transactions on a mounted database while killing processes, and then checks the database's invariants. */
 export class CrashRounds {
-  readonly #cluster: PagesCluster;
+  readonly #cluster: ProcessCluster;
   readonly #random: SeededRandom;
   readonly #version: 1 | 2;
   /** The sequence numbers of the last transaction that committed and the last transaction that started. */
@@ -26,14 +25,14 @@ export class CrashRounds {
   /** The number of failed transactions. */
   failedCount = 0;
 
-  constructor(cluster: PagesCluster, random: SeededRandom, version: 1 | 2) {
+  constructor(cluster: ProcessCluster, random: SeededRandom, version: 1 | 2) {
     this.#cluster = cluster;
     this.#random = random;
     this.#version = version;
   }
 
   static async start(random: SeededRandom, version: 1 | 2): Promise<CrashRounds> {
-    const rounds = new CrashRounds(await PagesCluster.three(), random, version);
+    const rounds = new CrashRounds(await ProcessCluster.serving("pages"), random, version);
     using program = await rounds.#mount(rounds.#cluster.nodes[0]!, "rw");
     await program.run(SETUP);
     await program.close();
@@ -41,7 +40,7 @@ export class CrashRounds {
   }
 
   async #mount(node: NodeProcess, mode: "ro" | "rw"): Promise<MountedSqlite> {
-    const port = this.#cluster.portOf(node);
+    const port = node.protocolPort;
     const program = await MountedSqlite.start({ port, version: this.#version });
     // Retry until the lease of a killed client has expired.
     await eventually("the database can be mounted", () => program.open("main", mode).then(() => true));

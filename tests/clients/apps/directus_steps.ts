@@ -2,7 +2,8 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { startProxy } from "../haproxy.ts";
 import { writeWhileTheLeaderDies } from "../leader_loss.ts";
-import { MysqlCluster } from "../mysql_cluster.ts";
+import { ProcessCluster } from "../../cluster/process_cluster.ts";
+import { connectMysql } from "../connect_mysql.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { appDirectory, NodeProgram } from "./node_program.ts";
 
@@ -95,9 +96,9 @@ async function useDirectus(directus: NodeProgram): Promise<void> {
 
 async function evening(): Promise<void> {
   const folder = appDirectory("directus");
-  await using cluster = await MysqlCluster.of(3);
+  await using cluster = await ProcessCluster.serving("mysql");
   await using proxy = await startProxy(cluster);
-  const database = await cluster.connect(cluster.nodes[0]!);
+  const database = await connectMysql(cluster.nodes[0]!);
   await database.query("CREATE DATABASE directus");
   await database.end();
   const port = freePorts(1);

@@ -2,7 +2,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { startProxy } from "../haproxy.ts";
 import { writeWhileTheLeaderDies } from "../leader_loss.ts";
-import { MysqlCluster } from "../mysql_cluster.ts";
+import { ProcessCluster } from "../../cluster/process_cluster.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { hasNode, installOnce, NodeProgram } from "./node_program.ts";
 
@@ -83,7 +83,7 @@ Deno.test({
   ignore: !await hasNode(),
   fn: async () => {
     const folder = await installOnce("ghost", INSTALL);
-    await using cluster = await MysqlCluster.of(3);
+    await using cluster = await ProcessCluster.serving("mysql");
     await using proxy = await startProxy(cluster);
     let acknowledged: string[];
     {

@@ -100,7 +100,7 @@ Deno.test("a database description gives the oldest point in time that the node c
       await cluster.finish(cluster.write(1, insert("x")));
       await cluster.advance(1_000);
     }
-    await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+    await cluster.checkpoint(1);
     await cluster.finish(cluster.write(1, insert("x")));
     const oldest: number[] = [];
     for (const id of [1, 2]) {

@@ -336,7 +336,7 @@ Deno.test("a bad entry in the last append counts as corruption if the .db file p
     await cluster.finish(cluster.write(1, "CREATE TABLE t (bytes BLOB)"));
     await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (randomblob(3000))"));
     await cluster.advance(500);
-    await cluster.finish(cluster.node(id).checkpoint("main", "full", 10_000));
+    await cluster.checkpoint(id);
     cluster.crash(id);
     const { disk } = cluster.member(id);
     corruptLog(disk, 0.99);
@@ -380,7 +380,7 @@ Deno.test("a corrupt entry that all other nodes have compacted is fatal, even if
   const cluster = await NodeCluster.start(3, { logBytesMax });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (bytes BLOB)"));
   await cluster.advance(500);
-  await cluster.finish(cluster.node(2).checkpoint("main", "full", 10_000));
+  await cluster.checkpoint(2);
   // Wait until the scrubber has finished its pass and is idle.
   await cluster.advance(3_000);
   await cluster.finish(cluster.write(1, FILL.replace("(bytes)", "")));
@@ -416,7 +416,7 @@ async function corrupt(
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
   for (let i = 0; i < 40; i++) await cluster.finish(cluster.write(1, FILL));
   await cluster.advance(500);
-  const { complete } = await cluster.finish(cluster.node(2).checkpoint("main", "full", 10_000));
+  const { complete } = await cluster.checkpoint(2);
   ok(complete);
   for (let i = 0; i < 40; i++) await cluster.finish(cluster.write(1, FILL));
   await cluster.advance(500);

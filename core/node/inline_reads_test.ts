@@ -166,7 +166,7 @@ Deno.test("a corrupt page read inline fails only one query (promises 6 and 7)", 
     await cluster.finish(cluster.write(1, "INSERT INTO t (v) VALUES (hex(randomblob(1500)))"));
   }
   await cluster.advance(500);
-  await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+  await cluster.checkpoint(1);
   const texts = [BY_ID, "SELECT id, v FROM t WHERE id = ?"] as const;
   const read = (sql: string, id: number) => cluster.rows(1, sql, { parameters: [id], level: "stale" });
   for (const sql of texts) await cluster.untilShort(1, "reads", () => read(sql, 1));
@@ -201,7 +201,7 @@ Deno.test("point-in-time queries run in executors while current queries still ru
 Deno.test("inline queries stay correct across checkpoints and after the database is recreated", async () => {
   await withRows(async (cluster, read) => {
     await warm(cluster, read, BY_ID, [5]);
-    await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+    await cluster.checkpoint(1);
     deepStrictEqual(await read(BY_ID, [5]), [["v5"]]);
     await cluster.finish(cluster.write(1, "UPDATE t SET v = 'later' WHERE id = 5"));
     deepStrictEqual(await read(BY_ID, [5]), [["later"]]);

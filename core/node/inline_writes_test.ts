@@ -166,7 +166,7 @@ Deno.test("an inline session survives checkpoints and does not block log compact
     const rows = await warm(cluster, run);
     for (let round = 0; round < 5; round++) {
       for (let row = 0; row < 20; row++) await run(INSERT, [`round ${round} row ${row}`]);
-      await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+      await cluster.checkpoint(1);
       ok(await isShort(cluster, () => run(INSERT, [`behind ${round}`])), `after checkpoint ${round}`);
     }
     strictEqual((await cluster.rows(1, ALL)).length, rows + 5 * 21);
@@ -208,7 +208,7 @@ Deno.test("an inline write that reads a corrupt page falls back to an executor a
     for (let row = 0; row < 40; row++) await run("INSERT INTO large (v) VALUES (hex(randomblob(1500)))");
     const update = "UPDATE large SET v = 'small' WHERE id = ?";
     await cluster.untilShort(1, "writes", () => run(update, [1]));
-    await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+    await cluster.checkpoint(1);
     const corruptPage = 20;
     cluster.member(1).disk.flipBit("db/main.db", corruptPage * 4096 + 77, 3);
     for (let id = 2; id <= 40; id++) {
@@ -312,7 +312,7 @@ Deno.test("replacing or deleting a value that spans many pages does not run inli
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
     for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, randomblob(2000000))", [id]);
     for (let id = 3; id <= 60; id++) await run("INSERT INTO large VALUES (?, 'x')", [id]);
-    await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+    await cluster.checkpoint(1);
     const update = "UPDATE large SET v = 'y' WHERE id = ?";
     const remove = "DELETE FROM large WHERE id = ?";
     for (const [sql, large] of [[update, 1], [remove, 2]] as const) {

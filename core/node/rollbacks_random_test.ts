@@ -14,24 +14,24 @@ class Shuffle {
   readonly rows: Record<string, number[]> = { main: [1, 2] };
   #nextValue = 3;
 
-  constructor(readonly bench: RollbackCluster, readonly random: SeededRandom) {}
+  constructor(readonly cluster: RollbackCluster, readonly random: SeededRandom) {}
 
   async changeDatabases(): Promise<void> {
-    const { bench, bench: { cluster }, random, rows } = this;
-    const node = cluster.node(bench.leader);
+    const { cluster, random, rows } = this;
+    const node = cluster.node(cluster.leaderId);
     const name = random.pick(Object.keys(rows));
     const other = random.pick(NAMES.filter((each) => each !== name));
     const present = rows[name]!;
     const value = this.#nextValue++;
     if (random.chance(0.25)) {
-      await bench.insert(value, name);
+      await cluster.insert(value, name);
       rows[name] = [...present, value];
     } else if (other in rows && random.chance(0.3)) {
       await cluster.finish(node.dropDatabase(other, 10_000));
       delete rows[other];
     } else if (other in rows) {
       const keepAs = random.pick(NAMES.filter((each) => each === other || !(each in rows)));
-      await bench.rollBack({ target: { database: other }, keepAs }, bench.leader, name);
+      await cluster.rollBack({ target: { database: other }, keepAs }, cluster.leaderId, name);
       rows[name] = rows[other]!;
       delete rows[other];
       rows[keepAs] = present;
@@ -39,14 +39,14 @@ class Shuffle {
       await cluster.finish(node.branch(name, { name: other, timeoutMs: 10_000 }));
       rows[other] = present;
     } else {
-      const index = await bench.insert(value, name);
-      await bench.rollBack({ target: { index: index - 1 }, keepAs: other }, bench.leader, name);
+      const index = await cluster.insert(value, name);
+      await cluster.rollBack({ target: { index: index - 1 }, keepAs: other }, cluster.leaderId, name);
       rows[other] = [...present, value];
     }
   }
 
   async disturb(): Promise<void> {
-    const { bench, bench: { cluster }, random } = this;
+    const { cluster, random } = this;
     const id = random.pick([1, 2, 3]);
     if (random.chance(0.6)) {
       const database = random.pick(Object.keys(this.rows));
@@ -54,27 +54,30 @@ class Shuffle {
       await cluster.finish(cluster.node(id).checkpoint(database, "full", 10_000));
       return;
     }
-    if (random.chance(0.3)) await bench.stop(id);
-    else bench.crash(id);
+    if (random.chance(0.3)) await cluster.stop(id);
+    else cluster.crash(id);
     await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== id);
     if (random.chance(0.3)) {
       for (let i = 0; i < 3; i++) await this.changeDatabases();
-      await bench.fillLog();
+      await cluster.fillLog();
     }
     await cluster.boot(id);
     await cluster.advance(500, 50);
-    await bench.expect(this.rows);
+    await cluster.expect(this.rows);
   }
 }
 
 for (let seed = 1; seed <= SEED_COUNT; seed++) {
   Deno.test(`every node has each database under the right name, seed ${seed}`, async () => {
-    const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024, foldsCase: seed % 2 === 1 });
-    const shuffle = new Shuffle(bench, new SeededRandom(seed));
+    const cluster = await RollbackCluster.start(3, {
+      logBytesMax: 2 * 1024 * 1024,
+      foldsCase: seed % 2 === 1,
+    });
+    const shuffle = new Shuffle(cluster, new SeededRandom(seed));
     for (let step = 0; step < STEP_COUNT; step++) {
       await (shuffle.random.chance(0.6) ? shuffle.changeDatabases() : shuffle.disturb());
     }
-    await bench.expect(shuffle.rows);
-    await bench.cluster.close();
+    await cluster.expect(shuffle.rows);
+    await cluster.close();
   });
 }

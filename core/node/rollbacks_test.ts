@@ -15,20 +15,19 @@ const SMALL_LOG = { logBytesMax: 2 * 1024 * 1024 };
 const RUN = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
 
 Deno.test("a rollback gives the name to the past state, keeps the current state without copying it, and can be undone", async () => {
-  const bench = await RollbackCluster.start(3);
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(3);
   const idOf = async (name: string) => (await cluster.finish(cluster.node(3).describeDatabase(name))).id;
   const id = await idOf("main");
-  const { index, shows } = await bench.rollBack({}, 2);
-  deepStrictEqual([shows?.index, shows?.source, await idOf("undone")], [bench.past, "log", id]);
+  const { index, shows } = await cluster.rollBack({}, 2);
+  deepStrictEqual([shows?.index, shows?.source, await idOf("undone")], [cluster.past, "log", id]);
   deepStrictEqual(await cluster.rows(3, "SELECT a FROM t", { level: "index", index }), [[1]]);
-  await bench.insert(3);
-  await bench.insert(4, "undone");
-  await bench.expect({ main: [1, 3], undone: [1, 2, 4] });
+  await cluster.insert(3);
+  await cluster.insert(4, "undone");
+  await cluster.expect({ main: [1, 3], undone: [1, 2, 4] });
 
-  const undo = await bench.rollBack({ ...UNDO, keepAs: "attempt" }, 3);
-  await bench.insert(5);
-  await bench.expect({ main: [1, 2, 4, 5], attempt: [1, 3] });
+  const undo = await cluster.rollBack({ ...UNDO, keepAs: "attempt" }, 3);
+  await cluster.insert(5);
+  await cluster.expect({ main: [1, 2, 4, 5], attempt: [1, 3] });
   strictEqual(await idOf("main"), id);
   // A client that cached the change index for this name must see a new value.
   strictEqual(cluster.node(1).changeIndex("attempt"), undo.index);
@@ -36,22 +35,21 @@ Deno.test("a rollback gives the name to the past state, keeps the current state 
 });
 
 Deno.test("a name's history follows the database that had the name at the time, even after compaction and a restart", async () => {
-  const bench = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(1, { ...SMALL_LOG, retainMs: 3_600_000 });
   // Fill a log segment first, so that the history that this test reads is in a later segment.
-  await bench.fillLog();
-  bench.past = await bench.insert(3);
-  const late = await bench.insert(4);
+  await cluster.fillLog();
+  cluster.past = await cluster.insert(3);
+  const late = await cluster.insert(4);
   const file = async () => {
     const view = await cluster.finish(cluster.node(1).openPages("main", late, 10_000));
     return await cluster.finish(view.read(1, view.pageCount).finally(() => view.close()));
   };
   const bytes = await file();
-  const { index } = await bench.rollBack();
+  const { index } = await cluster.rollBack();
   const trims = metric(cluster.node(1), "log_trims_total");
-  await bench.write("CREATE TABLE t (a)", "later");
+  await cluster.execute("CREATE TABLE t (a)", "later");
   while (metric(cluster.node(1), "log_trims_total") === trims) {
-    await bench.write("REPLACE INTO t (rowid, a) VALUES (1, randomblob(20000))", "filler");
+    await cluster.execute("REPLACE INTO t (rowid, a) VALUES (1, randomblob(20000))", "filler");
     await cluster.advance(50);
   }
   await cluster.restart(1);
@@ -64,32 +62,31 @@ Deno.test("a name's history follows the database that had the name at the time, 
   const changes = await cluster.finish(cluster.node(1).changes("main"));
   deepStrictEqual(changes.at(-1)?.index, index);
   // The first rollback went too far, so roll back to a later index.
-  await bench.rollBack({ target: { index: late }, keepAs: "attempt" });
-  await bench.expect({ attempt: [1, 2, 3], later: [], main: [1, 2, 3, 4], undone: [1, 2, 3, 4] });
+  await cluster.rollBack({ target: { index: late }, keepAs: "attempt" });
+  await cluster.expect({ attempt: [1, 2, 3], later: [], main: [1, 2, 3, 4], undone: [1, 2, 3, 4] });
   await cluster.close();
 });
 
 Deno.test("a rollback to a database that is dropped concurrently fails and changes nothing", async () => {
-  const bench = await RollbackCluster.start(1);
-  const { cluster } = bench;
-  await bench.write("CREATE TABLE t (a)", "other");
-  await bench.checkpoint("other");
+  const cluster = await RollbackCluster.start(1);
+  await cluster.execute("CREATE TABLE t (a)", "other");
+  await cluster.checkpointAll("other");
   const { readerGate, node } = cluster.member(1);
   readerGate.hold();
-  const rollback = bench.begin({ target: { database: "other" } });
+  const rollback = cluster.begin({ target: { database: "other" } });
   await cluster.advance(50);
   await cluster.finish(node.dropDatabase("other", 10_000));
   await cluster.advance(500);
   readerGate.release();
   await rejects(cluster.finish(rollback), { code: "database_not_found" });
-  await bench.expect({ main: [1, 2] });
+  await cluster.expect({ main: [1, 2] });
   await cluster.close();
 });
 
 Deno.test("an invalid rollback fails with a clear error before copying anything", async () => {
-  const bench = await RollbackCluster.start(2);
-  await bench.write("CREATE TABLE t (a)", "other");
-  const tip = bench.cluster.node(1).member.group.options.log.lastIndex();
+  const cluster = await RollbackCluster.start(2);
+  await cluster.execute("CREATE TABLE t (a)", "other");
+  const tip = cluster.node(1).member.group.options.log.lastIndex();
   for (
     const [options, name, code, message] of [
       [{ keepAs: "other" }, "main", "database_exists", /database other already exists; choose another name/],
@@ -100,16 +97,15 @@ Deno.test("an invalid rollback fails with a clear error before copying anything"
       [{}, "none", "database_not_found", /use a restore to bring back/],
       [{ target: { database: "main" } }, "main", "bad_request", /must have a different name/],
       [UNDO, "main", "database_not_found", /there is no database undone/],
-      [{ target: { index: bench.past - 1 } }, "main", "view_expired", /its history begins at/],
+      [{ target: { index: cluster.past - 1 } }, "main", "view_expired", /its history begins at/],
     ] as const
-  ) await rejects(bench.rollBack(options, 2, name), { code, message });
-  strictEqual(bench.cluster.node(1).member.group.options.log.lastIndex(), tip);
-  await bench.cluster.close();
+  ) await rejects(cluster.rollBack(options, 2, name), { code, message });
+  strictEqual(cluster.node(1).member.group.options.log.lastIndex(), tip);
+  await cluster.close();
 });
 
 Deno.test("each write during a rollback is rejected or goes to the database that had the name at its index (promise 5)", async () => {
-  const bench = await RollbackCluster.start(3);
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(3);
   const written: { value: number; index: number }[] = [];
   let [next, isOver] = [10, false];
   const writers = [1, 1, 2, 3].map(async (id) => {
@@ -121,7 +117,7 @@ Deno.test("each write during a rollback is rejected or goes to the database that
       );
     }
   });
-  const { index } = await bench.rollBack({}, 2);
+  const { index } = await cluster.rollBack({}, 2);
   await cluster.until(() => written.some((write) => write.index > index));
   isOver = true;
   await cluster.finish(Promise.all(writers));
@@ -130,13 +126,12 @@ Deno.test("each write during a rollback is rejected or goes to the database that
       a - b
     );
   ok(values(true).length > 0);
-  await bench.expect({ main: [1, ...values(false)], undone: [1, 2, ...values(true)] });
+  await cluster.expect({ main: [1, ...values(false)], undone: [1, 2, ...values(true)] });
   await cluster.close();
 });
 
 Deno.test("transactions and mounts opened before a rollback cannot write to either database", async () => {
-  const bench = await RollbackCluster.start(2);
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(2);
   const begin = (access: "write" | "deferred") =>
     cluster.finish(cluster.node(1).beginTransaction("main", { access, timeoutMs: 10_000 }));
   const insert = { sql: "INSERT INTO t VALUES (7)", parameters: [] };
@@ -144,7 +139,7 @@ Deno.test("transactions and mounts opened before a rollback cannot write to eith
   await cluster.finish(reader.run({ sql: "SELECT a FROM t", parameters: [] }, RUN));
   const writer = await begin("write");
   await cluster.finish(writer.run(insert, RUN));
-  await bench.rollBack();
+  await cluster.rollBack();
   await rejects(cluster.finish(writer.commit(10_000)));
   await rejects(cluster.finish(reader.run(insert, { ...RUN, needsWriter: true })), {
     code: "transaction_conflict",
@@ -156,18 +151,17 @@ Deno.test("transactions and mounts opened before a rollback cannot write to eith
       cluster.node(1).openPageWriter(name, { holder: "a program", holdMs: 60_000, timeoutMs: 10_000 }),
     );
   const mounts = [await mount("main"), await mount("undone")];
-  await bench.rollBack({ ...UNDO, keepAs: "undone" });
+  await cluster.rollBack({ ...UNDO, keepAs: "undone" });
   for (const each of mounts) {
     await rejects(async () => await each.commit(each.index, [], 10_000), /was rolled back/);
   }
-  await bench.expect({ main: [1, 2], undone: [1] });
+  await cluster.expect({ main: [1, 2], undone: [1] });
   await cluster.close();
 });
 
 Deno.test("an uncommitted rollback is reverted and is never visible (promise 2)", async () => {
-  const bench = await RollbackCluster.start(3);
-  const { cluster } = bench;
-  await bench.rollBack();
+  const cluster = await RollbackCluster.start(3);
+  await cluster.rollBack();
   const { group } = cluster.node(1).member;
   const { raft, store } = group.options;
   const propose = raft.propose.bind(raft);
@@ -175,15 +169,15 @@ Deno.test("an uncommitted rollback is reverted and is never visible (promise 2)"
     cluster.network.partition([1], [2, 3]);
     return propose(...bodies);
   };
-  const lost = bench.begin({ ...UNDO, keepAs: "attempt", timeoutMs: 200 }, 1).catch((error) => error);
+  const lost = cluster.begin({ ...UNDO, keepAs: "attempt", timeoutMs: 200 }, 1).catch((error) => error);
   await cluster.until(() => store.findAtTip("attempt") !== undefined);
   deepStrictEqual(await cluster.rows(1, "SELECT a FROM t", { level: "stale" }), [[1]]);
   await rejects(cluster.write(1, "INSERT INTO t VALUES (9)", { database: "attempt" }), { retry: "safe" });
-  await cluster.until(() => bench.leader !== 1);
-  await bench.insert(3);
+  await cluster.until(() => cluster.leaderId !== 1);
+  await cluster.insert(3);
   cluster.network.partition([1], [2, 3], false);
   strictEqual((await cluster.finish(lost)).code, "commit_unknown");
-  await bench.expect({ main: [1, 3], undone: [1, 2] });
+  await cluster.expect({ main: [1, 3], undone: [1, 2] });
   deepStrictEqual(["main", "undone", "attempt"].map((name) => store.findAtTip(name)?.name), [
     "main",
     "undone",
@@ -195,8 +189,7 @@ Deno.test("an uncommitted rollback is reverted and is never visible (promise 2)"
 Deno.test("a rollback is atomic if the leader crashes at any of its entries", async () => {
   const outcomes = new Set<number>();
   for (let entries = 1; entries <= 3; entries++) {
-    const bench = await RollbackCluster.start(3);
-    const { cluster } = bench;
+    const cluster = await RollbackCluster.start(3);
     const { log, store } = cluster.node(2).member.group.options;
     const last = log.lastIndex() + entries;
     const append = store.append.bind(store);
@@ -204,11 +197,11 @@ Deno.test("a rollback is atomic if the leader crashes at any of its entries", as
       append(entry);
       if (entry.index === last) cluster.crash(1);
     };
-    const error = await bench.rollBack({}, 2).then(() => undefined, (error) => error);
+    const error = await cluster.rollBack({}, 2).then(() => undefined, (error) => error);
     await cluster.boot(1);
-    const isDone = "undone" in await bench.contents(2);
+    const isDone = "undone" in await cluster.contents(2);
     ok(isDone ? error?.mayHaveCommitted ?? true : error !== undefined, String(error));
-    await bench.expect(isDone ? AFTER : BEFORE);
+    await cluster.expect(isDone ? AFTER : BEFORE);
     deepStrictEqual(store.staged(), []);
     outcomes.add(Number(isDone));
     await cluster.close();
@@ -217,88 +210,84 @@ Deno.test("a rollback is atomic if the leader crashes at any of its entries", as
 });
 
 Deno.test("databases keep their files across crashes, and the files are renamed when the node stops", async () => {
-  const bench = await RollbackCluster.start(1, SMALL_LOG);
-  const { cluster } = bench;
-  await bench.rollBack();
-  await bench.checkpoint("main");
+  const cluster = await RollbackCluster.start(1, SMALL_LOG);
+  await cluster.rollBack();
+  await cluster.checkpointAll("main");
   await cluster.restart(1);
-  await bench.expect(AFTER);
-  await bench.stop(1);
+  await cluster.expect(AFTER);
+  await cluster.stop(1);
   await cluster.boot(1);
-  deepStrictEqual(bench.files(1), ["main.db", "undone.db"]);
+  deepStrictEqual(cluster.files(1), ["main.db", "undone.db"]);
 
   // After this rollback, the two databases use each other's file names. Only the catalog records which files
   // belong to which database.
-  await bench.rollBack({ ...UNDO, keepAs: "undone" });
-  await bench.fillLog();
+  await cluster.rollBack({ ...UNDO, keepAs: "undone" });
+  await cluster.fillLog();
   cluster.crash(1);
   deepStrictEqual((await verifyData(cluster.member(1).disk)).filter(({ state }) => state === "damaged"), []);
   await cluster.boot(1);
-  await bench.expect({ main: [1, 2], undone: [1] });
+  await cluster.expect({ main: [1, 2], undone: [1] });
   await cluster.close();
 });
 
 Deno.test("a database's files are not overwritten by its successor after its original name is forgotten", async () => {
-  const bench = await RollbackCluster.start(1);
-  await bench.rollBack();
-  await bench.insert(3, "undone");
-  await bench.checkpoint("undone");
-  await bench.write("CREATE TABLE t (a)", "other");
-  await bench.rollBack({ target: { database: "other" }, keepAs: "old" }, 1, "undone");
-  await bench.checkpoint("main");
-  strictEqual(bench.files(1).length, 2);
-  await bench.expect({ main: [1], old: [1, 2, 3], undone: [] });
-  await bench.cluster.close();
+  const cluster = await RollbackCluster.start(1);
+  await cluster.rollBack();
+  await cluster.insert(3, "undone");
+  await cluster.checkpointAll("undone");
+  await cluster.execute("CREATE TABLE t (a)", "other");
+  await cluster.rollBack({ target: { database: "other" }, keepAs: "old" }, 1, "undone");
+  await cluster.checkpointAll("main");
+  strictEqual(cluster.files(1).length, 2);
+  await cluster.expect({ main: [1], old: [1, 2, 3], undone: [] });
+  await cluster.close();
 });
 
 Deno.test("a node that missed a rollback gets both databases from a snapshot", async () => {
   for (const hasEntry of [false, true]) {
-    const bench = await RollbackCluster.start(3, SMALL_LOG);
-    const { cluster } = bench;
-    await bench.checkpoint("main");
+    const cluster = await RollbackCluster.start(3, SMALL_LOG);
+    await cluster.checkpointAll("main");
     if (!hasEntry) cluster.network.partition([3], [1, 2]);
-    await bench.write("CREATE TABLE t AS SELECT 7 AS a", "other");
-    await bench.rollBack({ target: { database: "other" } });
-    if (hasEntry) await bench.expect({ main: [7], undone: [1, 2] });
+    await cluster.execute("CREATE TABLE t AS SELECT 7 AS a", "other");
+    await cluster.rollBack({ target: { database: "other" } });
+    if (hasEntry) await cluster.expect({ main: [7], undone: [1, 2] });
     cluster.network.partition([3], [1, 2]);
-    await bench.insert(8);
-    await bench.fillLog();
+    await cluster.insert(8);
+    await cluster.fillLog();
     cluster.network.partition([3], [1, 2], false);
     await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
-    await bench.expect({ main: [7, 8], undone: [1, 2] });
+    await cluster.expect({ main: [7, 8], undone: [1, 2] });
     await cluster.restart(3);
-    await bench.expect({ main: [7, 8], undone: [1, 2] });
+    await cluster.expect({ main: [7, 8], undone: [1, 2] });
     ok(cluster.node(3).member.group.options.store.find("undone")?.isUndone);
     await cluster.close();
   }
 });
 
 Deno.test("recovery keeps both databases of a rollback", async () => {
-  const bench = await RollbackCluster.start(3);
-  const { cluster } = bench;
-  await bench.rollBack();
-  await bench.expect(AFTER);
+  const cluster = await RollbackCluster.start(3);
+  await cluster.rollBack();
+  await cluster.expect(AFTER);
   for (const id of [1, 2, 3]) cluster.crash(id);
   const { disk } = cluster.member(2);
   await recoverData(disk, await readRemains(disk), new SeededRandom(1));
   await cluster.boot(2);
-  deepStrictEqual(await bench.contents(2), AFTER);
-  await bench.stop(2);
-  deepStrictEqual([bench.files(2), bench.isMarked(2)], [["main.db", "undone.db"], false]);
+  deepStrictEqual(await cluster.contents(2), AFTER);
+  await cluster.stop(2);
+  deepStrictEqual([cluster.files(2), cluster.isMarked(2)], [["main.db", "undone.db"], false]);
 });
 
 Deno.test("timers run in the database that has the name, not in the rolled-back one", async () => {
-  const bench = await RollbackCluster.start(2);
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(2);
   const module = deployment("shop", `beat: () => ask("INSERT INTO t VALUES (0)")`, [], {
     beat: { every_ms: 1_000 },
   });
   const statements = [{ sql: "CALL modules.deploy(?)", parameters: [module] }];
-  bench.past = (await cluster.finish(cluster.write(1, "", { statements }))).index;
+  cluster.past = (await cluster.finish(cluster.write(1, "", { statements }))).index;
   const beating = async () => {
-    const before = await bench.contents(1);
+    const before = await cluster.contents(1);
     await cluster.advance(3_000, 50);
-    return Object.entries(await bench.contents(1)).filter(([name, rows]) =>
+    return Object.entries(await cluster.contents(1)).filter(([name, rows]) =>
       rows.length > before[name]!.length
     ).map(([name]) => name);
   };
@@ -306,11 +295,11 @@ Deno.test("timers run in the database that has the name, not in the rolled-back 
     (await cluster.rows(1, "SELECT database FROM own_tables WHERE name = 'modules'", {
       database: "_walraft",
     })).flat();
-  await bench.rollBack();
+  await cluster.rollBack();
   deepStrictEqual([await beating(), await listed()], [["main"], ["main", "undone"]]);
   await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
   deepStrictEqual(await beating(), ["main"]);
-  await bench.rollBack({ ...UNDO, keepAs: "attempt" });
+  await cluster.rollBack({ ...UNDO, keepAs: "attempt" });
   deepStrictEqual([await beating(), await listed()], [["main"], ["attempt", "main"]]);
   await cluster.close();
 });
@@ -322,20 +311,19 @@ Deno.test("the archive stores each state under the name that it had at the time"
     keepMs: 86_400_000,
     requestsPerSecond: 20,
   };
-  const bench = await RollbackCluster.start(2, { archive });
-  const { cluster } = bench;
+  const cluster = await RollbackCluster.start(2, { archive });
   const archived = async () => {
     await cluster.advance(5_000, 50);
     return { wallMs: cluster.network.clock.wallMs() - 1 };
   };
   const first = await archived();
-  await bench.insert(3);
+  await cluster.insert(3);
   const second = await archived();
-  await bench.checkpoint("main");
-  strictEqual((await bench.rollBack({ target: first })).shows?.source, "archive");
+  await cluster.checkpointAll("main");
+  strictEqual((await cluster.rollBack({ target: first })).shows?.source, "archive");
   const third = await archived();
-  await bench.insert(4, "undone");
-  await bench.rollBack({ ...UNDO, keepAs: "attempt" });
+  await cluster.insert(4, "undone");
+  await cluster.rollBack({ ...UNDO, keepAs: "attempt" });
   const fourth = await archived();
   for (const name of ["main", "attempt"]) await cluster.finish(cluster.node(1).dropDatabase(name, 10_000));
   const states = {
@@ -352,23 +340,22 @@ Deno.test("the archive stores each state under the name that it had at the time"
   }
   const freed = cluster.node(2).restoreAsOf("undone", { asOf: fourth, replace: false, timeoutMs: 10_000 });
   await rejects(cluster.finish(freed), { code: "database_not_found" });
-  await bench.expect({ a: [1, 2, 3], b: [1, 2], c: [1, 2, 3], d: [1, 2, 3, 4], e: [1, 2] });
+  await cluster.expect({ a: [1, 2, 3], b: [1, 2], c: [1, 2, 3], d: [1, 2, 3, 4], e: [1, 2] });
   await cluster.close();
 });
 
 Deno.test("a database uploaded as undone keeps that flag on every node, even after compaction", async () => {
-  const bench = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
-  const { cluster } = bench;
-  bench.crash(3);
+  const cluster = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
+  cluster.crash(3);
   const { chunks } = await cluster.finish(cluster.node(2).backup("main", 10_000));
   await cluster.finish(cluster.node(2).restore("kept", chunks, 10_000, 0, undefined, true));
   await cluster.restart(2);
   await cluster.until(() => cluster.leader !== undefined);
-  await bench.fillLog();
+  await cluster.fillLog();
   await cluster.boot(3);
-  await bench.stop(1);
+  await cluster.stop(1);
   await cluster.boot(1);
-  await bench.expect({ main: [1, 2], kept: [1, 2] });
+  await cluster.expect({ main: [1, 2], kept: [1, 2] });
   for (const { node } of cluster.members) {
     const databases = await cluster.finish(node.listDatabases());
     deepStrictEqual(databases.filter(({ isUndone }) => isUndone).map(({ name }) => name), ["kept"]);

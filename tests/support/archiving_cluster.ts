@@ -129,7 +129,7 @@ export class ArchivingCluster implements AsyncDisposable {
   }
 
   write(sql: string, database = "main"): Promise<unknown> {
-    return this.cluster.finish(this.cluster.write(this.leader.nodeId, sql, { database }));
+    return this.cluster.execute(sql, database, this.leader.nodeId);
   }
 
   wait(milliseconds: number): Promise<void> {

@@ -12,82 +12,68 @@ import { Gate, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 export const ROW_COUNT = 40;
 
 /** A `NodeCluster` with a database to branch from. */
-export class BranchCluster {
-  constructor(readonly cluster: NodeCluster) {}
-
-  static async start(size = 3, tuning: NodeTuning = {}): Promise<BranchCluster> {
-    const bench = new BranchCluster(await NodeCluster.start(size, tuning));
-    await bench.write("main", "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)");
-    await bench.insert("main", ROW_COUNT / 2);
-    for (const { id } of bench.cluster.members) await bench.checkpoint(id, "main");
-    await bench.insert("main", ROW_COUNT / 2);
-    return bench;
-  }
-
-  get leader(): NodeId {
-    return this.cluster.leader?.id ?? 1;
+export class BranchCluster extends NodeCluster {
+  static override async start(size = 3, tuning: NodeTuning = {}): Promise<BranchCluster> {
+    const cluster = await new BranchCluster(1, tuning).addVoters(size);
+    await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)");
+    await cluster.insert("main", ROW_COUNT / 2);
+    for (const { id } of cluster.members) await cluster.checkpoint(id);
+    await cluster.insert("main", ROW_COUNT / 2);
+    return cluster;
   }
 
   store(id: NodeId): PageStore {
-    return this.cluster.node(id).member.group.options.store;
+    return this.node(id).member.group.options.store;
   }
 
   logBytes(id: NodeId): number {
-    return this.cluster.node(id).member.group.options.log.bytes;
+    return this.node(id).member.group.options.log.bytes;
   }
 
-  write(database: string, sql: string, via = this.leader) {
-    return this.cluster.finish(this.cluster.write(via, sql, { database }));
-  }
-
-  insert(database: string, count: number, via = this.leader) {
+  insert(database: string, count: number, via = this.leaderId) {
     const numbers = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
-    return this.write(database, `${numbers} INSERT INTO t (bytes) SELECT randomblob(3000) FROM n`, via);
+    return this.execute(`${numbers} INSERT INTO t (bytes) SELECT randomblob(3000) FROM n`, database, via);
   }
 
   /** Writes about `bytes` to the Raft log without changing the size of the database. */
-  async churn(database: string, bytes: number, via = this.leader): Promise<void> {
+  async churn(database: string, bytes: number, via = this.leaderId): Promise<void> {
     for (let done = 0; done < bytes; done += ROW_COUNT * 4_096) {
-      await this.write(database, "UPDATE t SET bytes = randomblob(3000)", via);
-      await this.cluster.advance(100);
+      await this.execute("UPDATE t SET bytes = randomblob(3000)", database, via);
+      await this.advance(100);
     }
   }
 
-  checkpoint(id: NodeId, database: string) {
-    return this.cluster.finish(this.cluster.node(id).checkpoint(database, "full", 10_000));
-  }
-
   /** Starts creating a branch without advancing the clock. */
-  begin(from: string, name: string, via = this.leader, options: Partial<BranchOptions> = {}) {
-    const made = this.cluster.node(via).branch(from, { name, timeoutMs: 60_000, ...options });
+  begin(from: string, name: string, via = this.leaderId, options: Partial<BranchOptions> = {}) {
+    const made = this.node(via).branch(from, { name, timeoutMs: 60_000, ...options });
     made.catch(() => {});
     return made;
   }
 
   branch(...given: Parameters<BranchCluster["begin"]>): Promise<RestoreAsOfAnswer> {
-    return this.cluster.finish(this.begin(...given));
+    return this.finish(this.begin(...given));
   }
 
   holdCopies(...ids: NodeId[]): void {
-    for (const id of ids) this.cluster.member(id).branchGate.hold();
+    for (const id of ids) this.member(id).branchGate.hold();
   }
 
   releaseCopies(...ids: NodeId[]): void {
-    for (const id of ids) this.cluster.member(id).branchGate.release();
+    for (const id of ids) this.member(id).branchGate.release();
   }
 
   /** Simulates a power failure, which also stops any branches that the node is copying. */
-  crash(id: NodeId): void {
-    const member = this.cluster.member(id);
+  override crash(id: NodeId): void {
+    const member = this.member(id);
     member.branchGate.hold();
-    this.cluster.crash(id);
+    super.crash(id);
     member.branchGate = new Gate();
   }
 
   /** Resolves once the node has published all committed entries. */
   async catchUp(id: NodeId): Promise<void> {
-    const { publishedIndex } = this.store(this.leader);
-    await this.cluster.until(() => this.store(id).publishedIndex >= publishedIndex);
+    const { publishedIndex } = this.store(this.leaderId);
+    await this.until(() => this.store(id).publishedIndex >= publishedIndex);
   }
 
   /**
@@ -95,10 +81,10 @@ export class BranchCluster {
    * the header contains the log index.
    */
   async pages(id: NodeId, database: string): Promise<number[]> {
-    const view = await this.cluster.finish(this.cluster.node(id).openPages(database, undefined, 60_000));
+    const view = await this.finish(this.node(id).openPages(database, undefined, 60_000));
     try {
       const { pageCount, pageSize } = view;
-      const bytes = await this.cluster.finish(view.read(1, pageCount));
+      const bytes = await this.finish(view.read(1, pageCount));
       const sumOf = (i: number) => crc32(bytes.subarray(Math.max(100, i * pageSize), (i + 1) * pageSize));
       return Array.from({ length: pageCount }, (_, i) => sumOf(i));
     } finally {
@@ -106,20 +92,19 @@ export class BranchCluster {
     }
   }
 
-  async mustHave(database: string, pages: readonly number[], ids = this.cluster.members.map(({ id }) => id)) {
+  async mustHave(database: string, pages: readonly number[], ids = this.members.map(({ id }) => id)) {
     for (const id of ids) {
-      deepStrictEqual(await this.pages(id, database), pages, `${database} on member ${id}`);
+      deepStrictEqual(await this.pages(id, database), pages, `${database} on node ${id}`);
     }
   }
 
   /** Stops the cluster and checks that no node has leftovers from an unfinished branch. */
-  async close(): Promise<void> {
-    const { cluster } = this;
+  override async close(): Promise<void> {
     const isSettled = (id: NodeId) => this.store(id).uncopied.size + this.store(id).staged().length === 0;
-    await cluster.until(() => cluster.members.every(({ id }) => isSettled(id)));
-    await cluster.close();
-    for (const { id, disk } of cluster.members) {
-      ok(!disk.list("db").some((name) => name.startsWith("~")), `${disk.list("db")} on member ${id}`);
+    await this.until(() => this.members.every(({ id }) => isSettled(id)));
+    await super.close();
+    for (const { id, disk } of this.members) {
+      ok(!disk.list("db").some((name) => name.startsWith("~")), `${disk.list("db")} on node ${id}`);
     }
   }
 }

@@ -3,7 +3,7 @@ import type { Site } from "../../core/archive/history/site.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { AsOf } from "../../core/service/sql.ts";
 import { ArchivingCluster, DisturbedStore } from "./archiving_cluster.ts";
-import { Gate, type Member, NodeCluster, type NodeTuning } from "./node_cluster.ts";
+import { type Member, newShell, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
 /** Each node runs on its own host, so no node can detect whether another node is running. */
 export class CopiedCluster extends ArchivingCluster {
@@ -34,9 +34,7 @@ export class CopiedCluster extends ArchivingCluster {
   copy(name = "copy"): CopiedCluster {
     const copy = new CopiedCluster(name, this.store, this.tuning, 2);
     for (const { id, disk } of this.cluster.members) {
-      const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
-      const shell = { id, disk: disk.clone(id), groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
-      copy.cluster.members.push(shell as unknown as Member);
+      copy.cluster.members.push(newShell(id, disk.clone(id)) as Member);
     }
     copy.syncClock(this);
     return copy;

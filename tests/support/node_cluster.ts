@@ -11,6 +11,7 @@ import type { Clock, Disk } from "../../core/base/ports.ts";
 import type { Node } from "../../core/node/node.ts";
 import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
+import type { CheckpointAnswer } from "../../core/service/databases.ts";
 import type { QueryRequest, WriteRequest, WriteResponse } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import type { SessionLimits } from "../../core/sql/session_limits.ts";
@@ -78,7 +79,14 @@ export interface Member {
   kill: () => void;
 }
 
+/** A member whose node has not started yet. */
 type Shell = Omit<Member, "node">;
+
+export function newShell(id: NodeId, disk: SimDisk): Shell {
+  const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
+  return { id, disk, groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
+}
+
 /** The environment of a node's executors, including the gates that can delay their messages. */
 interface ExecutorSite {
   readonly id: NodeId;
@@ -138,13 +146,15 @@ export class NodeCluster {
 
   /** Starts a cluster in which every node is a voter and node 1 is the leader. */
   static async start(size: number, tuning: NodeTuning = {}, seed = 1): Promise<NodeCluster> {
-    const cluster = new NodeCluster(seed, tuning);
-    for (let id = 1; id <= size; id++) await cluster.add(id);
-    await cluster.until(() =>
-      cluster.members.every(({ node }) => node.isReady()) &&
-      metric(cluster.member(1).node, "voters") === size
+    return await new NodeCluster(seed, tuning).addVoters(size);
+  }
+
+  protected async addVoters(size: number): Promise<this> {
+    for (let id = 1; id <= size; id++) await this.add(id);
+    await this.until(() =>
+      this.members.every(({ node }) => node.isReady()) && metric(this.node(1), "voters") === size
     );
-    return cluster;
+    return this;
   }
 
   member(id: NodeId): Member {
@@ -161,12 +171,16 @@ export class NodeCluster {
       .sort((a, b) => metric(b.node, "raft_term") - metric(a.node, "raft_term"))[0];
   }
 
+  /** The leader's ID, or 1 if there is no leader. */
+  get leaderId(): NodeId {
+    return this.leader?.id ?? 1;
+  }
+
   /** @param wanted the node's initial role, traits and addresses */
   async add(id: NodeId, wanted: Partial<NewMember> = {}): Promise<Member> {
     this.wanted.set(id, wanted);
     const disk = new (this.#tuning.foldsCase ? CaseFoldingDisk : SimDisk)({ seed: this.#random.word() });
-    const gates = { writerGate: new Gate(), readerGate: new Gate(), branchGate: new Gate() };
-    const shell: Shell = { id, disk, groupDisks: new Map(), ...gates, fatal: [], kill: () => {} };
+    const shell = newShell(id, disk);
     const member = Object.assign(shell, { node: await this.finish(this.#open(shell)) });
     this.members.push(member);
     return member;
@@ -283,6 +297,15 @@ export class NodeCluster {
       rowShape: "arrays",
       ...options,
     });
+  }
+
+  /** Runs a write and advances the clock until the write finishes. */
+  execute(sql: string, database = "main", id = this.leaderId): Promise<WriteResponse> {
+    return this.finish(this.write(id, sql, { database }));
+  }
+
+  checkpoint(id: NodeId, database = "main"): Promise<CheckpointAnswer> {
+    return this.finish(this.node(id).checkpoint(database, "full", 10_000));
   }
 
   /** Runs a query and returns its rows. The query is linearizable by default. */

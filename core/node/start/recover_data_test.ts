@@ -22,7 +22,7 @@ async function lostCluster(): Promise<NodeCluster> {
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
   for (let i = 0; i < 20; i++) await cluster.finish(cluster.write(1, INSERT));
   await cluster.advance(500);
-  for (const id of [1, 2, 3]) await cluster.finish(cluster.node(id).checkpoint("main", "full", 10_000));
+  for (const id of [1, 2, 3]) await cluster.checkpoint(id);
   for (let i = 0; i < 10; i++) await cluster.finish(cluster.write(1, INSERT));
   for (const id of [1, 2, 3]) cluster.crash(id);
   return cluster;
@@ -72,7 +72,7 @@ async function recoveredAlone(
   const cluster = await NodeCluster.start(1);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, bytes BLOB)"));
   for (let i = 0; i < 20; i++) await cluster.finish(cluster.write(1, INSERT));
-  await cluster.finish(cluster.node(1).checkpoint("main", "full", 10_000));
+  await cluster.checkpoint(1);
   for (let i = 0; i < 20; i++) await cluster.finish(cluster.write(1, INSERT));
   cluster.crash(1);
   const { disk } = cluster.member(1);

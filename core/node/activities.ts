@@ -118,9 +118,9 @@ export class Activities {
       if (silent < 0) throw rejections[0];
       throw new NodeError(
         "timeout",
-        `Cannot cancel ${id}: member ${
+        `Cannot cancel ${id}: node ${
           members[silent]
-        } is not responding, and no other member has the statement; try again`,
+        } is not responding, and no other node has the statement; try again`,
       );
     }
   }

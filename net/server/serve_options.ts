@@ -89,6 +89,6 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
  */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =
-  `Version 0.1 of walraft made this data folder. So the node goes on with options that later versions refuse, and
-logs old_folder_accepted at each start. When that is mended, delete this file: the node then insists on safe options.
+  `This data directory was created by walraft 0.1. The node therefore accepts unsafe options that later versions reject,
+and logs old_folder_accepted at each start. After you correct those options, delete this file to enforce the checks.
 `;

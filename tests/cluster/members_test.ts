@@ -283,7 +283,7 @@ Deno.test("a misconfigured node exits with an explanation", async (test) => {
     member.extra.splice(0, 2, "--cluster-secret", WRONG_SECRET);
     member.start();
     const line =
-      `trouble: member 2 (127.0.0.1:${member.httpPort}) cannot participate because its cluster secret or certificate ` +
+      `trouble: node 2 (127.0.0.1:${member.httpPort}) cannot participate because its cluster secret or certificate ` +
       "was rejected; see its server log for details\n";
     await eventually("status names the member", async () => {
       for (const { url } of [first, member]) {

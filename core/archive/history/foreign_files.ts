@@ -4,7 +4,7 @@ import type { ObjectStore } from "../object_store.ts";
 import { clusterHashOf, type Owner, readOwners } from "../owners.ts";
 import type { HistoryMark, OwnHistory } from "./own_history.ts";
 
-/** Returns true if a file or drop note is foreign, that is, not part of this cluster's history. */
+/** Whether a file or drop note comes from outside the reading cluster's history. */
 export type IsForeign = (origin: FileOrigin) => boolean;
 
 export function markOf({ index, stamp }: FileOrigin): HistoryMark {

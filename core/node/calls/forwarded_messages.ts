@@ -20,7 +20,7 @@ export class ForwardedMessages {
     if (respond !== undefined) return await respond(body, timeoutMs);
     throw new NodeError(
       "not_found",
-      `Cannot handle the forwarded request: member ${this.#nodeId} does not serve the ${protocol} protocol`,
+      `Cannot handle the forwarded request: node ${this.#nodeId} does not serve the ${protocol} protocol`,
     );
   }
 }

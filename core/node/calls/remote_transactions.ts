@@ -332,7 +332,7 @@ function notBegun(cause: NodeError): NodeError {
 }
 
 function lost(holder: NodeId, mayHaveCommitted: boolean, cause: unknown): NodeError {
-  const gone = `Cannot continue the transaction: member ${holder}, which held it, is not responding`;
+  const gone = `Cannot continue the transaction: node ${holder}, which held it, is not responding`;
   return mayHaveCommitted
     ? new NodeError("commit_unknown", `${gone}; the transaction may or may not have been committed`, {}, {
       cause,

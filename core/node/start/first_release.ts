@@ -1,7 +1,7 @@
 /**
- * A cluster that started on version 0.1 can be downgraded to that version, either one node at a time or all
- * at once. Its nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same name
- * for the idempotency key table.
+ * A cluster that started on version 0.1 can be downgraded to that version, with either a rolling restart or a
+ * full restart. Its nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same
+ * name for the idempotency key table.
  */
 import type { Disk, EventSink } from "../../base/ports.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";

@@ -70,8 +70,9 @@ export const SERVICE = command({
     `The command accepts and validates the same options as serve. It omits --bootstrap, which is only for the first
 start. Secrets must be passed as files.
 
-In a container, --data is set automatically and files are read from /run/secrets. With --kubernetes, host names
-and addresses are also set automatically; --http, --raft and --listen select only the ports.`,
+A systemd unit requires --data. With --container or --kubernetes, --data is set automatically and files are
+read from /run/secrets. With --kubernetes, host names and addresses are also set automatically; --http, --raft
+and --listen select only the ports.`,
   read: (given, reader) => readServiceOptions(given, reader),
   endsWithReader: true,
   async run(options, { output, installedCommand }) {

@@ -22,7 +22,10 @@ export interface ShellOptions {
 export const SHELL = clientCommand({
   name: "shell",
   summary: "run SQL interactively or from a script",
-  args: [URL_ARGUMENT, { name: "[database]", help: "database name; same as --database" }],
+  args: [URL_ARGUMENT, {
+    name: "[database]",
+    help: "database to open, if --url or WALRAFT_URL is set; otherwise use --database",
+  }],
   options: [
     {
       kind: "texts",
@@ -76,8 +79,9 @@ export const SHELL = clientCommand({
     `Type .help in the shell to list its commands. Statements between BEGIN and COMMIT are buffered and sent as one
 transaction. With -c or piped input, the first failing statement stops the shell with exit code 1.
 
-For compatibility with older versions, a single argument is treated as a host name unless --url or WALRAFT_URL
-is set. --database always selects a database.`,
+If neither --url nor WALRAFT_URL is set, a single argument names a host, for compatibility with older versions.
+In that case, "walraft shell db1" connects to the host db1, and "walraft shell --database db1" opens the
+database db1 on the default node.`,
   prefersHost: true,
   read: (given, { words: { url, database } }): ShellOptions => ({
     ...given,

@@ -45,10 +45,10 @@ export const EXPORT = clientCommand({
     {
       kind: "text",
       name: "header",
-      value: "true|false",
+      value: "BOOLEAN",
       choices: ["true", "false"],
       default: "true",
-      help: "write column names on the first line of CSV",
+      help: "whether to write column names on the first line of CSV",
     },
     {
       kind: "text",

@@ -32,7 +32,7 @@ export const READ_OPTIONS = [
   {
     kind: "text",
     name: "header",
-    value: "true|false",
+    value: "BOOLEAN",
     choices: ["true", "false"],
     defaultText: "auto-detected",
     help: "whether the first row contains column names",

@@ -20,7 +20,7 @@ Deno.test("Client.health() reports the same problems as status, with the affecte
   await cluster.advance(4_000);
   const unresponsive = (await health([3])).trouble;
   deepStrictEqual(unresponsive.map(({ memberId }) => memberId), [3]);
-  match(unresponsive[0]?.text ?? "", /^member 3 .* is unreachable; restart it/);
+  match(unresponsive[0]?.text ?? "", /^node 3 .* is unreachable; restart it/);
   cluster.crash(2);
   await cluster.advance(4_000);
   const lost = (await health([2, 3])).trouble;
@@ -38,13 +38,13 @@ Deno.test("status reports unreachable nodes and lost quorum", async () => {
   // The leader had contact with the node recently, so the problem may be the client's network path.
   match(
     (await troubleOf(cluster, 2, [3])).join(),
-    /member 3 .* cannot be reached from here; check that it is running/,
+    /node 3 .* cannot be reached from here; check that it is running/,
   );
   strictEqual(metric(cluster.node(2), "member_silence_seconds"), 0);
   await cluster.advance(3_500);
   ok(metric(cluster.node(1), "member_silence_seconds") > 3);
   deepStrictEqual(await troubleOf(cluster, 2, [3]), [
-    "trouble: member 3 (127.0.0.1:8003) is unreachable; restart it, or remove it permanently with " +
+    "trouble: node 3 (127.0.0.1:8003) is unreachable; restart it, or remove it permanently with " +
     "walraft member http://127.0.0.1:8002 3 --remove",
   ]);
   cluster.crash(1);
@@ -62,7 +62,7 @@ Deno.test("status reports a partitioned node, even when run against that node", 
   await cluster.advance(4_000);
   for (const asked of [1, 3]) {
     deepStrictEqual(await troubleOf(cluster, asked), [
-      "trouble: member 3 (127.0.0.1:8003) is running, but the leader cannot reach it; check its server log for peer_refused, " +
+      "trouble: node 3 (127.0.0.1:8003) is running, but the leader cannot reach it; check its server log for peer_refused, " +
       "then check the network and its --advertise-raft",
     ]);
   }
@@ -79,7 +79,7 @@ Deno.test("status reports a full disk", async () => {
     await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (randomblob(100000))"));
   }
   deepStrictEqual(await troubleOf(cluster, 1), [
-    "trouble: member 3 (127.0.0.1:8003) has a full disk and is rejecting writes; " +
+    "trouble: node 3 (127.0.0.1:8003) has a full disk and is rejecting writes; " +
     "free up space, and it will resume automatically",
   ]);
   disk.capacityBytes = Infinity;
@@ -96,7 +96,7 @@ Deno.test("status reports a lagging node when run against any node", async () =>
   await cluster.advance(7_000);
   for (const asked of [1, 2, 3]) {
     deepStrictEqual(await troubleOf(cluster, asked), [
-      "trouble: member 3 (127.0.0.1:8003) is lagging; it will catch up automatically unless its disk or network " +
+      "trouble: node 3 (127.0.0.1:8003) is lagging; it will catch up automatically unless its disk or network " +
       "is too slow for the write load",
     ]);
   }

@@ -83,11 +83,11 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
   }
   if (fields.query === undefined) throw badRequest("it has no SQL; write it after Query:");
   const { query, params, timeout, commitcount, ...rest } = validate(QueryHeaders, fields);
-  const texts = textsOf(query);
-  if (texts.length > 1 && headers.has("params")) {
-    throw badRequest(`it has ${texts.length} statements, but Params requires a single statement`);
+  const parts = splitStatements(query);
+  if (parts.length > 1 && headers.has("params")) {
+    throw badRequest(`it has ${parts.length} statements, but Params requires a single statement`);
   }
-  const statements = texts.map(({ text }) => ({ sql: text, parameters: params }));
+  const statements = parts.map(({ text }) => ({ sql: text, parameters: params }));
   if (rest.guard === "true") requireWhere(statements);
   const [isDry, isQueued] = [rest["dry-run"] === "true", rest.queued === "true"];
   if (isDry && isQueued) throw badRequest("Dry-Run and Queued cannot be combined");
@@ -99,7 +99,7 @@ export function readRequest({ headers, problem, body }: RequestText): LineReques
     ...(isQueued ? { isQueued } : {}),
     database: rest.database,
     statements,
-    kind: isDry || isQueued || texts.length > 1 ? "write" : KINDS[texts[0]!.kind] ?? "write",
+    kind: isDry || isQueued || parts.length > 1 ? "write" : KINDS[parts[0]!.kind] ?? "write",
     // Only the JSON format can report the changes of a dry run.
     format: isDry ? "json" : rest.format,
     commitCount: commitcount,
@@ -141,12 +141,12 @@ function parseParams(text: string): unknown {
   }
 }
 
-function textsOf(sql: string): StatementText[] {
+function splitStatements(sql: string): StatementText[] {
   const countMax = LIMITS.statementsPerBatchMax;
-  const texts = statementsOf(sql).take(countMax + 1).toArray();
-  if (texts.length === 0) throw badRequest("it has no statement");
-  if (texts.length > countMax) throw badRequest(`it has more than ${countMax} statements`);
-  return texts;
+  const parts = statementsOf(sql).take(countMax + 1).toArray();
+  if (parts.length === 0) throw badRequest("it has no statement");
+  if (parts.length > countMax) throw badRequest(`it has more than ${countMax} statements`);
+  return parts;
 }
 
 function decode(body: Uint8Array): string {

@@ -311,20 +311,23 @@ export class CatalogChanges {
     if (database === undefined || database.visibleFrom !== undefined || database.droppedAt !== undefined) {
       throw new NodeError(
         "timeout",
-        `Upload ${databaseId} is not open any more: the leader changed; start over`,
+        `Upload ${databaseId} ${UPLOAD_CLOSED}: the leader changed; start over`,
+        { field: "upload" },
       );
     }
     return database;
   }
 }
 
-/**
- * Whether the error means that an upload was already activated or abandoned. Matching on the message is safe,
- * because leaders of all versions use this wording.
- */
+/** Released nodes match this phrase in error messages, so it must not change. */
+const UPLOAD_CLOSED = "is not open any more";
+
+/** Whether the error means that an upload was already activated or abandoned. */
 export function isUploadClosed(error: unknown): boolean {
-  return error instanceof NodeError && error.code === "timeout" &&
-    error.message.includes("is not open any more");
+  if (!(error instanceof NodeError) || error.code !== "timeout") return false;
+  const { field } = error.details;
+  // Released leaders do not set `field`, so only the message identifies their error.
+  return field === undefined ? error.message.includes(UPLOAD_CLOSED) : field === "upload";
 }
 
 /**

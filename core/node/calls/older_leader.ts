@@ -7,18 +7,22 @@ import type { Statement } from "../../sql/values.ts";
  * generic SQL error, which this function replaces.
  */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
-  // Detect an older leader that parsed the two CALL arguments as one row value. The pattern excludes a
-  // similar error from a current leader, whose message mentions the second argument.
-  const rejectsMode = error instanceof NodeError &&
+  if (!(error instanceof NodeError)) return error;
+  // Released leaders have no error code for either case, so their messages are matched. Current leaders send
+  // neither message for a CALL statement.
+  const at = statements.length > 1 ? error.details.statement_index : undefined;
+  const failed = at === undefined ? statements : statements.slice(at, at + 1);
+  // An older leader parses the two CALL arguments as one row value.
+  const rejectsMode = error.code === "statement_refused" &&
     /is no input of a procedure \(row value misused\).*\)$/.test(error.message) &&
-    statements.some(({ sql }) => parseCall(sql)?.isPlain === true);
+    failed.some(({ sql }) => parseCall(sql)?.isPlain === true);
   if (rejectsMode) {
     const message =
       "Cannot call a procedure with plain JSON: the leader runs an older version of walraft; upgrade that node";
     return new NodeError("statement_refused", message, error.details, { cause: error });
   }
-  const isUnknown = error instanceof NodeError && error.code === "sql_error" &&
-    /near "CALL": syntax error/i.test(error.message) && statements.some(({ sql }) => isCall(sql));
+  const isUnknown = error.code === "sql_error" &&
+    /near "CALL": syntax error/i.test(error.message) && failed.some(({ sql }) => isCall(sql));
   if (!isUnknown) return error;
   const message =
     "Cannot call a procedure: the leader runs an older version of walraft without procedures; upgrade that node";

@@ -125,7 +125,7 @@ async function startNodes(system: WireSystem, servers: ServerProcesses): Promise
   const ports = Array.from({ length: NODES }, () => freePorts(system.portsPerNode));
   const [first] = ports as [number];
   for (const [at, port] of ports.entries()) {
-    if (!system.start(servers, `${servers.folder}/node-${at + 1}`, port, first)) return undefined;
+    if (!system.start(servers, `${servers.directory}/node-${at + 1}`, port, first)) return undefined;
     // The first node must be the leader before the others can join.
     if (at === 0) await voters(first, 1);
   }

@@ -7,7 +7,7 @@
  * The server and the load generator are separate processes, so on two cores the server gets about one.
  */
 import type { NodeService } from "../core/service/node_service.ts";
-import type { QueryAnswer, WriteResponse } from "../core/service/sql.ts";
+import type { QueryResponse, WriteResponse } from "../core/service/sql.ts";
 import { createApp } from "../net/server/http/app.ts";
 import { openAccess } from "../tests/support/open_access.ts";
 import type { HttpHandler } from "../net/server/http/http_message.ts";
@@ -54,7 +54,7 @@ function instantNode(): NodeService {
     index: 1_000_000,
     replayed: false,
   };
-  const query: QueryAnswer = {
+  const query: QueryResponse = {
     fields: {
       format: "json",
       count: 3,

@@ -29,14 +29,14 @@ interface BenchSize {
 
 /** @param options.smoke runs only a few repetitions, which checks the code but gives meaningless results */
 export async function runLogAppendBench(
-  options: { readonly smoke: boolean; readonly folder?: string },
+  options: { readonly smoke: boolean; readonly directory?: string },
 ): Promise<LogBenchLine[]> {
   const size: BenchSize = options.smoke
     ? { syncs: 5, appends: 20, fills: 5 }
     : { syncs: 1_000, appends: 4_000, fills: 1_500 };
   const root = await Deno.makeTempDir({
     prefix: "walraft_bench_",
-    ...(options.folder ? { dir: options.folder } : {}),
+    ...(options.directory ? { dir: options.directory } : {}),
   });
   try {
     const lines: LogBenchLine[] = [];
@@ -183,7 +183,7 @@ async function fillAhead(root: string, bytes: number, syncs: number): Promise<Lo
 if (import.meta.main) {
   const lines = await runLogAppendBench({
     smoke: Deno.args.includes("--smoke"),
-    ...(Deno.args[0] && !Deno.args[0].startsWith("--") ? { folder: Deno.args[0] } : {}),
+    ...(Deno.args[0] && !Deno.args[0].startsWith("--") ? { directory: Deno.args[0] } : {}),
   });
   for (const { name, value, unit } of lines) {
     console.log(`${value.toFixed(unit === "us" ? 2 : 0).padStart(10)} ${unit.padEnd(4)} ${name}`);

@@ -32,7 +32,7 @@ export async function measureRqlite(
   for (const [at, port] of ports.entries()) {
     const addresses = ["-http-addr", `127.0.0.1:${port}`, "-raft-addr", `127.0.0.1:${port + 1}`];
     const join = at === 0 ? [] : ["-join", `127.0.0.1:${first + 1}`];
-    const flags = ["-node-id", String(at + 1), ...addresses, ...join, `${servers.folder}/node-${at + 1}`];
+    const flags = ["-node-id", String(at + 1), ...addresses, ...join, `${servers.directory}/node-${at + 1}`];
     if (!servers.start(options.program, flags)) {
       throw new Error(`Cannot find ${options.program}; --rqlite takes the path of rqlited`);
     }

@@ -3,11 +3,11 @@
  * directory.
  */
 export class ServerProcesses {
-  readonly folder: string;
+  readonly directory: string;
   readonly #children: Deno.ChildProcess[] = [];
 
   constructor(directory: string) {
-    this.folder = directory;
+    this.directory = directory;
   }
 
   static async open(name: string): Promise<ServerProcesses> {
@@ -37,7 +37,7 @@ export class ServerProcesses {
       } catch { /* The process has already exited. */ }
       await child.status;
     }
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 }
 

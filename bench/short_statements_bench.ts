@@ -4,7 +4,7 @@
  *
  *   deno run -A bench/short_statements_bench.ts [SEEDS]
  */
-import { type ShortRun, ShortRuns } from "../tests/support/short_runs.ts";
+import { type ShortRun, ShortRuns } from "../tests/support/inline_runs.ts";
 
 const seeds = Number(Deno.args[0] ?? 200);
 const runs = await ShortRuns.open();

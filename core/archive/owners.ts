@@ -58,7 +58,7 @@ export async function acquireArchive(
   timeMs: Milliseconds,
 ): Promise<Owner> {
   const isFree = seen === undefined
-    ? await isUnclaimed(store, clusterId)
+    ? await isUnowned(store, clusterId)
     : isSuccessor(clusterId, seen.clusterId);
   const owner = isFree ? await follow(store, seen, clusterId, timeMs) : seen;
   if (owner?.clusterId !== clusterId) throw notOwned(store, owner);
@@ -85,7 +85,7 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
  * Whether this cluster may claim an archive that has no owner note. The archive must be empty or contain this
  * cluster's own files, whose owner notes were lost.
  */
-async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boolean> {
+async function isUnowned(store: ObjectStore, clusterId: string): Promise<boolean> {
   const file = await firstFile(store);
   if (file === undefined) return true;
   const { header } = await findNewest(store, file.slice(0, file.indexOf("/")));
@@ -97,7 +97,7 @@ async function isUnclaimed(store: ObjectStore, clusterId: string): Promise<boole
  * an unrelated cluster.
  * @throws NodeError `archive_failed`
  */
-export async function reclaimArchive(
+export async function reacquireArchive(
   store: ObjectStore,
   clusterId: string,
   takeover: Takeover,
@@ -106,7 +106,7 @@ export async function reclaimArchive(
   const owners = await readOwners(store);
   const last = owners.at(-1);
   const isRelated = last === undefined
-    ? await isUnclaimed(store, clusterId)
+    ? await isUnowned(store, clusterId)
     : owners.some((owner) => owner.clusterId === clusterId || isSuccessor(clusterId, owner.clusterId));
   if (!isRelated) throw notOwned(store, last);
   const owner = await follow(store, last, clusterId, timeMs, takeover);

@@ -21,7 +21,7 @@ export function assertNever(value: never, what: string): never {
  * Asserts that `value` is present and returns it. Use it when the type is optional but an invariant
  * guarantees a value.
  */
-export function mustHave<T>(value: T | undefined | null, what: string | (() => string)): T {
+export function assertDefined<T>(value: T | undefined | null, what: string | (() => string)): T {
   if (value === undefined || value === null) {
     throw new AssertionError(`Missing ${typeof what === "string" ? what : what()}`);
   }

@@ -19,7 +19,7 @@ const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
 const SLOW_MS_MIN = 100;
 /** These limits on the number and length of remembered statements bound the cache at about 1 MB. */
-const TEXTS_MAX = 1_000;
+const STATEMENTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;
 /**
  * How much a fast run lowers a statement's cost estimate, as a fraction. The estimate falls slowly because
@@ -29,7 +29,7 @@ const DECAY = 0.05;
 
 /** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
-  readonly #milliseconds = new RecentMap<string, Milliseconds>(TEXTS_MAX);
+  readonly #milliseconds = new RecentMap<string, Milliseconds>(STATEMENTS_MAX);
 
   laneOf(sql: string, shortMsMax = SHORT_MS_MAX): ReadLane {
     const milliseconds = this.#milliseconds.get(sql);

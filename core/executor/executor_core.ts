@@ -1,6 +1,6 @@
 import type { ResultFormats } from "../sql/results/result_formats.ts";
 import { unpackFile } from "../archive/files/unpack_file.ts";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import { type ErrorCode, NodeError, toErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
@@ -13,13 +13,13 @@ import type {
   BranchMessage,
   CheckFileMessage,
   CheckpointMessage,
+  InlineSql,
   JobDone,
   MessageFromExecutor,
   MessageToExecutor,
   Outcome,
   ReadJob,
   ReadMessage,
-  ShortText,
   TransactionMessage,
   UnpackMessage,
   WriteMessage,
@@ -137,8 +137,8 @@ export class ExecutorCore {
   #openGroup(groupId: GroupId): OpenGroup {
     const disk = this.#options.diskOf(groupId);
     const segments = new SegmentReader(disk, []);
-    const onCorruption = (databaseId: DatabaseId, damage: PageCorruption): void =>
-      this.#options.post({ kind: "page_damaged", groupId, databaseId, damage });
+    const onCorruption = (databaseId: DatabaseId, corruption: PageCorruption): void =>
+      this.#options.post({ kind: "page_damaged", groupId, databaseId, corruption });
     const { shared } = this.#options;
     const cancel = shared?.guard ?? this.#cancel;
     const options = {
@@ -220,8 +220,8 @@ export class ExecutorCore {
       this.#runningJobId = 0;
       const cpuMs = this.#cpu.usedMs();
       this.#cpu.suspend();
-      const shortText = outcome.ok ? findInline(readers, message.groupId, job) : undefined;
-      this.#held.add(job.jobId, cpuMs, outcome, shortText);
+      const foundSql = outcome.ok ? findInline(readers, message.groupId, job) : undefined;
+      this.#held.add(job.jobId, cpuMs, outcome, foundSql);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
     }
@@ -338,7 +338,7 @@ export class ExecutorCore {
         cpuMs,
         diedAt,
         unfinished: isDone ? undefined : [...requests.keys()].slice(results.length),
-        shortTexts: shared === undefined ? this.#findInline(writers, message, results) : undefined,
+        inlineSql: shared === undefined ? this.#findInline(writers, message, results) : undefined,
         isSessionLost: diedAt === undefined && !writers.has(databaseId),
       };
     } catch (error) {
@@ -353,7 +353,7 @@ export class ExecutorCore {
     writers: OpenWriters,
     { groupId, databaseId, requests }: WriteMessage,
     results: readonly { readonly ok: boolean }[],
-  ): ShortText[] {
+  ): InlineSql[] {
     const succeeded = requests.filter((_, i) => results[i]?.ok);
     return writers.findInline(databaseId, succeeded).map((text) => ({ groupId, ...text }));
   }
@@ -409,7 +409,7 @@ export class ExecutorCore {
     { databaseId, updates }: WriteMessage | TransactionMessage,
   ): Promise<void> {
     const [first, ...others] = updates;
-    const source = readers.newSource(mustHave(first, "the first update"));
+    const source = readers.newSource(assertDefined(first, "the first update"));
     for (const update of others) {
       await this.#options.shared?.nextTurn();
       source.update(update);
@@ -463,7 +463,7 @@ export class ExecutorCore {
     } catch (error) {
       const { jobId, groupId, databaseId } = message;
       if (error instanceof PageCorruptionError) {
-        this.#options.post({ kind: "page_damaged", groupId, databaseId, damage: error.damage });
+        this.#options.post({ kind: "page_damaged", groupId, databaseId, corruption: error.corruption });
       }
       // A failed branch copy is not fatal, because the next attempt writes new files. The copy can also fail
       // simply because the source database was dropped.
@@ -493,7 +493,7 @@ function findInline(
   readers: OpenReaders,
   groupId: GroupId,
   { databaseId, sql }: ReadJob,
-): ShortText | undefined {
+): InlineSql | undefined {
   try {
     const schemaCookie = readers.session(databaseId)?.findInline(sql);
     return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };

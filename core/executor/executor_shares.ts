@@ -12,7 +12,7 @@ const WAITING_MAX = 1_024;
 interface Waiting {
   readonly deadlineMs: Milliseconds;
   readonly begin: () => void;
-  readonly refuse: (error: NodeError) => void;
+  readonly reject: (error: NodeError) => void;
 }
 
 /** One database's share of the executors. It exists only while the database has queries. */
@@ -68,7 +68,7 @@ export class ExecutorShares {
       throw exceeded("queue_full", `${WAITING_MAX} queries are already waiting`, share);
     }
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const waiting: Waiting = { deadlineMs, begin: resolve, refuse: reject };
+    const waiting: Waiting = { deadlineMs, begin: resolve, reject };
     const onAbort = (): void => {
       share.waiting = share.waiting.filter((other) => other !== waiting);
       reject(new NodeError("cancelled", "Query stopped: the caller cancelled it"));
@@ -98,8 +98,8 @@ export class ExecutorShares {
       const late = share.waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
       if (late.length === 0) continue;
       share.waiting = share.waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
-      for (const { refuse } of late) {
-        refuse(exceeded("timeout", "it timed out in the queue", share));
+      for (const { reject } of late) {
+        reject(exceeded("timeout", "it timed out in the queue", share));
       }
     }
   }

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
-import type { MessageFromExecutor, Outcome, ShortText } from "./messages.ts";
+import type { InlineSql, MessageFromExecutor, Outcome } from "./messages.ts";
 import { packResponses } from "./packed_results.ts";
 import type { EncodedFields } from "../sql/values.ts";
 
@@ -17,7 +17,7 @@ export class HeldResults {
   #jobIds: number[] = [];
   #cpuMs: Milliseconds[] = [];
   #outcomes: Outcome<EncodedFields>[] = [];
-  #shortTexts: ShortText[] = [];
+  #inlineSql: InlineSql[] = [];
   #sinceMs: Milliseconds = 0;
 
   constructor(clock: Clock, post: (message: MessageFromExecutor) => void) {
@@ -29,13 +29,13 @@ export class HeldResults {
     jobId: number,
     cpuMs: Milliseconds,
     outcome: Outcome<EncodedFields>,
-    shortText?: ShortText,
+    foundSql?: InlineSql,
   ): void {
     if (this.#jobIds.length === 0) this.#sinceMs = this.#clock.nowMs();
     this.#jobIds.push(jobId);
     this.#cpuMs.push(cpuMs);
     this.#outcomes.push(outcome);
-    if (shortText !== undefined) this.#shortTexts.push(shortText);
+    if (foundSql !== undefined) this.#inlineSql.push(foundSql);
   }
 
   /**
@@ -48,12 +48,12 @@ export class HeldResults {
 
   send(): void {
     if (this.#jobIds.length === 0) return;
-    const [jobIds, cpuMs, shortTexts] = [this.#jobIds, this.#cpuMs, this.#shortTexts];
+    const [jobIds, cpuMs, inlineSql] = [this.#jobIds, this.#cpuMs, this.#inlineSql];
     const responses = packResponses(this.#outcomes);
     this.#jobIds = [];
     this.#cpuMs = [];
     this.#outcomes = [];
-    this.#shortTexts = [];
-    this.#post({ kind: "read_results", jobIds, cpuMs, responses, shortTexts });
+    this.#inlineSql = [];
+    this.#post({ kind: "read_results", jobIds, cpuMs, responses, inlineSql });
   }
 }

@@ -6,7 +6,7 @@ import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
 import type { InlineQuery } from "./job.ts";
-import type { MessageToExecutor, ShortText, WriteRequestData, WriteResults } from "./messages.ts";
+import type { InlineSql, MessageToExecutor, WriteRequestData, WriteResults } from "./messages.ts";
 import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
 
@@ -29,7 +29,7 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
 }
 
 /** Maximum number of remembered inline statements, which take about 1 MB at most. */
-const TEXTS_MAX = 1_000;
+const KNOWN_STATEMENTS_MAX = 1_000;
 /**
  * Maximum number of reader sessions on this thread. The same limit applies separately to writer sessions.
  * Each session needs a SQLite instance and a page cache.
@@ -60,7 +60,7 @@ export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
   /** Maps each inline statement to the schema version under which it may run inline. */
-  readonly #texts = new RecentMap<string, number>(TEXTS_MAX);
+  readonly #texts = new RecentMap<string, number>(KNOWN_STATEMENTS_MAX);
   readonly #guard = new RunGuard();
   #core: ExecutorCore | undefined;
   #isLoading = false;
@@ -77,7 +77,7 @@ export class LocalExecutor implements Executor {
   }
 
   /** Records statements that executors have reported as safe to run inline. */
-  addTexts(texts: readonly ShortText[] = []): void {
+  addInlineSql(texts: readonly InlineSql[] = []): void {
     for (const { groupId, databaseId, sql, schemaCookie } of texts) {
       this.#texts.set(keyOf(groupId, databaseId, sql), schemaCookie);
       if (!this.#isLoading) void this.#load();

@@ -24,7 +24,7 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor: enginesOf() })),
   });
   const database = new Database(1, "main", 512, true);
-  executor.addTexts([{ groupId: 0, databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
+  executor.addInlineSql([{ groupId: 0, databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
   const isOpen = async (): Promise<boolean> => {
     for (let i = 0; i < 100; i++) {
       if (executor.read(database, QUERY) !== undefined) return true;

@@ -211,7 +211,7 @@ export interface ReadResults {
   /** The CPU time of each job. */
   readonly cpuMs: readonly Milliseconds[];
   readonly responses: PackedResults;
-  readonly shortTexts?: readonly ShortText[];
+  readonly inlineSql?: readonly InlineSql[];
 }
 
 /** Queries that never started because they were waiting behind a slow query. Another executor may run them. */
@@ -224,7 +224,7 @@ export interface ReadsReturned {
  * A statement that the main thread may run inline (`inline_program.ts`). An executor reports each such
  * statement once, after running it.
  */
-export interface ShortText {
+export interface InlineSql {
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
   readonly sql: string;
@@ -265,7 +265,7 @@ export interface WriteResults {
    * requests may be retried in a new session (promise 7).
    */
   readonly diedAt?: number | undefined;
-  readonly shortTexts?: readonly ShortText[] | undefined;
+  readonly inlineSql?: readonly InlineSql[] | undefined;
   /** True if the session crashed after the batch finished. The batch's results are still valid. */
   readonly isSessionLost?: boolean | undefined;
   /** The positions of requests that changed nothing and must run elsewhere. */
@@ -311,7 +311,7 @@ export interface CorruptPageReport {
   readonly kind: "page_damaged";
   readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
-  readonly damage: PageCorruption;
+  readonly corruption: PageCorruption;
 }
 
 /** Reports that the executor started or finished loading a procedure's module. */

@@ -1,5 +1,5 @@
 import type { ResultFormats } from "../sql/results/result_formats.ts";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import type { Disk, Random } from "../base/ports.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
@@ -75,7 +75,7 @@ export class OpenReaders {
 
   /** Calls `use` with the database's pages as of an index. */
   withPages<T>(databaseId: DatabaseId, at: LogIndex, use: (source: LogPageSource) => T): T {
-    const { source } = mustHave(this.#readers.get(databaseId), `database ${databaseId}`);
+    const { source } = assertDefined(this.#readers.get(databaseId), `database ${databaseId}`);
     const before = source.at;
     source.at = at;
     try {
@@ -87,7 +87,7 @@ export class OpenReaders {
 
   /** Returns a page source fixed at an index, for sessions other than the reader session. */
   pagesAt(databaseId: DatabaseId, at: LogIndex): PageSource {
-    const { pageSize } = mustHave(this.#readers.get(databaseId), `database ${databaseId}`).source;
+    const { pageSize } = assertDefined(this.#readers.get(databaseId), `database ${databaseId}`).source;
     return {
       pageSize,
       pageCount: () => this.withPages(databaseId, at, (pages) => pages.pageCount()),
@@ -133,7 +133,7 @@ export class OpenReaders {
     const source = new LogPageSource(
       disk,
       segments,
-      mustHave(file, `the file of database ${databaseId}`),
+      assertDefined(file, `the file of database ${databaseId}`),
       (corruption) => onCorruption(databaseId, corruption),
     );
     source.update(update);

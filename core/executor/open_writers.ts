@@ -1,7 +1,7 @@
 import type { ErrorRecord } from "../base/errors.ts";
 import type { ResultFormats } from "../sql/results/result_formats.ts";
 import type { DatabaseId, LogIndex } from "../base/ids.ts";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Random } from "../base/ports.ts";
 import { encodePages } from "../pages/entry_body.ts";
@@ -11,8 +11,8 @@ import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { storesUtf16 } from "../sql/page_source.ts";
 import { runOpened } from "./bundle.ts";
 import type {
+  InlineSql,
   LackingCode,
-  ShortText,
   TransactionMessage,
   WriteMessage,
   WriteRequestData,
@@ -107,7 +107,7 @@ export class OpenWriters {
       const index = versions[at + Field.index] as LogIndex;
       if (index === writer.index) continue;
       writer.index = index;
-      writer.session.pagesLocated(mustHave(writer.unlocated.shift(), `the batch of entry ${index}`));
+      writer.session.pagesLocated(assertDefined(writer.unlocated.shift(), `the batch of entry ${index}`));
     }
   }
 
@@ -173,12 +173,12 @@ export class OpenWriters {
   findInline(
     databaseId: DatabaseId,
     requests: readonly Pick<WriteJob, "statements">[],
-  ): Omit<ShortText, "groupId">[] {
+  ): Omit<InlineSql, "groupId">[] {
     const session = this.#writers.get(databaseId)?.session;
     const found: string[] = [];
     try {
       for (const { statements } of requests) {
-        for (const { sql } of statements) if (session?.isShort(sql)) found.push(sql);
+        for (const { sql } of statements) if (session?.canRunInline(sql)) found.push(sql);
       }
     } catch {
       // If EXPLAIN fails, assume that the statement is not safe to run inline.

@@ -163,7 +163,7 @@ export class SqlPool {
   }
 
   get inlineWriteCount(): number {
-    return this.#writers.shortCount;
+    return this.#writers.inlineCount;
   }
 
   get waitingReadCount(): number {
@@ -181,7 +181,7 @@ export class SqlPool {
   }
 
   /** Runs a query inline at the published index. Returns undefined if the caller must use `read` instead. */
-  readShort(database: Database, query: InlineQuery): EncodedFields | undefined {
+  readInline(database: Database, query: InlineQuery): EncodedFields | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
     return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query);
@@ -208,8 +208,8 @@ export class SqlPool {
       return fields;
     } finally {
       // If a view expired while the query was running, the query's result or error is invalid.
-      view.mustBeKept();
-      query.otherViews?.forEach((other) => other.mustBeKept());
+      view.requireRetained();
+      query.otherViews?.forEach((other) => other.requireRetained());
     }
   }
 
@@ -375,7 +375,7 @@ export class SqlPool {
   }
 
   /** Handles executors and waiting queries that exceeded their time limits. It is called on every tick. */
-  sweep(): void {
+  tick(): void {
     const now = this.#options.clock.nowMs();
     this.#readers.rejectLate(now);
     this.#shares.rejectLate(now);
@@ -398,7 +398,7 @@ export class SqlPool {
     this.#cancelCheck ??= this.#options.clock.after(CHECK_MS, () => {
       this.#cancelCheck = undefined;
       this.#executors.look();
-      this.sweep();
+      this.tick();
       if (this.#executors.all.some(({ isBusy }) => isBusy)) this.#scheduleCheck();
     });
   }
@@ -459,7 +459,7 @@ export class SqlPool {
         this.#wasAnyReady = true;
         return this.#dispatch();
       case "read_results":
-        this.#local?.addTexts(message.shortTexts);
+        this.#local?.addInlineSql(message.inlineSql);
         this.#readers.onResults(slot, message);
         return this.#dispatch();
       case "reads_returned":
@@ -467,7 +467,7 @@ export class SqlPool {
         return this.#dispatch();
       case "write_results":
         this.#writers.onWriteResults(slot, message);
-        this.#local?.addTexts(message.shortTexts);
+        this.#local?.addInlineSql(message.inlineSql);
         // Queries and writes alternate: waiting queries go first after a batch, and writes go first after
         // queries.
         this.#readers.dispatch();

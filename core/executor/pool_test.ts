@@ -93,10 +93,10 @@ Deno.test("SqlPool replaces an executor that overruns its job's time limit, but 
   bench.reader(0).answer({ kind: "ready" });
   const slow = bench.read("slow", { deadlineMs: 1_000 });
   bench.clock.advance(1_900);
-  bench.pool.sweep();
+  bench.pool.tick();
   strictEqual(bench.pool.replacedExecutorCount, 0);
   bench.clock.advance(200);
-  bench.pool.sweep();
+  bench.pool.tick();
   await rejects(slow, { code: "timeout" });
   strictEqual(bench.pool.replacedExecutorCount, 1);
 });
@@ -111,7 +111,7 @@ Deno.test("SqlPool does not resend expired queries to a replacement executor", a
   bench.reader(0).finish();
   await first;
   bench.clock.advance(8_000);
-  for (let tick = 0; tick < 5; tick++) bench.pool.sweep();
+  for (let tick = 0; tick < 5; tick++) bench.pool.tick();
   for (const query of [endless!, ...late]) await rejects(query, { code: "timeout" });
   deepStrictEqual([bench.reader(0).reads.length, bench.pool.replacedExecutorCount, bench.fatal], [0, 1, []]);
 });
@@ -143,7 +143,7 @@ Deno.test("SqlPool rejects a query whose deadline passes while it waits for an e
   const running = bench.read("running");
   const late = bench.read("late", { deadlineMs: 100 });
   bench.clock.advance(200);
-  bench.pool.sweep();
+  bench.pool.tick();
   bench.reader(0).finish();
   await rejects(late, { code: "timeout" });
   strictEqual(await running, "running");
@@ -155,7 +155,7 @@ Deno.test("SqlPool keeps the executor of a database that has occasional writes",
   for (let second = 0; second < 40; second++) {
     bench.writerOf(11)!.finishWrite();
     bench.clock.advance(1_000);
-    bench.pool.sweep();
+    bench.pool.tick();
     bench.write(11);
   }
   deepStrictEqual(bench.opened, [11]);
@@ -166,18 +166,18 @@ Deno.test("SqlPool terminates all but one executor after a long idle period", as
   bench.write(11);
   bench.executorOf("write").finishWrite();
   const checkpoint = bench.pool.checkpoint(COPY);
-  const sweepLater = (): void => {
+  const tickLater = (): void => {
     for (let i = 0; i < 2; i++) {
       bench.clock.advance(40_000);
-      bench.pool.sweep();
+      bench.pool.tick();
     }
   };
   const alive = () => bench.executors.filter(({ isTerminated }) => !isTerminated).map(({ name }) => name);
-  sweepLater();
+  tickLater();
   deepStrictEqual([alive().length, alive().at(-1)], [2, "copier"], "a copy has no time limit");
   bench.executorOf("checkpoint").finishLongJob();
   await checkpoint;
-  sweepLater();
+  tickLater();
   strictEqual(alive().length, 1);
   const last = bench.executors.find(({ isTerminated }) => !isTerminated)!;
   const again = bench.read("a");
@@ -219,9 +219,9 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   strictEqual(copier!.messages.length, 1, "the checkpoint is queued behind the check");
   deepStrictEqual(bench.executors.filter(({ mayWrite }) => mayWrite), [copier]);
   checker!.answer({ kind: "ready" });
-  bench.pool.sweep();
+  bench.pool.tick();
   bench.clock.advance(LIMITS.requestMsMax + 10_000);
-  bench.pool.sweep();
+  bench.pool.tick();
   await rejects(check, { code: "engine_failed" });
   deepStrictEqual([checker!.isTerminated, copier!.isTerminated], [true, false]);
   copier!.finishLongJob();
@@ -232,10 +232,10 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   nextChecker.finishLongJob();
   deepStrictEqual(await next, { pageSize: 512, pageCount: 1 });
   for (let i = 0; i < 2; i++) {
-    bench.pool.sweep();
+    bench.pool.tick();
     bench.clock.advance(40_000);
   }
-  bench.pool.sweep();
+  bench.pool.tick();
   strictEqual(nextChecker.isTerminated, true, "the idle executor still holds memory");
   strictEqual(bench.pool.replacedExecutorCount, 1);
 });
@@ -296,7 +296,7 @@ Deno.test("SqlPool ends the process when executors crash at startup and none has
 function failStarts(bench: PoolFixture, durationMs: number, isCulprit: boolean): void {
   for (let passedMs = 0; passedMs < durationMs; passedMs += 10) {
     bench.clock.advance(10);
-    bench.pool.sweep();
+    bench.pool.tick();
     for (const executor of bench.executors.filter(({ isUp, isTerminated }) => !isUp && !isTerminated)) {
       executor.die("did not start: out of memory", isCulprit);
     }
@@ -418,7 +418,7 @@ Deno.test("SqlPool does not start an executor for each archive round, even if pa
   const wait = (milliseconds: number): void => {
     for (let passed = 0; passed < milliseconds; passed += 100) {
       bench.clock.advance(100);
-      bench.pool.sweep();
+      bench.pool.tick();
     }
   };
   const pack = async (milliseconds: number): Promise<void> => {

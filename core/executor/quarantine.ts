@@ -51,7 +51,7 @@ export interface QuarantineDeps {
   readonly clock: Pick<Clock, "nowMs">;
   readonly events: EventSink;
   /** Sends a report to the other nodes. */
-  readonly tell: (ended: EndedExecutors) => void;
+  readonly report: (ended: EndedExecutors) => void;
 }
 
 /** A single crash may be a coincidence. */
@@ -108,7 +108,7 @@ export class Quarantine {
     const [statements, ...others] = partsOf(work);
     // If a bundle has several requests, it is unknown which of them caused the crash.
     if (statements === undefined || others.length > 0) return;
-    this.#deps.tell(this.#reportOf(this.#add(work.database, statements, 1)));
+    this.#deps.report(this.#reportOf(this.#add(work.database, statements, 1)));
   }
 
   /** Takes work off probation after it has succeeded. */
@@ -127,7 +127,7 @@ export class Quarantine {
     return this.#known().filter(({ count }) => count > 0).map((entry) => this.#reportOf(entry));
   }
 
-  refused(): RefusedStatement[] {
+  rejected(): RefusedStatement[] {
     return this.#known().flatMap((entry) => {
       const { database, sql, count } = entry;
       const againInMs = this.#againInMs(entry);

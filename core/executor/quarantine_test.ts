@@ -14,7 +14,7 @@ function bench() {
   const quarantine = new Quarantine({
     clock,
     events: { event: (name) => void events.push(name) },
-    tell: (ended) => void reported.push(ended),
+    report: (ended) => void reported.push(ended),
   });
   return { clock, reported, events, quarantine };
 }
@@ -38,7 +38,7 @@ Deno.test("Quarantine puts work that shared a lost executor on probation, but ne
   for (let times = 0; times < 5; times++) quarantine.lost(shared);
   deepStrictEqual(shared.map((one) => quarantine.has(one)), [true, true, true]);
   deepStrictEqual(shared.map((one) => isRejected(quarantine, one)), [false, false, false]);
-  deepStrictEqual([reported, quarantine.refused()], [[], []]);
+  deepStrictEqual([reported, quarantine.rejected()], [[], []]);
   quarantine.exonerate(shared[0]!);
   deepStrictEqual(shared.map((one) => quarantine.has(one)), [false, true, true]);
 });
@@ -57,7 +57,7 @@ Deno.test("Quarantine rejects work that crashed two executors alone, but not the
     others.map((one) => isRejected(quarantine, one) || quarantine.has(one)),
     others.map(() => false),
   );
-  deepStrictEqual(quarantine.refused(), [
+  deepStrictEqual(quarantine.rejected(), [
     { database: "main", sql: "SELECT f(?)", endedExecutors: 2, againInMs: LIMITS.statementRefusedMs },
   ]);
 });
@@ -91,7 +91,7 @@ Deno.test("Quarantine sums crashes across nodes and ignores duplicate reports", 
   third.clock.ms = MINUTE_MS;
   const late = bench();
   for (const ended of third.quarantine.ended()) late.quarantine.learn(ended);
-  strictEqual(late.quarantine.refused()[0]?.againInMs, LIMITS.statementRefusedMs - MINUTE_MS);
+  strictEqual(late.quarantine.rejected()[0]?.againInMs, LIMITS.statementRefusedMs - MINUTE_MS);
 });
 
 Deno.test("Quarantine recognizes a request inside a bundle, and does not blame a bundle of several requests", () => {

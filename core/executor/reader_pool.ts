@@ -300,8 +300,8 @@ function cancelled(): NodeError {
  */
 function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   try {
-    view.mustBeKept();
-    otherViews?.forEach((other) => other.mustBeKept());
+    view.requireRetained();
+    otherViews?.forEach((other) => other.requireRetained());
     return true;
   } catch (error) {
     settle(error as NodeError);

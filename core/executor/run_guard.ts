@@ -3,15 +3,15 @@ import type { SessionLimits } from "../sql/session_limits.ts";
 import type { CancelFlag } from "../sql/sql_session.ts";
 
 /** A session polls the guard before each page read, and also once per this many VDBE operations. */
-const OPERATIONS_PER_QUESTION = 20;
-export const QUESTIONS_MAX = 64;
+const OPERATIONS_PER_CHECK = 20;
+export const CHECKS_MAX = 64;
 
 /**
  * Limits for sessions on the main thread. Copying larger values or results would block the thread for
  * milliseconds.
  */
 export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
-  progressOperations: OPERATIONS_PER_QUESTION,
+  progressOperations: OPERATIONS_PER_CHECK,
   valueBytesMax: 16 * 1024,
   resultBytesMax: 64 * 1024,
   // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
@@ -24,14 +24,14 @@ export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
  * limited at run time.
  */
 export class RunGuard implements CancelFlag {
-  #questionsLeft = 0;
+  #checksLeft = 0;
 
   begin(statements: number): void {
-    this.#questionsLeft = statements * QUESTIONS_MAX;
+    this.#checksLeft = statements * CHECKS_MAX;
   }
 
   isCancelled(): boolean {
-    return --this.#questionsLeft < 0;
+    return --this.#checksLeft < 0;
   }
 }
 

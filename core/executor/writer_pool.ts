@@ -51,7 +51,7 @@ export class WriterPool {
   /** The waiting jobs, at most one per database. */
   readonly #waiting = new Map<Database, WriterJob>();
   /** The number of writes run inline. */
-  shortCount = 0;
+  inlineCount = 0;
 
   constructor(deps: WriterPoolDeps, slots: ExecutorSlots, costs: QueryCosts) {
     this.#deps = deps;
@@ -77,7 +77,7 @@ export class WriterPool {
       jobId: this.#deps.newJobId(),
       database,
       work,
-      lane: schemaCookie === undefined ? this.#costs.laneOfWrites(textsOf(work)) : "short",
+      lane: schemaCookie === undefined ? this.#costs.laneOfWrites(sqlOf(work)) : "short",
       schemaCookie,
       settle: (later) => settle(later),
       isOpening: false,
@@ -209,13 +209,13 @@ export class WriterPool {
     const { local } = this.#deps;
     if (diedAt !== undefined || isSessionLost) this.#leave(database, slot);
     if (slot === local?.slot) {
-      this.shortCount += requests.length - unfinished.length;
+      this.inlineCount += requests.length - unfinished.length;
       if (unfinished.length > 0) {
         local.sendAway(database, requests[unfinished[0] as number]);
         this.#closeSession(database);
       }
     } else if (!slot.isNew) {
-      const texts = textsOf(job.work);
+      const texts = sqlOf(job.work);
       for (const sql of new Set(texts)) this.#costs.record(sql, cpuMs / texts.length);
     }
     job.settle(results);
@@ -272,7 +272,7 @@ export class WriterPool {
   }
 }
 
-function textsOf(work: WriterWork): string[] {
+function sqlOf(work: WriterWork): string[] {
   if (work.kind === "write") {
     return work.requests.flatMap(({ statements }) => statements.map(({ sql }) => sql));
   }

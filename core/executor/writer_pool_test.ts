@@ -193,9 +193,9 @@ Deno.test("SqlPool can stop a running transaction step, and blames the step when
   stop();
   strictEqual(writer.stoppedJobId, 0, "the stop signal is cleared");
   bench.step(1, { kind: "commit" });
-  bench.pool.sweep();
+  bench.pool.tick();
   bench.clock.advance(60_000);
-  bench.pool.sweep();
+  bench.pool.tick();
   strictEqual(writer.isTerminated, true, "the executor hung");
   await settle();
   deepStrictEqual(bench.lost, [[1, true]]);

@@ -52,14 +52,14 @@ export class ArchiveRecord {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const { memory } = this;
     memory.history.follow();
     if (!memory.isDirty || this.#saving !== undefined || this.#deps.clock.nowMs() < this.#retryMs) return;
     this.#saving = this.#save().finally(() => this.#saving = undefined);
   }
 
-  /** Saves the record for the last time. `sweep` must not be called afterward. */
+  /** Saves the record for the last time. `tick` must not be called afterward. */
   async close(): Promise<void> {
     await this.#saving;
     this.memory.history.follow();

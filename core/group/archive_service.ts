@@ -1,6 +1,6 @@
 import type { ArchiveMemory } from "../archive/history/archive_memory.ts";
 import { foreignFiles, type IsForeign } from "../archive/history/foreign_files.ts";
-import { readOwner, reclaimArchive, takeOverArchive } from "../archive/owners.ts";
+import { reacquireArchive, readOwner, takeOverArchive } from "../archive/owners.ts";
 import { Archiver } from "../archive/write/archiver.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -59,7 +59,7 @@ export class ArchiveService {
   #nextReportMs = 0;
   #leader: NodeId = 0;
   #leaderSinceMs = 0;
-  #heard: { readonly status: ArchiveStatus; readonly nowMs: Milliseconds } | undefined;
+  #lastReport: { readonly status: ArchiveStatus; readonly nowMs: Milliseconds } | undefined;
   #pathCount = 0;
   #isStopped = false;
 
@@ -120,7 +120,7 @@ export class ArchiveService {
     await this.#catchUp(Infinity);
     if (this.status?.problem === undefined) return true;
     const takeover = { reach: history.markAt(pages.publishedIndex), writer: { nodeId, site: sites?.own() } };
-    await reclaimArchive(store, clusterId, takeover, clock.wallMs());
+    await reacquireArchive(store, clusterId, takeover, clock.wallMs());
     return true;
   }
 
@@ -135,16 +135,16 @@ export class ArchiveService {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const { archiver } = this;
     const { driver, clock } = this.#deps;
     if (archiver === undefined || this.#isStopped) return;
-    this.#record?.sweep();
+    this.#record?.tick();
     if (driver.role !== "leader") return;
     if (clock.nowMs() >= this.#nextReportMs) this.#report(archiver);
     if (this.#others.size > 0) archiver.stop();
     else if (this.#asked.size === 0 || clock.nowMs() - this.#leaderSinceMs >= FIRST_RESPONSES_MS_MAX) {
-      archiver.sweep();
+      archiver.tick();
     }
   }
 
@@ -178,26 +178,26 @@ export class ArchiveService {
     if (driver.role === "leader") {
       return own && { ...own, problem: this.#disagreement(own.url) ?? own.problem };
     }
-    const heard = this.#heard;
-    const ageMs = clock.nowMs() - (heard?.nowMs ?? -Infinity);
-    if (heard !== undefined && ageMs < SILENCE_MS_MAX) return heard.status;
+    const lastReport = this.#lastReport;
+    const ageMs = clock.nowMs() - (lastReport?.nowMs ?? -Infinity);
+    if (lastReport !== undefined && ageMs < SILENCE_MS_MAX) return lastReport.status;
     if (own === undefined || driver.leader === 0 || clock.nowMs() - this.#leaderSinceMs < SILENCE_MS_MAX) {
       return own;
     }
     return { ...own, problem: differs(driver.leader, null, own.url) };
   }
 
-  accept({ status, notedIndex, history, hasClaim, conflict }: ArchiveReport): ArchiveResponse {
+  accept({ status, notedIndex, history, hasLease, conflict }: ArchiveReport): ArchiveResponse {
     const { archive, changed, clock } = this.#deps;
     const url = archive?.store.name ?? null;
     const memory = this.#record?.memory;
-    this.#heard = { status, nowMs: clock.nowMs() };
+    this.#lastReport = { status, nowMs: clock.nowMs() };
     if (this.archiver === undefined || memory === undefined || url !== status.url) return url;
     this.archiver.completeMs = clock.nowMs() - status.behindMs;
     changed?.archivedThrough(notedIndex);
     this.#rememberLag(memory, status);
-    if (hasClaim === true) memory.notedIndex = notedIndex;
-    if (hasClaim === true || conflict !== undefined) memory.conflict = conflict;
+    if (hasLease === true) memory.notedIndex = notedIndex;
+    if (hasLease === true || conflict !== undefined) memory.conflict = conflict;
     if (history === undefined) return url;
     learn(memory, history);
     return { url, history: this.#share(memory, history.epochs !== undefined) };
@@ -218,8 +218,8 @@ export class ArchiveService {
     const { clock, known, nodeId, changed } = this.#deps;
     this.#nextReportMs = clock.nowMs() + REPORT_MS;
     const { memory } = this.#record as ArchiveRecord;
-    const { notedIndex, hasClaim } = archiver;
-    const report = { status: this.status as ArchiveStatus, notedIndex, hasClaim, conflict: memory.conflict };
+    const { notedIndex, hasLease } = archiver;
+    const report = { status: this.status as ArchiveStatus, notedIndex, hasLease, conflict: memory.conflict };
     this.#rememberLag(memory, report.status);
     archiver.logProblem(report.status.problem);
     changed?.archivedThrough(report.notedIndex);
@@ -243,13 +243,13 @@ export class ArchiveService {
       error?.code === "not_found" ? null : own
     );
     this.#asked.delete(member);
-    const isShort = response === null || typeof response === "string";
-    if (!isShort) {
+    const isUrlOnly = response === null || typeof response === "string";
+    if (!isUrlOnly) {
       learn(memory, response.history);
       const { knownFrom } = response.history;
       if (knownFrom !== range?.knownFrom) this.#ranges.set(member, { knownFrom, nextMs: 0 });
     }
-    const url = isShort ? response : response.url;
+    const url = isUrlOnly ? response : response.url;
     if (url === own) this.#others.delete(member);
     else this.#others.set(member, url);
   }

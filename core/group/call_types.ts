@@ -20,7 +20,7 @@ export interface ArchiveReport {
   readonly notedIndex: LogIndex;
   /** Older releases neither send nor read the remaining fields. */
   readonly history?: SharedHistory;
-  readonly hasClaim?: boolean;
+  readonly hasLease?: boolean;
   readonly conflict?: Conflict | undefined;
 }
 

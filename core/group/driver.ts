@@ -20,7 +20,7 @@ export interface DriverListener {
   onPublished(commitIndex: LogIndex): void;
   onReadState(state: ReadState): void;
   /** Reports whether any follower holds committed entries but has not been sent the new commit index. */
-  onCommitNews(hasNews: boolean): void;
+  onCommitNotice(hasNotice: boolean): void;
   onRole(role: Role, term: Term, leader: NodeId): void;
   onMembership(membership: Membership): void;
   /**
@@ -82,7 +82,7 @@ export class Driver {
   #role: Role = "follower";
   #term: Term = 0;
   #leader: NodeId = 0;
-  #hadCommitNews = false;
+  #hadCommitNotice = false;
   /** Ticks since the last append. */
   #quietTicks = 0;
 
@@ -150,9 +150,9 @@ export class Driver {
         if (output === undefined) break;
         this.#carryOut(output);
       }
-      const { hasCommitNews } = this.raft;
-      if (hasCommitNews !== this.#hadCommitNews) this.#deps.listener.onCommitNews(hasCommitNews);
-      this.#hadCommitNews = hasCommitNews;
+      const { hasCommitNotice } = this.raft;
+      if (hasCommitNotice !== this.#hadCommitNotice) this.#deps.listener.onCommitNotice(hasCommitNotice);
+      this.#hadCommitNotice = hasCommitNotice;
     });
   }
 

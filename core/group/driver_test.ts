@@ -76,7 +76,7 @@ class Bench {
           this.onPublished();
         },
         onReadState: () => {},
-        onCommitNews: () => {},
+        onCommitNotice: () => {},
         onRole: (role, term) => this.reported.push(`${role} in term ${term}`),
         onMembership: () => {},
         onFork: () => {},
@@ -251,7 +251,7 @@ Deno.test("Driver sends nothing while the disk is full and appends the stalled e
   deepStrictEqual([bench.sentKinds(), bench.fatal, bench.driver.rejectsWrites], [[], [], true]);
   bench.disk.capacityBytes = Infinity;
   bench.clock.advance(2_000);
-  bench.reserve.sweep();
+  bench.reserve.tick();
   bench.driver.tick();
   await bench.syncAll();
   deepStrictEqual([bench.sentKinds(), bench.log.syncedIndex, bench.driver.rejectsWrites], [

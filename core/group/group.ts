@@ -102,19 +102,19 @@ export class Group implements DriverListener {
 
   tick(): void {
     this.driver.tick();
-    this.quorum.sweep();
-    this.#relief.sweep();
+    this.quorum.tick();
+    this.#relief.tick();
     this.#refreshSettings();
     this.#keepAge();
-    this.admin.sweep();
-    this.known.sweep();
-    this.forks.sweep(this.driver.leader);
-    this.#removal.sweep();
+    this.admin.tick();
+    this.known.tick();
+    this.forks.tick(this.driver.leader);
+    this.#removal.tick();
     this.featureGate.refresh();
-    this.storage.sweep();
-    this.timers.sweep();
-    this.archive.sweep();
-    if (this.driver.role === "leader") this.systemTables.sweep();
+    this.storage.tick();
+    this.timers.tick();
+    this.archive.tick();
+    if (this.driver.role === "leader") this.systemTables.tick();
   }
 
   #refreshSettings(): void {
@@ -124,7 +124,7 @@ export class Group implements DriverListener {
 
   /** Keeps the estimate of this node's data age up to date. Does nothing on a spare, which has no data. */
   #keepAge(): void {
-    if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.sweep();
+    if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.tick();
   }
 
   /** The number of waiting reads and writes. */
@@ -133,11 +133,11 @@ export class Group implements DriverListener {
   }
 
   /** Fails requests that have timed out or that are waiting for a lost quorum. */
-  sweep(): void {
+  expireWaiting(): void {
     const { loss } = this.quorum;
-    this.gate.sweep(loss);
-    this.reads.sweep();
-    this.writes.sweep(loss);
+    this.gate.tick(loss);
+    this.reads.tick();
+    this.writes.tick(loss);
   }
 
   // The shutdown steps, in the order in which the node calls them.
@@ -188,7 +188,7 @@ export class Group implements DriverListener {
   // Events from the transport.
 
   onMessage(message: Message): void {
-    this.quorum.heard(message.from);
+    this.quorum.recordContact(message.from);
     if (message.kind === "append" && message.entries.length > 0 && this.storage.branches.holdsFullLog) return;
     this.driver.step(message);
   }
@@ -200,7 +200,7 @@ export class Group implements DriverListener {
 
   /** Greets the peer so that a reconnecting node learns who the leader is before the next heartbeat. */
   onConnected(peer: NodeId, version: number): void {
-    this.versions.heard(peer, version);
+    this.versions.recordContact(peer, version);
     this.known.forked.delete(peer);
     this.featureGate.heldBack.delete(peer);
     this.options.raft.greet();
@@ -226,15 +226,15 @@ export class Group implements DriverListener {
     this.#refreshSettings();
     this.writes.onPublished(index);
     this.reads.onPublished(index);
-    this.storage.branches.sweep();
+    this.storage.branches.tick();
   }
 
   onReadState(state: ReadState): void {
     this.gate.onReadState(state);
   }
 
-  onCommitNews(hasNews: boolean): void {
-    this.writes.onCommitNews(hasNews);
+  onCommitNotice(hasNotice: boolean): void {
+    this.writes.onCommitNotice(hasNotice);
   }
 
   onRole(): void {

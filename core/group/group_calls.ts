@@ -8,8 +8,8 @@ import type { NameRange } from "../base/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
-import type { DatabaseDescription, RestoreAsOfAnswer } from "../service/databases.ts";
-import type { QueryAnswer, QueryRequest, WriteRequest, WriteResponse } from "../service/sql.ts";
+import type { DatabaseDescription, RestoreAsOfResponse } from "../service/databases.ts";
+import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../service/sql.ts";
 import type {
   ArchiveReport,
   ArchiveResponse,
@@ -25,95 +25,95 @@ import type { LogMark } from "./health/fork_verdict.ts";
 
 /** The request and response types of each method. Every call also carries its remaining timeout. */
 export interface GroupMethods {
-  write: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
+  write: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   /**
    * A write that uses a protocol-specific response format or carries client state. Version 0.1 would execute
    * such a write differently or never respond. It does not know this method name, so it rejects the write
    * instead.
    */
-  write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
+  write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   /**
    * A write that needs one of two features from version 0.2. One is a batch that runs with foreign keys off
    * and is then checked for violations; version 0.1 would skip the check. The other is a new response format,
    * which would crash the SQLite instance in version 0.1. That version does not know this method name, so it
    * rejects the write instead.
    */
-  write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
+  write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   /**
    * A write with an option added in version 0.3 (dry run). Older versions must reject it rather than ignore
    * the option.
    */
-  write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; answer: WriteResponse };
+  write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   create_database: {
     request: { name: string; mustBeNew: boolean };
-    answer: { index: LogIndex; created: boolean };
+    response: { index: LogIndex; created: boolean };
   };
   /** If `expectedId` is set, only the database with that id is dropped. Older leaders ignore the field. */
-  drop_database: { request: { name: string; expectedId?: DatabaseId }; answer: { index: LogIndex } };
-  import_begin: { request: { name: string; pageSize: number }; answer: DatabaseId };
-  import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; answer: LogIndex };
+  drop_database: { request: { name: string; expectedId?: DatabaseId }; response: { index: LogIndex } };
+  import_begin: { request: { name: string; pageSize: number }; response: DatabaseId };
+  import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; response: LogIndex };
   /** `isUndone` marks a database that a rollback replaced and kept. Older leaders ignore the field. */
-  import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; answer: LogIndex };
+  import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; response: LogIndex };
   /**
    * Like `import_finish`, but fails if the existing database changed after index `since`. It is a separate
    * method because older nodes would ignore `since`.
    */
   import_finish_unchanged: {
     request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
-    answer: LogIndex;
+    response: LogIndex;
   };
-  import_abort: { request: { databaseId: DatabaseId }; answer: LogIndex };
+  import_abort: { request: { databaseId: DatabaseId }; response: LogIndex };
   /** Creates a branch. Returns null and changes nothing if some node might be too old to read a branch entry. */
-  branch: { request: BranchRequest; answer: RestoreAsOfAnswer | null };
-  branch_state: { request: { databaseId: DatabaseId }; answer: CopyState };
+  branch: { request: BranchRequest; response: RestoreAsOfResponse | null };
+  branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
   /** Fails if `rollback` would fail now. */
-  rollback_check: { request: RollbackNames; answer: null };
+  rollback_check: { request: RollbackNames; response: null };
   /**
    * Rolls back to the database `to`. If `to` is omitted, finishes the import `databaseId` and rolls back to
    * the imported database.
    */
-  rollback: { request: RollbackNames & { databaseId?: DatabaseId }; answer: LogIndex };
-  members: { request: Record<string, never>; answer: MemberStatus[] };
-  add_member: { request: NewMember; answer: { id: NodeId } };
-  remove_member: { request: { id: NodeId }; answer: null };
-  change_member: { request: MemberChange & { id: NodeId }; answer: null };
-  transfer: { request: { to?: NodeId }; answer: { leaderId: NodeId } };
+  rollback: { request: RollbackNames & { databaseId?: DatabaseId }; response: LogIndex };
+  members: { request: Record<string, never>; response: MemberStatus[] };
+  add_member: { request: NewMember; response: { id: NodeId } };
+  remove_member: { request: { id: NodeId }; response: null };
+  change_member: { request: MemberChange & { id: NodeId }; response: null };
+  transfer: { request: { to?: NodeId }; response: { leaderId: NodeId } };
   /** Also updates the weight and failure domain if the request includes them. */
-  set_addresses: { request: NewMember & { id: NodeId }; answer: null };
+  set_addresses: { request: NewMember & { id: NodeId }; response: null };
   /**
    * Sends the caller's address to a node whose protocol version is below 4. The leader also uses this method
    * to send a membership update (`news`) to a spare.
    */
-  introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipNews }; answer: null };
+  introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipUpdate }; response: null };
   /** Sent by spares, which have no usable data of their own. */
-  query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; answer: QueryAnswer };
+  query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; response: QueryResponse };
   /** Nodes older than version 0.3 ignore the range and return all databases. */
-  list_databases: { request: NameRange; answer: DatabaseDescription[] };
-  describe_database: { request: { name: string }; answer: DatabaseDescription };
+  list_databases: { request: NameRange; response: DatabaseDescription[] };
+  describe_database: { request: { name: string }; response: DatabaseDescription };
   /** Returns whether a node still belongs to the cluster. Only the leader can respond. */
-  standing: { request: { id: NodeId }; answer: StandingResponse };
+  standing: { request: { id: NodeId }; response: StandingResponse };
   /** Returns the term and hash of the entry at an index, for resolving a fork. */
-  log_mark: { request: { index: LogIndex }; answer: LogMark | null };
+  log_mark: { request: { index: LogIndex }; response: LogMark | null };
   /**
    * Reports that the caller's and the receiver's logs differ at an index. `isOwn` is true if a majority
    * contradicts the caller's log, in which case the caller is stopping.
    */
-  fork_suspected: { request: { index: LogIndex; isOwn?: boolean }; answer: null };
+  fork_suspected: { request: { index: LogIndex; isOwn?: boolean }; response: null };
   /** Returns one log entry, or null if the node does not have it. */
-  log_entry: { request: { index: LogIndex }; answer: Entry | null };
+  log_entry: { request: { index: LogIndex }; response: Entry | null };
   /**
    * Returns a page as of the given index. If that version is unavailable, returns the node's newest version.
    * Returns null if there is no such page.
    */
-  page: { request: PageRequest; answer: PageResponse | null };
+  page: { request: PageRequest; response: PageResponse | null };
   /**
    * The leader reports the archive's progress, and the node responds with the archive that it is configured
    * to use.
    */
-  archive: { request: ArchiveReport; answer: ArchiveResponse };
-  snapshot_begin: { request: SnapshotRequest; answer: SnapshotOffer };
-  snapshot_pages: { request: SnapshotPagesRequest; answer: SnapshotPages };
-  snapshot_end: { request: { sessionId: number }; answer: null };
+  archive: { request: ArchiveReport; response: ArchiveResponse };
+  snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
+  snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };
+  snapshot_end: { request: { sessionId: number }; response: null };
 }
 
 export type GroupMethod = keyof GroupMethods;
@@ -124,7 +124,7 @@ export interface GroupCalls {
     member: NodeId,
     method: M,
     request: GroupMethods[M]["request"],
-  ): Promise<GroupMethods[M]["answer"]>;
+  ): Promise<GroupMethods[M]["response"]>;
 }
 
 /** Calls the leader, which may be the local node. */
@@ -133,7 +133,7 @@ export interface LeaderCalls {
     method: M,
     request: GroupMethods[M]["request"],
     deadlineMs: Milliseconds,
-  ): Promise<GroupMethods[M]["answer"]>;
+  ): Promise<GroupMethods[M]["response"]>;
 }
 
 export type GroupHandlers = {
@@ -141,11 +141,11 @@ export type GroupHandlers = {
     request: GroupMethods[M]["request"],
     timeoutMs: Milliseconds,
     from: Caller,
-  ) => Promise<GroupMethods[M]["answer"]>;
+  ) => Promise<GroupMethods[M]["response"]>;
 };
 
 /** The membership update that a leader sends to spares. */
-export interface MembershipNews {
+export interface MembershipUpdate {
   /** The leader's commit index. */
   readonly index: LogIndex;
   /** The encoded membership in effect at that index. */

@@ -56,7 +56,7 @@ export interface GroupOptions extends GroupFiles {
   readonly createDatabases: boolean;
   /** Omitted if there is no archive. */
   readonly archive?: ArchiveOptions;
-  /** Called when a request may start waiting, so that the node enforces timeouts by calling `Group.sweep`. */
+  /** Called when a request may start waiting, so that the node enforces timeouts by calling `Group.expireWaiting`. */
   readonly watch: () => void;
   /** Called when the membership or a peer's address changes, so that the node can update its connections. */
   readonly onMembers: (others: readonly PeerAddress[], membership: Membership) => void;

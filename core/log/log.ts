@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../base/assert.ts";
+import { assert, assertDefined } from "../base/assert.ts";
 import { isDiskFull, NodeError } from "../base/errors.ts";
 import type { LogIndex, LogPosition, Term } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -276,7 +276,7 @@ export class Log implements LogReader {
   async repair(entry: Entry): Promise<void> {
     this.#checkUsable("repair");
     const { index, term, type, hash, data } = entry;
-    const before = mustHave(this.#table.hashAt(index - 1), () => `hash before entry ${index}`);
+    const before = assertDefined(this.#table.hashAt(index - 1), () => `hash before entry ${index}`);
     const isSame = term === this.#table.termAt(index) && hash === this.#table.hashAt(index) &&
       data.length === this.#table.lengthAt(index) && chainHash(before, term, index, type, data) === hash;
     if (!isSame) {
@@ -286,7 +286,7 @@ export class Log implements LogReader {
       );
     }
     const position = this.#table.positionAt(index);
-    const segment = mustHave(this.#segments.atPosition(position), () => `segment of entry ${index}`);
+    const segment = assertDefined(this.#segments.atPosition(position), () => `segment of entry ${index}`);
     await rewriteRecords(this.#disk, segment, position, [entry]);
   }
 
@@ -384,8 +384,8 @@ export class Log implements LogReader {
   }
 
   #baseAt(index: LogIndex): LogBase {
-    const term = mustHave(this.#table.termAt(index), () => `term of entry ${index}`);
-    return { index, term, hash: mustHave(this.#table.hashAt(index), () => `hash of entry ${index}`) };
+    const term = assertDefined(this.#table.termAt(index), () => `term of entry ${index}`);
+    return { index, term, hash: assertDefined(this.#table.hashAt(index), () => `hash of entry ${index}`) };
   }
 
   /**
@@ -463,7 +463,7 @@ export class Log implements LogReader {
       this.#directoryChanged = true;
       this.#setSegments([...this.#segments.list, ...staged.created.map((writer) => writer.info)]);
     }
-    this.#active = mustHave(staged.writer, "a file to append to");
+    this.#active = assertDefined(staged.writer, "a file to append to");
     this.#retired.delete(this.#active);
     this.#endPosition = Math.max(this.#endPosition, this.#active.endPosition);
   }
@@ -562,12 +562,12 @@ export class Log implements LogReader {
       const entries = this.entries(from, lastIndex, LIMITS.logCacheBytesMax);
       for (const entry of entries) {
         const position = this.#table.positionAt(entry.index);
-        const { path } = mustHave(
+        const { path } = assertDefined(
           this.#segments.atPosition(position),
           () => `segment of entry ${entry.index}`,
         );
         const file = [...this.#dirty].find(({ info }) => info.path === path);
-        mustHave(file, () => `writer of ${path}`).writeRecord(
+        assertDefined(file, () => `writer of ${path}`).writeRecord(
           encodeRecord(entry, position, this.#syncedIndex),
           position,
         );

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { SimCrash, SimDisk } from "../../tests/support/sim_disk.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import { type Entry, EntryType } from "../raft/message.ts";
 import { Log } from "./log.ts";
@@ -208,7 +208,7 @@ async function step(work: Work): Promise<void> {
       random.integer(log.firstIndex() + 1, log.syncedIndex),
     );
     if (model.base !== undefined) {
-      model.base = mustHave(model.current[model.removedBefore - 2], "entry before");
+      model.base = assertDefined(model.current[model.removedBefore - 2], "entry before");
     }
     await log.removeBefore(model.removedBefore, model.base !== undefined);
   } else if (draw < 0.915 && model.base !== undefined) {

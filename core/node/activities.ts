@@ -78,22 +78,22 @@ export class Activities {
   /** Collects the database's statements from every node that could be running any. */
   async everywhere(database: string): Promise<ActivityReport> {
     const { nodeId, remote, tickMs } = this.#deps;
-    const silent: NodeId[] = [];
+    const unreachable: NodeId[] = [];
     const found = await Promise.all(
       this.#members().map((id) =>
         id === nodeId
           ? this.here(database)
           : remote.to(id, "activity", { database }, ASK_TICKS_MAX * tickMs).catch(() => {
-            silent.push(id);
+            unreachable.push(id);
             return null;
           })
       ),
     );
-    if (silent.length === 0 && found.every((each) => each === null)) {
+    if (unreachable.length === 0 && found.every((each) => each === null)) {
       throw new NodeError("database_not_found", `There is no database ${database}`);
     }
     const activities = found.flatMap((each) => each ?? []).sort((a, b) => b.ms - a.ms);
-    return { activities, silent };
+    return { activities, unreachable };
   }
 
   /**
@@ -112,14 +112,14 @@ export class Activities {
       return await Promise.any(responses);
     } catch (error) {
       const rejections: readonly unknown[] = (error as AggregateError).errors;
-      const silent = rejections.findIndex((each) =>
+      const unreachable = rejections.findIndex((each) =>
         !(each instanceof NodeError && each.code === "not_found")
       );
-      if (silent < 0) throw rejections[0];
+      if (unreachable < 0) throw rejections[0];
       throw new NodeError(
         "timeout",
         `Cannot cancel ${id}: node ${
-          members[silent]
+          members[unreachable]
         } is not responding, and no other node has the statement; try again`,
       );
     }

@@ -58,7 +58,7 @@ Deno.test("a query on a follower can be listed and cancelled from another node",
     match(id, /^3-\d+$/);
     ok(ms >= 50, String(ms));
     strictEqual(sql.slice(0, 54), "WITH RECURSIVE n(i) AS (SELECT ? UNION ALL SELECT i + ");
-    deepStrictEqual([seen.silent, seen.activities.length], [[], 1]);
+    deepStrictEqual([seen.unreachable, seen.activities.length], [[], 1]);
     strictEqual(await cluster.finish(cluster.node(2).cancel("main", id)), "stopping");
     readerGate.release();
     await cluster.finish(heard);
@@ -127,7 +127,7 @@ Deno.test("Node.cancel() reports that a write in the Raft log cannot be cancelle
     const write = cluster.write(1, "INSERT INTO t (name) VALUES ('a')");
     await cluster.advance(50);
     const seen = await report(cluster, 1);
-    deepStrictEqual([lines(seen), seen.silent], [
+    deepStrictEqual([lines(seen), seen.unreachable], [
       ["write waits_for_majority: INSERT INTO t (name) VALUES (?)"],
       [2, 3],
     ]);

@@ -4,7 +4,7 @@ import { nameTaken } from "../group/branches/branch_maker.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
-import type { BranchOptions, RestoreAsOfAnswer } from "../service/databases.ts";
+import type { BranchOptions, RestoreAsOfResponse } from "../service/databases.ts";
 import { isUnknownCall } from "./calls/peer_calls.ts";
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
@@ -29,7 +29,7 @@ export class Branches {
   }
 
   /** See `Databases.branch`. */
-  async make(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+  async make(from: string, options: BranchOptions): Promise<RestoreAsOfResponse> {
     // The settings database cannot be created by copying files. Every node reads it as soon as it is
     // published, and cannot wait for the copy to finish.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
@@ -48,7 +48,7 @@ export class Branches {
   }
 
   /** @returns null if a node is too old to copy files for a branch */
-  async #copy(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer | null> {
+  async #copy(from: string, options: BranchOptions): Promise<RestoreAsOfResponse | null> {
     const { calls, clock, random } = this.#deps;
     // Always use an idempotency key, so that the call can be retried if the leader fails.
     const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
@@ -64,7 +64,7 @@ export class Branches {
     from: string,
     { name, asOf, timeoutMs }: BranchOptions,
     commit: Commit,
-  ): Promise<RestoreAsOfAnswer> {
+  ): Promise<RestoreAsOfResponse> {
     return await this.#deps.past.restore(name, { from, asOf, replace: false, timeoutMs }, commit).catch(
       (error) => {
         throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;

@@ -71,10 +71,10 @@ Deno.test("a bundled request that crashes SQLite fails, and the others are retur
   }
   // The failure affects the whole batch. This unbundled write is retried automatically, but the bundled
   // writes must be resent.
-  const beside = cluster.write(1, "INSERT INTO t VALUES (10)");
+  const adjacent = cluster.write(1, "INSERT INTO t VALUES (10)");
   const { responses } = await send(cluster, [insert(1), request("SELECT a FROM v19"), insert(2)]);
   deepStrictEqual(responses.map(textOf), ["send again", "engine_failed", "send again"]);
-  await cluster.finish(beside);
+  await cluster.finish(adjacent);
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM t"), [[10]]);
   await send(cluster, [insert(1), insert(2)]);
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM t"), [[1], [2], [10]]);

@@ -31,7 +31,7 @@ export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus>
     ageMs: known.isSpare || reads.age.ms === Infinity ? undefined : reads.age.ms,
     retainMs,
     changing: raft.status().membershipPending,
-    refusedStatements: member.quarantine.refused(),
+    refusedStatements: member.quarantine.rejected(),
     archive: member.group.archive.status,
     members,
   };

@@ -40,7 +40,7 @@ async function warm(
   sql: string,
   parameters: readonly (number | string)[],
 ): Promise<void> {
-  await cluster.untilShort(1, "reads", () => read(sql, parameters));
+  await cluster.untilInline(1, "reads", () => read(sql, parameters));
 }
 
 Deno.test("a short query runs inline after two runs, and sees every write", async () => {
@@ -114,7 +114,7 @@ Deno.test("the main thread loads a schema with hundreds of tables, and reloads i
     await create(201);
     await warm(cluster, read, BY_ID, [1]);
     const statements = [{ sql: "UPDATE t SET v = 1 WHERE id = ?", parameters: [1] }];
-    await cluster.untilShort(1, "writes", () => cluster.finish(cluster.write(1, "", { statements })));
+    await cluster.untilInline(1, "writes", () => cluster.finish(cluster.write(1, "", { statements })));
   });
 });
 
@@ -146,7 +146,7 @@ Deno.test("inline queries do not see uncommitted data (promise 2)", async () => 
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1, 'old')"));
   const read = () => cluster.rows(1, BY_ID, { parameters: [1], level: "stale" });
-  await cluster.untilShort(1, "reads", read);
+  await cluster.untilInline(1, "reads", read);
   cluster.network.partition([1], [2, 3]);
   const tip = metric(cluster.node(1), "log_tip_index");
   const write = cluster.write(1, "UPDATE t SET v = 'never'");
@@ -169,7 +169,7 @@ Deno.test("a corrupt page read inline fails only one query (promises 6 and 7)", 
   await cluster.checkpoint(1);
   const texts = [BY_ID, "SELECT id, v FROM t WHERE id = ?"] as const;
   const read = (sql: string, id: number) => cluster.rows(1, sql, { parameters: [id], level: "stale" });
-  for (const sql of texts) await cluster.untilShort(1, "reads", () => read(sql, 1));
+  for (const sql of texts) await cluster.untilInline(1, "reads", () => read(sql, 1));
   const corruptPage = 20;
   cluster.member(1).disk.flipBit("db/main.db", corruptPage * 4096 + 77, 3);
   const failed: number[] = [];
@@ -178,7 +178,7 @@ Deno.test("a corrupt page read inline fails only one query (promises 6 and 7)", 
   }
   ok(failed.length === 1 && failed[0] !== -1, String(failed));
   await cluster.until(() => cluster.events.some(({ name }) => name === "damage_repaired"));
-  await cluster.untilShort(1, "reads", () => read(texts[1], 1));
+  await cluster.untilInline(1, "reads", () => read(texts[1], 1));
   const before = shortReads(cluster);
   for (let id = 1; id <= 40; id++) strictEqual((await read(texts[1], id)).length, 1);
   strictEqual(shortReads(cluster), before + 40);
@@ -219,7 +219,7 @@ Deno.test("the main thread keeps four databases open for reading, and replaces a
       const write = (sql: string) => cluster.finish(cluster.write(1, sql, { database }));
       await write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
       await write(`INSERT INTO t VALUES (1, '${database}')`);
-      await cluster.untilShort(1, "reads", () => read(BY_ID, [1], { database }));
+      await cluster.untilInline(1, "reads", () => read(BY_ID, [1], { database }));
     }
     const places = async () => {
       const found: string[] = [];
@@ -287,7 +287,7 @@ Deno.test("a linearizable read never returns synchronously without confirmation 
   const cluster = await NodeCluster.start(3);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
   await cluster.finish(cluster.write(1, "INSERT INTO t VALUES (1, 'old')"));
-  await cluster.untilShort(1, "reads", () => cluster.rows(1, BY_ID, { parameters: [1] }));
+  await cluster.untilInline(1, "reads", () => cluster.rows(1, BY_ID, { parameters: [1] }));
   strictEqual(rowsNow(cluster, {}), undefined);
   const tip = metric(cluster.node(1), "log_tip_index");
   cluster.network.partition([1], [2, 3]);

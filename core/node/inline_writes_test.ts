@@ -40,7 +40,7 @@ async function isShort(cluster: NodeCluster, work: () => Promise<unknown>): Prom
 
 /** Inserts rows until an insert runs inline. Returns the number of rows inserted. */
 function warm(cluster: NodeCluster, run: Run, prefix = "warm"): Promise<number> {
-  return cluster.untilShort(1, "writes", (round) => run(INSERT, [`${prefix} ${round}`]));
+  return cluster.untilInline(1, "writes", (round) => run(INSERT, [`${prefix} ${round}`]));
 }
 
 Deno.test("short writes run inline after two runs, and replicate to every node", async () => {
@@ -70,7 +70,7 @@ Deno.test("updates, deletes, upserts, RETURNING and batches also run inline", as
       ["REPLACE INTO t VALUES (?, 'four')", [4]],
     ];
     for (const [sql, parameters] of texts) {
-      await cluster.untilShort(1, "writes", () => run(sql, parameters));
+      await cluster.untilInline(1, "writes", () => run(sql, parameters));
     }
     const statements = texts.map(([sql, parameters]) => ({ sql, parameters }));
     const batch = () => cluster.finish(cluster.write(1, "", { kind: "batch", statements }));
@@ -98,7 +98,7 @@ Deno.test("a write that does too much work inline is undone and runs once in an 
     );
     await warm(cluster, run);
     const add = "UPDATE t SET v = v + 10000 WHERE id <= ?";
-    await cluster.untilShort(1, "writes", () => run(add, [1]));
+    await cluster.untilInline(1, "writes", () => run(add, [1]));
     const [[before]] = await cluster.rows(1, "SELECT v FROM t WHERE id = 2") as [[number]];
     ok(!await isShort(cluster, async () => strictEqual((await run(add, [3000])).changes, 3000)));
     deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id IN (2, 3000, 3001)"), [
@@ -132,7 +132,7 @@ Deno.test("a write qualifies to run inline under only one schema version", async
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     const other = "DELETE FROM t WHERE id = ?";
-    await cluster.untilShort(1, "writes", () => run(other, [1]));
+    await cluster.untilInline(1, "writes", () => run(other, [1]));
     await run("CREATE TABLE gone (id)");
     await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (old.id); END");
     // The insert brings the session back to the main thread. The delete ran inline earlier, but the new
@@ -207,7 +207,7 @@ Deno.test("an inline write that reads a corrupt page falls back to an executor a
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
     for (let row = 0; row < 40; row++) await run("INSERT INTO large (v) VALUES (hex(randomblob(1500)))");
     const update = "UPDATE large SET v = 'small' WHERE id = ?";
-    await cluster.untilShort(1, "writes", () => run(update, [1]));
+    await cluster.untilInline(1, "writes", () => run(update, [1]));
     await cluster.checkpoint(1);
     const corruptPage = 20;
     cluster.member(1).disk.flipBit("db/main.db", corruptPage * 4096 + 77, 3);
@@ -233,7 +233,7 @@ Deno.test("the main thread keeps four writer sessions, and replaces at most one 
     let rows = 0;
     for (const database of names) {
       await cluster.finish(cluster.write(1, "CREATE TABLE t (v)", { database }));
-      rows += await cluster.untilShort(1, "writes", () => insert(database));
+      rows += await cluster.untilInline(1, "writes", () => insert(database));
     }
     const places = async () => {
       const found: string[] = [];
@@ -277,7 +277,7 @@ Deno.test("a write delayed by a full disk is not lost when its session moves (pr
       const add = "UPDATE t SET v = v + 1 WHERE id = 1";
       await run("INSERT INTO t VALUES (1, 0)");
       let count = 0;
-      if (isWarm) count = await cluster.untilShort(1, "writes", () => run(add));
+      if (isWarm) count = await cluster.untilInline(1, "writes", () => run(add));
       // Simulate a full disk with no reserve left.
       const append = Log.prototype.append;
       Log.prototype.append = () => {
@@ -316,7 +316,7 @@ Deno.test("replacing or deleting a value that spans many pages does not run inli
     const update = "UPDATE large SET v = 'y' WHERE id = ?";
     const remove = "DELETE FROM large WHERE id = ?";
     for (const [sql, large] of [[update, 1], [remove, 2]] as const) {
-      await cluster.untilShort(1, "writes", (round) => run(sql, [2 + round]));
+      await cluster.untilInline(1, "writes", (round) => run(sql, [2 + round]));
       ok(!await isShort(cluster, async () => strictEqual((await run(sql, [large])).changes, 1)), sql);
     }
     deepStrictEqual(await cluster.rows(1, "SELECT id, v FROM large WHERE id < 3"), [[1, "y"]]);
@@ -330,7 +330,7 @@ Deno.test("queued writes keep their order when one of them is too slow to run in
       "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i FROM n",
     );
     const set = "UPDATE t SET v = ? || id WHERE id <= ?";
-    await cluster.untilShort(1, "writes", () => run(set, ["warm", 1]));
+    await cluster.untilInline(1, "writes", () => run(set, ["warm", 1]));
     const write = (value: string, last: number) =>
       cluster.write(1, set, { statements: [{ sql: set, parameters: [value, last] }] });
     const writes = [write("a", 1), write("b", 3000), write("c", 1), write("d", 1)];
@@ -347,7 +347,7 @@ Deno.test("the main thread catches up on thousands of new pages in chunks, then 
     for (let row = 0; row < 3; row++) await run("INSERT INTO large VALUES (zeroblob(10000000))");
     const rows = await warm(cluster, run);
     const query = "SELECT v FROM t WHERE id = 1";
-    await cluster.untilShort(1, "reads", () => cluster.rows(1, query));
+    await cluster.untilInline(1, "reads", () => cluster.rows(1, query));
     strictEqual((await cluster.rows(1, ALL)).length, rows);
   });
 });

@@ -36,16 +36,16 @@ import type {
 import type {
   BackupLevel,
   BranchOptions,
-  CheckpointAnswer,
   CheckpointMode,
+  CheckpointResponse,
   DatabaseDescription,
   DiffOptions,
   DiffResponse,
   PastChange,
-  RestoreAsOfAnswer,
   RestoreAsOfOptions,
-  RollbackAnswer,
+  RestoreAsOfResponse,
   RollbackOptions,
+  RollbackResponse,
 } from "../service/databases.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
@@ -54,8 +54,8 @@ import type {
   ActivityReport,
   AsOf,
   CancelOutcome,
-  QueryAnswer,
   QueryRequest,
+  QueryResponse,
   Transaction,
   TransactionAccess,
   TransactionOptions,
@@ -142,7 +142,7 @@ export class Node implements NodeService {
     return this.#stopping ??= this.member.stop();
   }
 
-  query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer> {
+  query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     if (request.isDescribed === true) return this.#query(request);
     const { traffic } = this.member;
     const startMs = traffic.startRead();
@@ -155,7 +155,7 @@ export class Node implements NodeService {
     return answer;
   }
 
-  #query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer> {
+  #query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     const { known, reads } = this.#group;
     if (!known.isSpare) return reads.query(request);
     // A spare has no usable data, so it forwards even stale reads.
@@ -320,7 +320,7 @@ export class Node implements NodeService {
     return { index, bytes: pages.pageSize * pages.pageCount, chunks: fileChunks(pages) };
   }
 
-  async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
+  async restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse> {
     requireValidName(name);
     this.#requireDatabases("restore to a point in time");
     const { from = name, asOf, replace, idempotencyKey, timeoutMs } = options;
@@ -330,13 +330,13 @@ export class Node implements NodeService {
     );
   }
 
-  async branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+  async branch(from: string, options: BranchOptions): Promise<RestoreAsOfResponse> {
     requireValidName(options.name);
     this.#requireDatabases("make a branch");
     return await this.#branches.make(from, options);
   }
 
-  async rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
+  async rollback(name: string, options: RollbackOptions): Promise<RollbackResponse> {
     this.#requireDatabases("roll back a database");
     const { calls, past, options: { clock } } = this.member;
     return await rollBack({ clock, calls, past, keyed: this.#keyed }, name, options);
@@ -371,7 +371,7 @@ export class Node implements NodeService {
     await reads.reach(at === undefined ? "linearizable" : "index", at, undefined, deadlineMs);
     await reads.copied(name, deadlineMs);
     if (at !== undefined && tokenCreatedMs !== undefined) {
-      await reads.moment(name, { index: at, tokenCreatedMs }, deadlineMs);
+      await reads.indexAsOf(name, { index: at, tokenCreatedMs }, deadlineMs);
     }
     return reads.openPages(name, at);
   }
@@ -389,7 +389,7 @@ export class Node implements NodeService {
     return this.member.activities.cancel(database, id);
   }
 
-  async checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer> {
+  async checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointResponse> {
     const { reads, storage: { checkpoints } } = this.#group;
     this.#requireDatabases("run a checkpoint");
     await this.#group.reads.catchUp(this.#deadline(CONFIRM_MS_MAX));
@@ -489,7 +489,7 @@ export class Node implements NodeService {
     method: M,
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     this.member.ticker.watch();
     return this.member.calls.atLeader(method, request, this.#deadline(timeoutMs));
   }

@@ -76,7 +76,7 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
     gauge(
       "refused_statements",
       "Statements that are temporarily rejected because they crashed executors",
-      quarantine.refused().length,
+      quarantine.rejected().length,
     ),
     ...callMetrics(pool),
     ...timerMetrics(group),

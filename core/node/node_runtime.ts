@@ -1,4 +1,4 @@
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import type { GroupId, NodeId } from "../base/ids.ts";
 import type { Caller, Disk, TransportHandler } from "../base/ports.ts";
 import { SqlPool } from "../executor/pool.ts";
@@ -59,7 +59,7 @@ export class NodeRuntime implements TransportHandler {
     const slow = new SlowStatements(options);
     const quarantine = this.quarantine = new Quarantine({
       ...options,
-      tell: (ended) => this.group.known.current.members.forEach(({ id }) => this.#report(id, ended)),
+      report: (ended) => this.group.known.current.members.forEach(({ id }) => this.#report(id, ended)),
     });
     const pool = this.pool = this.#makePool(slow, quarantine);
     const ticker = this.ticker = new Ticker(clock, this.groups);
@@ -112,7 +112,7 @@ export class NodeRuntime implements TransportHandler {
 
   #makePool(slow: SlowStatements, quarantine: Quarantine): SqlPool {
     const { startExecutor, inlineWork, readerCount, clock, random, endOfTurn, events } = this.options;
-    const groupOf = (groupId: GroupId): Group => mustHave(this.groups.get(groupId), `group ${groupId}`);
+    const groupOf = (groupId: GroupId): Group => assertDefined(this.groups.get(groupId), `group ${groupId}`);
     const diskOf = (groupId: GroupId): Disk => groupOf(groupId).options.disk;
     return new SqlPool({
       start: startExecutor,
@@ -126,8 +126,8 @@ export class NodeRuntime implements TransportHandler {
       segments: (groupId) => groupOf(groupId).options.log.segments(),
       executorPercent: (database) => groupOf(database.groupId).quotas.of(database.name).executorPercent,
       findCode: (groupId, hash) => groupOf(groupId).systemTables.code.read(hash),
-      onCorruptPage: ({ groupId, databaseId, damage }) =>
-        groupOf(groupId).storage.repair.page(databaseId, damage),
+      onCorruptPage: ({ groupId, databaseId, corruption }) =>
+        groupOf(groupId).storage.repair.page(databaseId, corruption),
       onFatal: (message) => this.#fail(new Error(message)),
     });
   }
@@ -172,12 +172,12 @@ export class NodeRuntime implements TransportHandler {
     const { clock, tickMs, reserve } = this.options;
     this.#cancelTick = clock.after(tickMs, () => this.#tick());
     this.ticker.tick();
-    reserve.sweep();
+    reserve.tick();
     for (const group of this.groups.values()) group.tick();
-    this.#announcements.sweep();
-    this.#search.sweep();
-    this.pool.sweep();
-    this.traffic.sweep();
+    this.#announcements.tick();
+    this.#search.tick();
+    this.pool.tick();
+    this.traffic.tick();
   }
 
   #onLeader(leader: NodeId): void {

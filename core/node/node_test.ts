@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { WriteRequest } from "../service/sql.ts";
@@ -360,7 +360,7 @@ Deno.test("upload pages that arrive out of order are rejected", async () => {
     const call = async <M extends "import_begin" | "import_pages">(
       method: M,
       request: PeerMethods[M]["request"],
-    ): Promise<PeerMethods[M]["answer"]> =>
+    ): Promise<PeerMethods[M]["response"]> =>
       decodeResponse<M>(
         await cluster.finish(
           cluster.node(1).member.onCall({ id: 2 }, method, encodeRequest<M>(request, 10_000)),
@@ -554,8 +554,8 @@ Deno.test("a forwarded message is handled by the addressed node or by the leader
       return Promise.resolve(Uint8Array.of(id, ...body));
     });
   }
-  const leader = mustHave(cluster.leader, "leader");
-  const follower = mustHave(cluster.members.find(({ id }) => id !== leader.id), "follower");
+  const leader = assertDefined(cluster.leader, "leader");
+  const follower = assertDefined(cluster.members.find(({ id }) => id !== leader.id), "follower");
   const pass = (to: number | "leader", ...body: number[]) =>
     cluster.finish(follower.node.forward(to, { protocol: "echo", body: Uint8Array.from(body) }, 5_000));
   deepStrictEqual(await pass("leader", 1, 7), Uint8Array.of(leader.id, 1, 7));

@@ -110,14 +110,14 @@ Deno.test("inline sessions that stay open see a PageWriter's commits", async () 
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a INTEGER PRIMARY KEY, b)"));
   const insert = "INSERT INTO t (b) VALUES (1)";
   const count = () => cluster.rows(1, "SELECT max(a), max(b) FROM t");
-  await cluster.untilShort(1, "writes", () => cluster.finish(cluster.write(1, insert)));
-  await cluster.untilShort(1, "reads", count);
+  await cluster.untilInline(1, "writes", () => cluster.finish(cluster.write(1, insert)));
+  await cluster.untilInline(1, "reads", count);
   const [[last]] = await count() as [[number]];
   const writer = await cluster.finish(cluster.node(1).openPageWriter("main", OPTIONS));
   await commit(cluster, writer, "INSERT INTO t (b) VALUES (2); CREATE INDEX by_b ON t (b)", 1);
   deepStrictEqual(await count(), [[last + 1, 2]]);
   writer.close();
-  await cluster.untilShort(1, "writes", () => cluster.finish(cluster.write(1, insert)));
+  await cluster.untilInline(1, "writes", () => cluster.finish(cluster.write(1, insert)));
   deepStrictEqual((await cluster.rows(1, "SELECT count(*) = max(a), a > 0 FROM t"))[0], [1, 1]);
   deepStrictEqual(await cluster.rows(1, INTACT), [["ok"]]);
   await cluster.close();

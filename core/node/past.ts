@@ -22,7 +22,7 @@ import type { Replacing, Storing, Uploads } from "../group/storage/uploads.ts";
 import type { View } from "../pages/database.ts";
 import { presentAsView } from "../pages/database_header.ts";
 import { changeIndexOf } from "../pages/file_shape.ts";
-import type { PastMoment, RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
+import type { PointInTimeInfo, RestoreAsOfOptions, RestoreAsOfResponse } from "../service/databases.ts";
 import type { PageView } from "../service/pages.ts";
 import type { AsOf } from "../service/sql.ts";
 import { hiddenStates } from "./dropped_states.ts";
@@ -46,7 +46,7 @@ export interface PastPages {
 /** A database at a point in time, in a form that an executor can read. */
 export interface PastState {
   readonly source: View | DatabaseFile;
-  readonly shows: PastMoment;
+  readonly shows: PointInTimeInfo;
   close(): void;
 }
 
@@ -171,7 +171,7 @@ export class Past {
    * Describes the state at an index. The state's time is when this database last changed; entries for other
    * databases are ignored.
    */
-  #loggedPointInTime(name: string, index: LogIndex): PastMoment {
+  #loggedPointInTime(name: string, index: LogIndex): PointInTimeInfo {
     const { store, log } = this.#deps;
     const database = store.findAt(name, index);
     const written = database?.feed.lastChange(index)?.index ??
@@ -186,7 +186,7 @@ export class Past {
     options: Omit<RestoreAsOfOptions, "asOf"> & { readonly asOf?: AsOf | undefined },
     commit: Commit,
     replacing: Replacing | undefined = options.replace ? undefined : 0,
-  ): Promise<RestoreAsOfAnswer> {
+  ): Promise<RestoreAsOfResponse> {
     const { clock, reads, store, uploads } = this.#deps;
     const { from = name, asOf, replace, timeoutMs } = options;
     const deadlineMs = clock.nowMs() + timeoutMs;
@@ -199,9 +199,9 @@ export class Past {
     }
     await reads.copied(from, deadlineMs);
     // Store `shows` (the restored point in time) with the result, so that a retry returns the same value.
-    const showing = (shows: () => PastMoment): Storing<RestoreAsOfAnswer> => (store) =>
-      store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfAnswer>;
-    const copy = async (pages: PageView): Promise<RestoreAsOfAnswer> => {
+    const showing = (shows: () => PointInTimeInfo): Storing<RestoreAsOfResponse> => (store) =>
+      store((call, facts) => commit(call, { ...facts, shows: shows() })) as Promise<RestoreAsOfResponse>;
+    const copy = async (pages: PageView): Promise<RestoreAsOfResponse> => {
       const shows = this.#loggedPointInTime(from, pages.index);
       const chunks = fileChunks(pages);
       // Always close the chunks. If the upload is rejected before it reads them, their view would stay open.
@@ -212,7 +212,7 @@ export class Past {
     this.#requireLoggedIndex(asOf);
     const found = await this.#openInLog(from, asOf, deadlineMs, (index) => reads.openPages(from, index));
     if (!(found instanceof NodeError)) return await copy(found.pages);
-    let shows: PastMoment | undefined;
+    let shows: PointInTimeInfo | undefined;
     return await uploads.restoreFile(
       name,
       async (path) => {
@@ -220,7 +220,7 @@ export class Past {
       },
       timeoutMs,
       replacing,
-      showing(() => shows as PastMoment),
+      showing(() => shows as PointInTimeInfo),
     );
   }
 
@@ -249,7 +249,7 @@ export class Past {
     open: (index: LogIndex) => Pages | Promise<Pages>,
   ): Promise<{ readonly index: LogIndex; readonly pages: Pages } | NodeError> {
     try {
-      const index = await this.#deps.reads.moment(name, asOf, deadlineMs);
+      const index = await this.#deps.reads.indexAsOf(name, asOf, deadlineMs);
       return { index, pages: await open(index) };
     } catch (error) {
       if (error instanceof NodeError && IS_PAST.has(error.code)) return error;
@@ -335,7 +335,7 @@ function tooManyFetches(database: string, count: number): NodeError {
   return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 
-function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): PastMoment {
+function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): PointInTimeInfo {
   return { index, wallMs: timeMs, source: "archive", damaged: [...damaged.keys()] };
 }
 

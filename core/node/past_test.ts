@@ -6,7 +6,7 @@ import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { LIMITS } from "../base/limits.ts";
 import { CREATE_QUOTAS } from "../base/quota_table.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
-import type { RestoreAsOfAnswer, RestoreAsOfOptions } from "../service/databases.ts";
+import type { RestoreAsOfOptions, RestoreAsOfResponse } from "../service/databases.ts";
 import type { AsOf } from "../service/sql.ts";
 
 interface PointInTime {
@@ -19,7 +19,7 @@ class Bench {
   readonly store = new MemoryObjectStore();
   cluster!: NodeCluster;
   /** The point in time just after each row was inserted. */
-  readonly moments: PointInTime[] = [];
+  readonly pointsInTime: PointInTime[] = [];
 
   static async start(hasArchive = true): Promise<Bench> {
     const bench = new Bench();
@@ -32,7 +32,7 @@ class Bench {
     await bench.write("CREATE TABLE t (a)");
     for (let row = 1; row <= 5; row++) {
       const { index } = await bench.write(`INSERT INTO t VALUES (${row})`);
-      bench.moments.push({ index, wallMs: cluster.network.clock.wallMs() });
+      bench.pointsInTime.push({ index, wallMs: cluster.network.clock.wallMs() });
       await cluster.advance(60_000, 50);
     }
     return bench;
@@ -52,7 +52,7 @@ class Bench {
   restore(
     name: string,
     options: Pick<RestoreAsOfOptions, "asOf"> & Partial<RestoreAsOfOptions>,
-  ): Promise<RestoreAsOfAnswer> {
+  ): Promise<RestoreAsOfResponse> {
     return this.cluster.finish(
       this.cluster.node(2).restoreAsOf(name, { replace: false, timeoutMs: 10_000, ...options }),
     );
@@ -74,7 +74,7 @@ class Bench {
 
 Deno.test("Node.restoreAsOf() uses the Raft log if it reaches back far enough, and otherwise the archive", async () => {
   const bench = await Bench.start();
-  const { moments: [, second, third] } = bench;
+  const { pointsInTime: [, second, third] } = bench;
   const fromLog = await bench.restore("logged", { from: "main", asOf: { wallMs: third!.wallMs } });
   deepStrictEqual([fromLog.shows.source, fromLog.shows.index, await bench.count("logged")], [
     "log",
@@ -95,7 +95,7 @@ Deno.test("Node.restoreAsOf() uses the Raft log if it reaches back far enough, a
 
 Deno.test("Node.restoreAsOf() restores a dropped database, and replaces an existing one only on request", async () => {
   const bench = await Bench.start();
-  const { moments: [first], cluster } = bench;
+  const { pointsInTime: [first], cluster } = bench;
   const asOf = { wallMs: first!.wallMs };
   await rejects(bench.restore("main", { asOf }), {
     code: "database_exists",
@@ -111,7 +111,7 @@ Deno.test("Node.restoreAsOf() restores a dropped database, and replaces an exist
 
 Deno.test("Node.restoreAsOf() releases its view when its upload is rejected", async () => {
   const bench = await Bench.start(false);
-  const { cluster, moments: [first] } = bench;
+  const { cluster, pointsInTime: [first] } = bench;
   await bench.write(CREATE_QUOTAS, SETTINGS_DATABASE);
   await bench.write("INSERT INTO quotas (database, size_bytes) VALUES ('copy', 1000000)", SETTINGS_DATABASE);
   await cluster.advance(1_000, 50);
@@ -157,7 +157,7 @@ Deno.test("Node.restoreAsOf() errors give the requested time and the available r
 
 Deno.test("Node.backup() uses the archive for a time that the log no longer has, and leaves no temporary files", async () => {
   const bench = await Bench.start();
-  const { moments: [, second], cluster } = bench;
+  const { pointsInTime: [, second], cluster } = bench;
   const before = await bench.backup("main", { wallMs: second!.wallMs });
   await bench.forget();
   deepStrictEqual(await bench.backup("main", { wallMs: second!.wallMs }), before);
@@ -171,19 +171,19 @@ Deno.test("Node.backup() uses the archive for a time that the log no longer has,
 
 Deno.test("Node.changes() lists changes from both the Raft log and the archive", async () => {
   const bench = await Bench.start();
-  const { moments, cluster } = bench;
+  const { pointsInTime, cluster } = bench;
   const changesOf = async (name = "main", untilMs?: number) =>
     (await cluster.finish(cluster.node(2).changes(name, untilMs))).map((
       { index, source },
     ) => [index, source]);
-  const indexes = moments.map(({ index }) => index);
+  const indexes = pointsInTime.map(({ index }) => index);
   deepStrictEqual((await changesOf()).slice(-5), indexes.map((index) => [index, "log"]));
   await bench.forget();
   await bench.write("INSERT INTO t VALUES (6)");
   const changes = await changesOf();
   deepStrictEqual(changes.slice(-6, -1), indexes.map((index) => [index, "archive"]));
   deepStrictEqual(changes.at(-1)?.[1], "log");
-  deepStrictEqual((await changesOf("main", moments[2]!.wallMs + 1_000)).at(-1), [indexes[2], "archive"]);
+  deepStrictEqual((await changesOf("main", pointsInTime[2]!.wallMs + 1_000)).at(-1), [indexes[2], "archive"]);
   await rejects(changesOf("nothing"), { code: "database_not_found" });
   await cluster.close();
 });

@@ -2,7 +2,7 @@ import { NodeError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
-import type { RollbackAnswer, RollbackOptions } from "../service/databases.ts";
+import type { RollbackOptions, RollbackResponse } from "../service/databases.ts";
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
 
@@ -18,7 +18,7 @@ export async function rollBack(
   deps: RollbackDeps,
   name: string,
   options: RollbackOptions,
-): Promise<RollbackAnswer> {
+): Promise<RollbackResponse> {
   const { target, keepAs, isNameGenerated, idempotencyKey, timeoutMs } = options;
   const request = [
     "rollback",
@@ -37,7 +37,7 @@ async function swap(
   name: string,
   { target, keepAs, timeoutMs }: RollbackOptions,
   commit: Commit,
-): Promise<RollbackAnswer> {
+): Promise<RollbackResponse> {
   const explain = (error: unknown): never => explainOlderLeader(error, name);
   if ("database" in target) {
     const request = { name, keepAs, to: target.database };

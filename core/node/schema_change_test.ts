@@ -15,14 +15,14 @@ Deno.test("every node compiles against the current schema, both in executors and
   await write(1, "INSERT INTO wide VALUES (1, 'wide', 8)");
   // Make the main thread load the old schema, too.
   for (const { id } of cluster.members) {
-    await cluster.untilShort(id, "reads", () => cluster.rows(id, "SELECT * FROM t WHERE id = 1"));
+    await cluster.untilInline(id, "reads", () => cluster.rows(id, "SELECT * FROM t WHERE id = 1"));
   }
 
   await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
   await write(2, "ALTER TABLE t ADD COLUMN more DEFAULT 7");
 
   for (const { id } of cluster.members) {
-    await cluster.untilShort(id, "reads", async () => deepStrictEqual(await cluster.rows(id, BOTH), ROWS));
+    await cluster.untilInline(id, "reads", async () => deepStrictEqual(await cluster.rows(id, BOTH), ROWS));
   }
 
   // Node 1 wrote before the schema change and now writes again.

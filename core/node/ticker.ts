@@ -9,7 +9,7 @@ export interface Waiting {
   /** The number of waiting requests. */
   readonly waitingCount: number;
   /** Fails requests that have timed out or that are waiting for a majority that is no longer reachable. */
-  sweep(): void;
+  expireWaiting(): void;
 }
 
 /** Enforces time limits while requests are waiting. On an idle node it sets no timer. */
@@ -30,7 +30,7 @@ export class Ticker {
     if (this.#cancel !== undefined || this.#stopped) return;
     this.#cancel = this.#clock.after(TICK_MS, () => {
       this.#cancel = undefined;
-      for (const group of this.#groups.values()) group.sweep();
+      for (const group of this.#groups.values()) group.expireWaiting();
       this.tick();
     });
   }

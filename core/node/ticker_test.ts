@@ -10,7 +10,7 @@ Deno.test("Ticker checks time limits while requests are waiting, and otherwise s
     get waitingCount() {
       return waiting;
     },
-    sweep: () => void seen.push(clock.nowMs()),
+    expireWaiting: () => void seen.push(clock.nowMs()),
   };
   const ticker = new Ticker(clock, new Map([[0, group]]));
   strictEqual(clock.nextDueMs(), undefined);

@@ -17,8 +17,8 @@ Deno.test("every node can read and write a UTF-16 database, including inline", a
   const count = (id: number) => cluster.rows(id, COUNT, { database: DATABASE });
   await cluster.finish(cluster.node(2).restore(DATABASE, chunksOf(utf16File("UTF-16be")), 10_000));
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
-  const rows = 1 + await cluster.untilShort(1, "writes", () => write(INSERT));
-  await cluster.untilShort(1, "reads", () => count(1));
+  const rows = 1 + await cluster.untilInline(1, "writes", () => write(INSERT));
+  await cluster.untilInline(1, "reads", () => count(1));
   await write(INSERT);
   for (const { id } of cluster.members) {
     deepStrictEqual(await cluster.rows(id, "SELECT count(*) FROM t"), [[0]]);

@@ -141,7 +141,7 @@ Deno.test("copyPages() rejects a corrupt page, and succeeds after it is repaired
   await rejects(copyPages(disk, flipped, copy), (error) => {
     if (!(error instanceof PageCorruptionError)) return false;
     const expected = sumOf(102);
-    deepStrictEqual(error.damage, { place: "log", position: 102, pageNumber: 2, at: INDEX, expected });
+    deepStrictEqual(error.corruption, { place: "log", position: 102, pageNumber: 2, at: INDEX, expected });
     return true;
   });
   strictEqual(readCheckpointMeta(disk, "main").index, 5);

@@ -86,9 +86,12 @@ Deno.test("Database: views that hold too much of the log expire, and a new view 
   database.checkpointed({ index: 2, pageCount: 1 });
   const later = database.openView();
   deepStrictEqual([database.expireHolding(position), database.expireHolding(position + 1)], [0, 1]);
-  throws(() => view.mustBeKept(), (error) => error instanceof NodeError && error.code === "view_expired");
+  throws(
+    () => view.requireRetained(),
+    (error) => error instanceof NodeError && error.code === "view_expired",
+  );
   view.close();
-  later.mustBeKept();
+  later.requireRetained();
   strictEqual(database.neededPosition, Infinity);
   strictEqual(database.openView(2).index, 2);
 });

@@ -64,7 +64,7 @@ class OpenView implements View, LogHold {
     this.#onClose = onClose;
   }
 
-  mustBeKept(): void {
+  requireRetained(): void {
     if (!this.isExpired) return;
     throw new NodeError(
       "view_expired",

@@ -24,12 +24,17 @@ export type PageCorruption = CorruptPlace & {
 export class PageCorruptionError extends NodeError {
   override name = "PageDamageError";
 
-  constructor(readonly damage: PageCorruption) {
-    super("data_damaged", `Cannot read page ${damage.pageNumber} ${describe(damage)}; it is being repaired`);
+  constructor(readonly corruption: PageCorruption) {
+    super(
+      "data_damaged",
+      `Cannot read page ${corruption.pageNumber} ${describe(corruption)}; it is being repaired`,
+    );
   }
 }
 
-function describe(damage: PageCorruption): string {
-  const where = damage.place === "log" ? `of the log at ${damage.position}` : `of ${damage.path}`;
-  return damage.expected === undefined ? `${where}: its checksum is lost` : `${where}: its checksum is wrong`;
+function describe(corruption: PageCorruption): string {
+  const where = corruption.place === "log" ? `of the log at ${corruption.position}` : `of ${corruption.path}`;
+  return corruption.expected === undefined
+    ? `${where}: its checksum is lost`
+    : `${where}: its checksum is wrong`;
 }

@@ -180,7 +180,7 @@ function readCorrupt(source: LogPageSource, pageNumber: number): boolean {
     source.readPage(pageNumber, new Uint8Array(PAGE));
     return false;
   } catch (error) {
-    return error instanceof PageCorruptionError && error.damage.pageNumber === pageNumber;
+    return error instanceof PageCorruptionError && error.corruption.pageNumber === pageNumber;
   }
 }
 

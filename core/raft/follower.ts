@@ -1,5 +1,5 @@
 /** How a follower handles messages from its leader (paper, 5.3; figure 2). */
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
 import { acceptLeader } from "./election.ts";
 import type {
@@ -196,7 +196,7 @@ export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata
     const membership = decodeMembership(metadata.membership);
     if (metadata.term > state.term) state.becomeFollower(metadata.term, 0);
     state.log.reset();
-    mustHave(
+    assertDefined(
       state.log.lastIndex === metadata.index && state.log.lastTerm === metadata.term ? metadata : undefined,
       () => `log that ends at snapshot ${metadata.index}: it ends at ${state.log.lastIndex}`,
     );

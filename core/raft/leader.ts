@@ -7,7 +7,7 @@ import { type ChangeRejection, type MembershipChange, planChange } from "./plan_
 import { Progress } from "./progress.ts";
 import { isOnlyVoter, quorumValue, quorumWith } from "./quorum.ts";
 import { ReadRounds, type WaitingRead } from "./read_index.ts";
-import { isCommitNews, replicate, retryIndexFor, sendHeartbeat } from "./replication.ts";
+import { needsCommitNotice, replicate, retryIndexFor, sendHeartbeat } from "./replication.ts";
 import type { RaftState } from "./state.ts";
 import { Uncommitted } from "./uncommitted.ts";
 
@@ -19,9 +19,9 @@ export type ProposalRejection =
   | "uncommitted_full";
 
 export type ProposedChange =
-  | { readonly index: LogIndex; readonly added: readonly NodeId[]; readonly refused: undefined }
+  | { readonly index: LogIndex; readonly added: readonly NodeId[]; readonly rejected: undefined }
   | {
-    readonly refused:
+    readonly rejected:
       | ChangeRejection
       | "not_leader"
       | "transferring"
@@ -114,13 +114,13 @@ export class Leader {
 
   proposeMembership(change: MembershipChange | readonly MembershipChange[]): ProposedChange {
     const state = this.#state;
-    if (this.transferTarget !== 0) return { refused: "transferring" };
-    if (state.commitIndex < this.#termStart) return { refused: "term_not_committed" };
-    if (this.membershipPending) return { refused: "change_pending" };
+    if (this.transferTarget !== 0) return { rejected: "transferring" };
+    if (state.commitIndex < this.#termStart) return { rejected: "term_not_committed" };
+    if (this.membershipPending) return { rejected: "change_pending" };
     const planned = planChange(state.membership, change);
-    if (planned.membership === undefined) return { refused: planned.refused };
+    if (planned.membership === undefined) return { rejected: planned.rejected };
     const index = this.#appendMembership(planned.membership);
-    return { index, added: planned.added, refused: undefined };
+    return { index, added: planned.added, rejected: undefined };
   }
 
   get membershipPending(): boolean {
@@ -160,9 +160,9 @@ export class Leader {
     this.#heartbeatDue = true;
   }
 
-  get hasCommitNews(): boolean {
+  get hasCommitNotice(): boolean {
     for (const follower of this.#progress.values()) {
-      if (isCommitNews(this.#state, follower)) return true;
+      if (needsCommitNotice(this.#state, follower)) return true;
     }
     return false;
   }
@@ -171,7 +171,7 @@ export class Leader {
     const state = this.#state;
     const follower = this.#progress.get(message.from);
     if (follower === undefined) return;
-    follower.heard(state.tickCount);
+    follower.recordContact(state.tickCount);
     if (message.rejected) {
       const retryIndex = retryIndexFor(state, message.hintIndex, message.hintTerm);
       follower.rejected(message.index, retryIndex);
@@ -189,7 +189,7 @@ export class Leader {
   onHeartbeatReply(message: HeartbeatReply): void {
     const follower = this.#progress.get(message.from);
     if (follower === undefined) return;
-    follower.heard(this.#state.tickCount);
+    follower.recordContact(this.#state.tickCount);
     follower.probeOut = false;
     if (follower.state === "replicate" && follower.inFlight.count > 0) follower.askDue = true;
     if (message.readRound > this.#reads.newest) return;
@@ -300,7 +300,7 @@ export class Leader {
     const isRenewal = this.#renewalWanted && this.#lease.isAttemptDue;
     this.#renewalWanted = false;
     if (!reads.mayBegin || !(reads.hasGathered || isRenewal)) return;
-    if (reads.mayAskFew && !this.#lease.isAttemptDue) this.#asked = this.#quickestQuorum();
+    if (reads.mayUseMinimalQuorum && !this.#lease.isAttemptDue) this.#asked = this.#quickestQuorum();
     else this.#heartbeatDue = true;
     reads.begin(commitIndex);
     this.#lease.roundBegins(reads.newest);

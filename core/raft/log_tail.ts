@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../base/assert.ts";
+import { assert, assertDefined } from "../base/assert.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
 import type { Entry } from "./message.ts";
 import type { LogReader } from "./output.ts";
@@ -164,12 +164,12 @@ export class LogTail {
   }
 
   #term(index: LogIndex): Term {
-    return mustHave(this.termAt(index), () => `term of entry ${index}`);
+    return assertDefined(this.termAt(index), () => `term of entry ${index}`);
   }
 
   #setLast(index: LogIndex): void {
     this.#lastIndex = index;
     this.#lastTerm = this.#term(index);
-    this.#lastHash = mustHave(this.hashAt(index), () => `hash of entry ${index}`);
+    this.#lastHash = assertDefined(this.hashAt(index), () => `hash of entry ${index}`);
   }
 }

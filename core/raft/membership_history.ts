@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../base/assert.ts";
+import { assert, assertDefined } from "../base/assert.ts";
 import type { LogIndex } from "../base/ids.ts";
 import {
   decodeMembership,
@@ -77,7 +77,7 @@ export class MembershipHistory {
   at(index: LogIndex): Membership {
     if (this.#unsearched !== undefined && index < this.#unsearched.to) this.#search();
     const era = this.#eras.findLast((each) => each.index <= index);
-    return mustHave(era, () => `membership at ${index}`).membership;
+    return assertDefined(era, () => `membership at ${index}`).membership;
   }
 
   installed(index: LogIndex, membership: Membership): void {

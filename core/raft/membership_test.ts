@@ -12,7 +12,7 @@ import { type MembershipChange, planChange } from "./plan_change.ts";
 
 function plan(current: Membership, ...changes: MembershipChange[]): Membership {
   const planned = planChange(current, changes);
-  if (planned.membership === undefined) throw new Error(`Refused: ${planned.refused}`);
+  if (planned.membership === undefined) throw new Error(`Refused: ${planned.rejected}`);
   return planned.membership;
 }
 

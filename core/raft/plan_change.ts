@@ -66,9 +66,9 @@ export type PlannedChange =
     readonly membership: Membership;
     /** The IDs of the added members, in the order of the changes. */
     readonly added: readonly NodeId[];
-    readonly refused: undefined;
+    readonly rejected: undefined;
   }
-  | { readonly membership: undefined; readonly refused: ChangeRejection };
+  | { readonly membership: undefined; readonly rejected: ChangeRejection };
 
 /**
  * Computes the membership that results from one or more changes. If the voter sets differ by at most one
@@ -79,19 +79,19 @@ export function planChange(
   current: Membership,
   change: MembershipChange | readonly MembershipChange[],
 ): PlannedChange {
-  if (isJoint(current)) return { membership: undefined, refused: "change_pending" };
+  if (isJoint(current)) return { membership: undefined, rejected: "change_pending" };
   const draft = new Draft(current);
   const changes = Array.isArray(change)
     ? change as readonly MembershipChange[]
     : [change as MembershipChange];
-  if (changes.length === 0) return { membership: undefined, refused: "nothing_changes" };
+  if (changes.length === 0) return { membership: undefined, rejected: "nothing_changes" };
   for (const each of changes) {
-    const refused = draft.apply(each);
-    if (refused !== undefined) return { membership: undefined, refused };
+    const rejected = draft.apply(each);
+    if (rejected !== undefined) return { membership: undefined, rejected };
   }
   const membership = draft.finish(current);
-  if (membership.voters.length === 0) return { membership: undefined, refused: "no_voter_left" };
-  return { membership, added: draft.added, refused: undefined };
+  if (membership.voters.length === 0) return { membership: undefined, rejected: "no_voter_left" };
+  return { membership, added: draft.added, rejected: undefined };
 }
 
 class Draft {
@@ -179,8 +179,8 @@ class Draft {
 
   #add(change: MembershipChange & { readonly kind: "add" }): ChangeRejection | undefined {
     for (const id of change.replaces ?? []) {
-      const refused = this.#remove(id);
-      if (refused !== undefined) return refused;
+      const rejected = this.#remove(id);
+      if (rejected !== undefined) return rejected;
     }
     if (this.#memberAt(change.raftAddress, 0) !== undefined) return "address_taken";
     if (this.#isCertificateTaken(change.certificateName, 0)) return "certificate_taken";

@@ -22,13 +22,13 @@ const add = (port: number, replaces: number[] = []): MembershipChange => ({
 
 function plan(current: Membership, ...changes: MembershipChange[]): Membership {
   const planned = planChange(current, changes);
-  if (planned.membership === undefined) throw new Error(`Refused: ${planned.refused}`);
+  if (planned.membership === undefined) throw new Error(`Refused: ${planned.rejected}`);
   return planned.membership;
 }
 
 Deno.test("planChange() adds a learner with a new ID", () => {
   const planned = planChange(membershipOf([1, 2, 3]), add(1));
-  deepStrictEqual(planned.refused, undefined);
+  deepStrictEqual(planned.rejected, undefined);
   deepStrictEqual(planned.membership?.learners, [4]);
   deepStrictEqual(planned.membership?.nextNodeId, 5);
   const removed = plan(planned.membership!, { kind: "remove", id: 4 });
@@ -74,7 +74,7 @@ Deno.test("planChange() replaces a member at the same address in one step", () =
 Deno.test("planChange() returns the reason for a rejection", () => {
   const current = membershipOf([1, 2], [3]);
   const rejection = (change: MembershipChange | MembershipChange[], of = current) =>
-    planChange(of, change).refused;
+    planChange(of, change).rejected;
   const address = current.members[0]!.raftAddress;
   strictEqual(rejection([]), "nothing_changes");
   strictEqual(rejection({ kind: "promote", id: 1 }), "already_voter");
@@ -181,7 +181,7 @@ Deno.test("planChange() records removed certificate names and rejects duplicate 
   });
   const three = plan(membershipOf([1, 2, 3]), named(1, "one"), named(2, "two"), named(3, "three"));
   strictEqual(
-    planChange(three, [{ ...add(1), certificateName: "two" } as MembershipChange]).refused,
+    planChange(three, [{ ...add(1), certificateName: "two" } as MembershipChange]).rejected,
     "certificate_taken",
   );
   deepStrictEqual(plan(three, named(1, "four")), three, "a member's certificate name never changes");

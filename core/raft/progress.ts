@@ -51,7 +51,7 @@ export class Progress {
     this.inFlight = new InFlight(options.appendsInFlightMax, options.appendBytesInFlightMax);
   }
 
-  heard(tick: number): void {
+  recordContact(tick: number): void {
     this.recentActive = true;
     this.responseCount++;
     this.lastContactTick = tick;

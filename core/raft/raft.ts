@@ -159,13 +159,15 @@ export class Raft {
    */
   propose(
     ...data: readonly Uint8Array[]
-  ): { readonly index: LogIndex; readonly term: Term } | { readonly refused: ProposalRejection } {
+  ): { readonly index: LogIndex; readonly term: Term } | { readonly rejected: ProposalRejection } {
     const proposed = this.#state.leading?.propose(data) ?? "not_leader";
-    return typeof proposed === "number" ? { index: proposed, term: this.#state.term } : { refused: proposed };
+    return typeof proposed === "number"
+      ? { index: proposed, term: this.#state.term }
+      : { rejected: proposed };
   }
 
   proposeMembership(change: MembershipChange | readonly MembershipChange[]): ProposedChange {
-    return this.#state.leading?.proposeMembership(change) ?? { refused: "not_leader" };
+    return this.#state.leading?.proposeMembership(change) ?? { rejected: "not_leader" };
   }
 
   /**
@@ -305,8 +307,8 @@ export class Raft {
    * Whether this node is the leader and has commits that a follower has not been told about. The next append
    * or heartbeat announces them.
    */
-  get hasCommitNews(): boolean {
-    return this.#state.leading?.hasCommitNews ?? false;
+  get hasCommitNotice(): boolean {
+    return this.#state.leading?.hasCommitNotice ?? false;
   }
 
   get isVoter(): boolean {

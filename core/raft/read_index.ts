@@ -25,7 +25,7 @@ const ROUNDS_IN_FLIGHT_MAX = 4;
  * A read round contacts only a minimal quorum once this many reads are pending. With fewer reads, it contacts
  * all followers, which minimizes latency and costs little.
  */
-const READS_WORTH_FEW_QUESTIONS = 4;
+const MINIMAL_QUORUM_READS_MIN = 4;
 
 /**
  * Maximum number of pending reads per node. Further reads are rejected. The limit is reached only if a quorum
@@ -65,8 +65,8 @@ export class ReadRounds {
   }
 
   /** Whether enough reads are pending that a round should contact only a minimal quorum. */
-  get mayAskFew(): boolean {
-    return this.#readCount >= READS_WORTH_FEW_QUESTIONS;
+  get mayUseMinimalQuorum(): boolean {
+    return this.#readCount >= MINIMAL_QUORUM_READS_MIN;
   }
 
   /** Serves the queued reads without a round, and returns how many were served. */

@@ -1,5 +1,5 @@
 /** The leader's side of log replication (paper, 5.3; thesis, 10.2.1). */
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Entry } from "./message.ts";
 import type { Progress } from "./progress.ts";
@@ -29,7 +29,7 @@ export function replicate(state: RaftState, follower: Progress): void {
 }
 
 /** Whether the follower has committed entries but has not been told that they are committed. */
-export function isCommitNews(state: RaftState, follower: Progress): boolean {
+export function needsCommitNotice(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }
 
@@ -66,8 +66,8 @@ function sendAppend(state: RaftState, follower: Progress, entries: readonly Entr
     to: follower.id,
     term: state.term,
     previousIndex,
-    previousTerm: mustHave(state.log.termAt(previousIndex), () => `term of entry ${previousIndex}`),
-    previousHash: mustHave(state.log.hashAt(previousIndex), () => `hash of entry ${previousIndex}`),
+    previousTerm: assertDefined(state.log.termAt(previousIndex), () => `term of entry ${previousIndex}`),
+    previousHash: assertDefined(state.log.hashAt(previousIndex), () => `hash of entry ${previousIndex}`),
     commitIndex: state.commitIndex,
     entries,
   });

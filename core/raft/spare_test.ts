@@ -39,7 +39,7 @@ function acknowledge(bench: RaftFixture, index: LogIndex, from: readonly NodeId[
 }
 
 function change(bench: RaftFixture, ...changes: MembershipChange[]): void {
-  strictEqual(bench.raft.proposeMembership(changes).refused, undefined);
+  strictEqual(bench.raft.proposeMembership(changes).rejected, undefined);
   bench.node.run();
 }
 

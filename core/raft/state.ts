@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../base/assert.ts";
+import { assert, assertDefined } from "../base/assert.ts";
 import type { LogIndex, NodeId, Term } from "../base/ids.ts";
 import type { Candidacy } from "./candidate.ts";
 import { Durability } from "./durability.ts";
@@ -211,8 +211,8 @@ export class RaftState {
     const index = this.commitIndex;
     return {
       index,
-      term: mustHave(this.log.termAt(index), () => `term of committed entry ${index}`),
-      hash: mustHave(this.log.hashAt(index), () => `hash of committed entry ${index}`),
+      term: assertDefined(this.log.termAt(index), () => `term of committed entry ${index}`),
+      hash: assertDefined(this.log.hashAt(index), () => `hash of committed entry ${index}`),
       membership: encodeMembership(this.memberships.at(index)),
     };
   }

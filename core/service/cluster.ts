@@ -202,7 +202,7 @@ export interface TrafficReport {
   /** The databases in use, busiest first. Their rates are summed over all nodes. */
   readonly databases: readonly DatabaseTraffic[];
   /** The nodes that did not respond in time or are too old to support the call. */
-  readonly silent: readonly NodeId[];
+  readonly unreachable: readonly NodeId[];
 }
 
 /** A client's message that one node forwards to another. */

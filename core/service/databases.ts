@@ -63,15 +63,15 @@ export interface Databases {
    * Restores a database to a point in time. It is equivalent to `backup` followed by `restore`, but the data
    * does not pass through the client.
    */
-  restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer>;
+  restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse>;
   /** Atomically creates a writable copy of a database. Fails with `database_exists` if the new name is taken. */
-  branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer>;
+  branch(from: string, options: BranchOptions): Promise<RestoreAsOfResponse>;
   /**
    * Rolls a database back to one of its past states, or replaces it with another database. The rollback
    * target takes over the name. In the same atomic step, the current database is kept under a new name, so no
    * acknowledged write is lost.
    */
-  rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer>;
+  rollback(name: string, options: RollbackOptions): Promise<RollbackResponse>;
   /**
    * Lists when a database changed, oldest first. Older changes are merged more coarsely, so the list has at
    * most about 300 items.
@@ -86,7 +86,7 @@ export interface Databases {
    */
   diff(name: string, options: DiffOptions): Promise<DiffResponse>;
   /** Copies committed changes into this node's `.db` file. */
-  checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointAnswer>;
+  checkpoint(name: string, mode: CheckpointMode, timeoutMs: Milliseconds): Promise<CheckpointResponse>;
 }
 
 export type BackupLevel = "linearizable" | "stale";
@@ -128,10 +128,10 @@ export interface RollbackOptions {
   readonly timeoutMs: Milliseconds;
 }
 
-export interface RollbackAnswer {
+export interface RollbackResponse {
   readonly index: LogIndex;
   /** The point in time that was restored. Omitted if the target is a database. */
-  readonly shows?: PastMoment;
+  readonly shows?: PointInTimeInfo;
   /**
    * The name under which the former database was kept. If a retry passes a newly generated `keepAs`, this is
    * still the name from the first attempt.
@@ -139,12 +139,12 @@ export interface RollbackAnswer {
   readonly keptAs?: string | undefined;
 }
 
-export interface RestoreAsOfAnswer {
+export interface RestoreAsOfResponse {
   readonly index: LogIndex;
   readonly pages: number;
   readonly pageSize: number;
   /** The point in time that was restored, which is the last change before the requested time. */
-  readonly shows: PastMoment;
+  readonly shows: PointInTimeInfo;
 }
 
 export interface DiffOptions {
@@ -166,8 +166,8 @@ export interface DiffOptions {
 }
 
 export interface DiffResponse {
-  readonly from: PastMoment;
-  readonly to: PastMoment;
+  readonly from: PointInTimeInfo;
+  readonly to: PointInTimeInfo;
   /** `schema` and `tables` (`core/sql/diff/diff_types.ts`). */
   readonly fields: EncodedFields;
   /**
@@ -178,7 +178,7 @@ export interface DiffResponse {
 }
 
 /** Identifies a past state of a database. */
-export interface PastMoment {
+export interface PointInTimeInfo {
   /** The time of the last change in the state, or undefined if the node no longer knows it. */
   readonly wallMs: Milliseconds | undefined;
   /** The log index, or 0 if another program archived the state. */
@@ -192,7 +192,7 @@ export interface PastMoment {
 }
 
 /** A change, merged with any changes shortly before it. */
-export interface PastChange extends Pick<PastMoment, "index" | "source"> {
+export interface PastChange extends Pick<PointInTimeInfo, "index" | "source"> {
   readonly wallMs: Milliseconds;
   /** The amount written: whole pages for the log, and compressed pages for the archive. */
   readonly bytes: number;
@@ -226,7 +226,7 @@ export interface DatabaseDescription {
  */
 export type CheckpointMode = "passive" | "full";
 
-export interface CheckpointAnswer {
+export interface CheckpointResponse {
   /** This node's `.db` file contains every change up to this index. */
   readonly index: LogIndex;
   /** Whether the file contains every published change. */

@@ -1,7 +1,7 @@
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { FakeNodeService } from "../../tests/support/fake_node_service.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
-import { mustHave } from "../base/assert.ts";
+import { assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { MessagePipe } from "../base/ports.ts";
@@ -58,7 +58,7 @@ async function usedFromElsewhere(
 }
 
 function viewCount({ member }: Node): number {
-  return mustHave(member.group.options.store.find("main"), "database").viewCount;
+  return assertDefined(member.group.options.store.find("main"), "database").viewCount;
 }
 
 function textOf({ fields }: { fields: { bytes: Uint8Array } }): string {

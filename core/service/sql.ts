@@ -19,7 +19,7 @@ export interface Sql {
    * Runs a query. It returns synchronously if the query runs inline and this node's state already satisfies
    * the read level.
    */
-  query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer>;
+  query(request: QueryRequest): QueryResponse | Promise<QueryResponse>;
   write(request: WriteRequest): Promise<WriteResponse>;
   /** Returns the outcome of the write with an idempotency key. It works on any node. */
   writeOutcome(request: WriteOutcomeRequest): Promise<WriteOutcome>;
@@ -92,7 +92,7 @@ export interface QueryRequest {
   readonly isDescribed?: boolean | undefined;
 }
 
-export interface QueryAnswer {
+export interface QueryResponse {
   /** The encoded `columns`, `types` and `rows`. */
   readonly fields: EncodedFields;
   /**
@@ -279,5 +279,5 @@ export interface ActivityReport {
   /** The statements, longest-running first, with at most `LIMITS.activitiesMax` per node. */
   readonly activities: readonly Activity[];
   /** The nodes that did not respond in time or are too old to support the call. */
-  readonly silent: readonly NodeId[];
+  readonly unreachable: readonly NodeId[];
 }

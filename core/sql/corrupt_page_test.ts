@@ -68,8 +68,8 @@ Deno.test("a query that reads a corrupt Raft log page fails with data_damaged an
   const view = bench.openView();
   bench.disk.flipBit(...placeInLog(bench, 50, 4_095), 0);
   await rejects(bench.read(view, SCAN), CORRUPT);
-  const [damage] = bench.takeCorruption();
-  deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 50, view.index]);
+  const [corruption] = bench.takeCorruption();
+  deepStrictEqual([corruption?.place, corruption?.pageNumber, corruption?.at], ["log", 50, view.index]);
 });
 
 for (const pageNumber of [1, 50]) {
@@ -87,8 +87,12 @@ for (const pageNumber of [1, 50]) {
     strictEqual(bench.log.lastIndex(), tip);
     const culprit = unpackResponses(responses)[1]!;
     strictEqual(culprit.ok ? undefined : culprit.error.code, "data_damaged");
-    const [damage] = bench.takeCorruption();
-    deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["file", pageNumber, Infinity]);
+    const [corruption] = bench.takeCorruption();
+    deepStrictEqual([corruption?.place, corruption?.pageNumber, corruption?.at], [
+      "file",
+      pageNumber,
+      Infinity,
+    ]);
 
     bench.disk.flipBit("db/main.db", (pageNumber - 1) * PAGE + 200, 1);
     const again = await bench.write("INSERT INTO t VALUES (1000, 'after the repair')");
@@ -106,9 +110,9 @@ Deno.test("a checkpoint that reads a corrupt Raft log page does not advance, and
   const place = placeInLog(bench, 80, 17);
   bench.disk.flipBit(...place, 7);
   await rejects(bench.checkpoint(), CORRUPT);
-  const [damage] = bench.takeCorruption();
+  const [corruption] = bench.takeCorruption();
   const index = bench.store.publishedIndex;
-  deepStrictEqual([damage?.place, damage?.pageNumber, damage?.at], ["log", 80, index]);
+  deepStrictEqual([corruption?.place, corruption?.pageNumber, corruption?.at], ["log", 80, index]);
   deepStrictEqual(readCheckpointMeta(bench.disk, "main"), { ...before, copiedThrough: index });
   // The checkpoint stopped halfway through the `.db` file. Queries read the overwritten pages from the Raft
   // log.
@@ -183,7 +187,7 @@ Deno.test("SqlPool forwards corrupt page reports", () => {
     clock: new ManualClock(),
     events: { event: () => {} },
     slow: new SlowStatements({ clock: new ManualClock(), events: { event: () => {} } }),
-    quarantine: new Quarantine({ clock: new ManualClock(), events: { event: () => {} }, tell: () => {} }),
+    quarantine: new Quarantine({ clock: new ManualClock(), events: { event: () => {} }, report: () => {} }),
     start: ({ onMessage }) => {
       executors.push(onMessage);
       return { post: () => {}, stopJob: () => {}, lowerPriority: () => {}, terminate: () => {} };
@@ -192,8 +196,8 @@ Deno.test("SqlPool forwards corrupt page reports", () => {
     onFatal: (message) => ok(false, message),
     onCorruptPage: (report) => reports.push(report),
   });
-  const damage = { place: "file", path: "db/main.db", pageNumber: 3, at: 9, expected: 1 } as const;
-  const report = { kind: "page_damaged", groupId: 0, databaseId: 2, damage } as const;
+  const corruption = { place: "file", path: "db/main.db", pageNumber: 3, at: 9, expected: 1 } as const;
+  const report = { kind: "page_damaged", groupId: 0, databaseId: 2, corruption } as const;
   pool.warm();
   for (const respond of executors) respond(report);
   deepStrictEqual(reports, [report]);

@@ -13,7 +13,7 @@ import {
   type ProcedureOptions,
   Procedures,
 } from "./procedures/procedures.ts";
-import { isShortText } from "./policy/inline_program.ts";
+import { canRunInline } from "./policy/inline_program.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
 import { readOnlyError, rejected } from "./sql_errors.ts";
 import { type CancelFlag, SqlSession } from "./sql_session.ts";
@@ -142,7 +142,7 @@ export class ReaderSession {
   findInline(sql: string): number | undefined {
     if (!this.#session.isUsedAgain(sql)) return undefined;
     return this.#session.guard(() =>
-      isShortText(this.#session, sql) ? this.#files.schemaCookie() : undefined
+      canRunInline(this.#session, sql) ? this.#files.schemaCookie() : undefined
     );
   }
 

@@ -9,7 +9,7 @@ const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
 /** Session state that explains why SQLite failed. */
 export interface FailureContext {
   /** The reason why the statement policy denied an access, if it did. */
-  readonly refusal: string | undefined;
+  readonly rejection: string | undefined;
   readonly stopped: "timeout" | "cancelled" | undefined;
   /** The limit that caused SQLite to report "full" or "out of memory", if any. */
   readonly exceeded: { readonly name: string; readonly value: number } | undefined;
@@ -21,8 +21,8 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
     sqlite_code: error.resultCode,
     ...(error.sqlOffset === undefined ? {} : { sql_offset: error.sqlOffset }),
   };
-  if (context.refusal !== undefined) {
-    return new NodeError("statement_refused", `Cannot run the statement: ${context.refusal}`, details);
+  if (context.rejection !== undefined) {
+    return new NodeError("statement_refused", `Cannot run the statement: ${context.rejection}`, details);
   }
   if (context.stopped !== undefined || error.primaryCode === ResultCode.interrupt) {
     return interrupted(context);

@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../base/assert.ts";
+import { assert, assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -140,7 +140,7 @@ export class SqlSession {
 
   toNodeError(error: SqliteError): NodeError {
     return toSqlError(error, {
-      refusal: this.policy.refusal,
+      rejection: this.policy.rejection,
       stopped: this.#stopped,
       exceeded: this.#exceededLimit(error),
     });
@@ -174,14 +174,14 @@ export class SqlSession {
     this.policy.begin();
     if (known !== undefined) return known;
     this.#checkText(sql);
-    const isShort = sql.length <= LIMITS.cachedStatementLengthMax;
-    const { statement, rest } = this.#prepare(settledPragma(sql) ?? sql, isShort);
+    const isCacheable = sql.length <= LIMITS.cachedStatementLengthMax;
+    const { statement, rest } = this.#prepare(settledPragma(sql) ?? sql, isCacheable);
     if (statement === undefined) throw rejected("the SQL contains no statement");
     const compiled = new CompiledStatement(
       statement,
       sql,
       this.policy.facts(),
-      isShort,
+      isCacheable,
       this.#acceptsQuotedTexts,
     );
     const collation = compiled.facts.changesSchema ? this.#addedCollationIn(sql) : undefined;
@@ -209,23 +209,23 @@ export class SqlSession {
    * them by default and imported schemas may contain them. They are rejected in the client's own SQL, where a
    * misspelled name would silently become a string.
    */
-  #prepare(sql: string, isShort: boolean): PreparedText {
+  #prepare(sql: string, isCacheable: boolean): PreparedText {
     this.#acceptQuotedTexts(false);
     try {
-      return this.#prepareWithFunctions(sql, isShort);
+      return this.#prepareWithFunctions(sql, isCacheable);
     } catch (error) {
       if (!isQuotedTextOfSchema(error, sql)) throw error;
       this.#acceptQuotedTexts(true);
-      return this.#prepareWithFunctions(sql, isShort);
+      return this.#prepareWithFunctions(sql, isCacheable);
     }
   }
 
   /** Registers protocol functions on first use, because most sessions need none. */
-  #prepareWithFunctions(sql: string, isShort: boolean): PreparedText {
+  #prepareWithFunctions(sql: string, isCacheable: boolean): PreparedText {
     const { functions } = this.#options;
     for (;;) {
       try {
-        return this.connection.prepare(sql, isShort);
+        return this.connection.prepare(sql, isCacheable);
       } catch (error) {
         const name = functions === undefined ? undefined : missingFunction(error);
         const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
@@ -349,7 +349,7 @@ export class SqlSession {
    */
   examine<T>(sql: string, parameters: SqlParameters, read: (row: EngineStatement) => T): T[] {
     return this.policy.internally(() => {
-      const statement = mustHave(this.connection.prepare(sql, false).statement, "statement");
+      const statement = assertDefined(this.connection.prepare(sql, false).statement, "statement");
       return finishing(() => readAll(statement, parameters, read), () => {
         statement.reset();
         statement.clearBindings();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mustReject, options, parse } from "../../tests/support/parsed_line.ts";
+import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
 import type { ParsedCommand } from "./arguments.ts";
 import { COMMANDS } from "./commands.ts";
 import { SERVE } from "./node/serve.ts";
@@ -56,7 +56,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     logLevel: "info",
     logFormat: "text",
   });
-  mustReject(/Missing option --data DIR \(or WALRAFT_DATA, or "data" in the config file\)/, "serve");
+  assertRejected(/Missing option --data DIR \(or WALRAFT_DATA, or "data" in the config file\)/, "serve");
 });
 
 Deno.test("parseCommandLine() parses the serve flags", () => {
@@ -79,7 +79,7 @@ Deno.test("parseCommandLine() parses the serve flags", () => {
     [all.retainMs, all.logBytes, all.checkpointAgeMs, all.checkpointBytes],
     [86_400_000, 268_435_456, 30_000, 2_097_152],
   );
-  mustReject(/--bootstrap with --join/, "serve --data d --bootstrap --join a:1");
+  assertRejected(/--bootstrap with --join/, "serve --data d --bootstrap --join a:1");
 });
 
 Deno.test("parseCommandLine() bootstraps by default only for a standalone node", () => {
@@ -125,7 +125,7 @@ Deno.test("parseCommandLine() rejects unprotected listeners unless --insecure al
     [/must be PROTOCOL=HOST:PORT/, "--listen 127.0.0.1:9001"],
     [/once for each protocol/, "--listen dqlite=127.0.0.1:9001 dqlite=127.0.0.1:9002"],
   ];
-  for (const [message, line] of rejected) mustReject(message, `serve --data d ${line}`);
+  for (const [message, line] of rejected) assertRejected(message, `serve --data d ${line}`);
 });
 
 Deno.test("parseCommandLine() checks the --listen port range of a development cluster", () => {
@@ -139,7 +139,7 @@ Deno.test("parseCommandLine() checks the --listen port range of a development cl
     [/is local only/, "dqlite=0.0.0.0:9001"],
     [/with --insecure dqlite/, "dqlite=127.0.0.1:9001 --token t"],
   ];
-  for (const [message, listen] of rejected) mustReject(message, `cluster --data d --listen ${listen}`);
+  for (const [message, listen] of rejected) assertRejected(message, `cluster --data d --listen ${listen}`);
 });
 
 Deno.test("parseCommandLine() prefers flag, then environment, then file, then default", () => {
@@ -172,17 +172,22 @@ Deno.test("parseCommandLine() reports errors in the config file", () => {
     "array.json": "[]",
     "broken.json": "{",
   };
-  mustReject(/Unknown key "dta" in the config file unknown.json$/, "serve --config unknown.json", {}, files);
-  mustReject(/"http_port".*did you mean "http-port"\?/, "serve --config snake.json", {}, files);
-  mustReject(
+  assertRejected(
+    /Unknown key "dta" in the config file unknown.json$/,
+    "serve --config unknown.json",
+    {},
+    files,
+  );
+  assertRejected(/"http_port".*did you mean "http-port"\?/, "serve --config snake.json", {}, files);
+  assertRejected(
     /"soon" for "heartbeat-ms" in the config file: it must be a whole number/,
     "serve --config kind.json",
     {},
     files,
   );
-  mustReject(/one JSON object/, "serve --config array.json", {}, files);
-  mustReject(/Cannot parse the config file broken.json/, "serve --config broken.json", {}, files);
-  mustReject(
+  assertRejected(/one JSON object/, "serve --config array.json", {}, files);
+  assertRejected(/Cannot parse the config file broken.json/, "serve --config broken.json", {}, files);
+  assertRejected(
     /Cannot read the config file none.json: No such file/,
     "serve",
     { WALRAFT_CONFIG: "none.json" },
@@ -203,14 +208,14 @@ Deno.test("parseCommandLine() reads secrets from files and never echoes them", (
     "stronger",
   );
   assert.equal(options(STATUS, "status --token-file t", {}, files).token, "from-file");
-  mustReject(
+  assertRejected(
     /--token with --token-file: specify only one/,
     "serve --data d --token x --token-file t",
     {},
     files,
   );
-  mustReject(/empty for --token-file: it must contain/, "serve --data d --token-file empty", {}, files);
-  mustReject(
+  assertRejected(/empty for --token-file: it must contain/, "serve --data d --token-file empty", {}, files);
+  assertRejected(
     /Cannot read none for --cluster-secret-file/,
     "serve --data d --cluster-secret-file none",
     {},
@@ -229,29 +234,29 @@ Deno.test("parseCommandLine() accepts several cluster secrets during rotation", 
     options(SERVE, `serve --data d ${line}`, environment, files).clusterSecrets;
   assert.deepEqual(secrets("--cluster-secret-file s"), [next, old]);
   assert.deepEqual(secrets("", { WALRAFT_CLUSTER_SECRET: `${next} ${old}` }), [next, old]);
-  mustReject(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
-  mustReject(/without spaces/, "serve --data d --token-file s", {}, files);
+  assertRejected(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
+  assertRejected(/without spaces/, "serve --data d --token-file s", {}, files);
 });
 
 Deno.test("parseCommandLine() rejects a public address without a secret or an advertised address", () => {
-  mustReject(/Cannot listen on 0.0.0.0:4001 without --token/, "serve --data d --http 0.0.0.0:4001");
-  mustReject(
+  assertRejected(/Cannot listen on 0.0.0.0:4001 without --token/, "serve --data d --http 0.0.0.0:4001");
+  assertRejected(
     /Cannot listen on 10.0.0.1:7001 without --cluster-secret/,
     "serve --data d --raft 10.0.0.1:7001",
   );
   const { raftTls, bootstrap } = options(SERVE, "serve --data d --raft 10.0.0.1:7001 --raft-tls tls");
   const files = { certificate: "tls/cert.pem", key: "tls/key.pem", authority: "tls/ca.pem" };
   assert.deepEqual([raftTls, bootstrap], [files, false]);
-  mustReject(
+  assertRejected(
     /Cannot listen on \[::\]:4001 without --advertise-http/,
     "serve --data d --http [::]:4001 --token t",
   );
-  mustReject(
+  assertRejected(
     /"0.0.0.0:1" for --advertise-raft: a wildcard address .* is not reachable/,
     "serve --data d --advertise-raft 0.0.0.0:1",
   );
   const open = "serve --data d --http 0.0.0.0:4001 --advertise-http db1:4001 --token t";
-  mustReject(
+  assertRejected(
     /http=0\.0\.0\.0:4001: .*--tls-key \(see walraft certs --help\), or accept it with --insecure http/,
     open,
   );
@@ -263,18 +268,18 @@ Deno.test("parseCommandLine() allows public listeners with TLS and authenticatio
   const open = `serve --data d --http 10.0.0.1:4001 --token t --listen dqlite=10.0.0.1:9001 ${files}`;
   const tls = { certificate: "c", key: "k", authority: "a" };
   assert.deepEqual(options(SERVE, `${open} --tls-ca a`, {}, { a: "" }).tls, tls);
-  mustReject(/Cannot read certs\/ca\.pem for WALRAFT_TLS_CA/, open, { WALRAFT_TLS_CA: "certs/ca.pem" });
-  mustReject(
+  assertRejected(/Cannot read certs\/ca\.pem for WALRAFT_TLS_CA/, open, { WALRAFT_TLS_CA: "certs/ca.pem" });
+  assertRejected(
     /dqlite=10\.0\.0\.1:9001: .*full access; set --tls-ca,/,
     open,
   );
-  mustReject(/without --token/, `serve --data d --http 10.0.0.1:4001 ${files}`);
-  mustReject(/both --tls-cert and --tls-key/, "serve --data d --tls-cert c");
+  assertRejected(/without --token/, `serve --data d --http 10.0.0.1:4001 ${files}`);
+  assertRejected(/both --tls-cert and --tls-key/, "serve --data d --tls-cert c");
 });
 
 Deno.test("parseCommandLine() rejects a short cluster secret and explains how to generate one", () => {
   for (const command of ["serve", "cluster"]) {
-    mustReject(
+    assertRejected(
       /secret of 31 characters: .*openssl rand -hex 32.* above the old one/,
       `${command} --data d --cluster-secret ${SECRET.slice(1)}`,
     );
@@ -289,26 +294,30 @@ Deno.test("parseCommandLine() accepts origins only in the form that browsers sen
   for (
     const wrong of ["*", "app.example", "https://app.example/", "https://App.example", "http://a:80", "null"]
   ) {
-    mustReject(/for --cors-origin: it must be an origin/, `serve --data d --cors-origin ${wrong}`);
+    assertRejected(/for --cors-origin: it must be an origin/, `serve --data d --cors-origin ${wrong}`);
   }
 });
 
 Deno.test("parseCommandLine() validates option values", () => {
-  mustReject(/"4001" for --http: it must be HOST:PORT/, "serve --data d --http 4001");
-  mustReject(/"a:70000"/, "serve --data d --join a:70000");
-  mustReject(/"x" for --readers: it must be a whole number from 1 to 256/, "serve --data d --readers x");
-  mustReject(/"loud" for WALRAFT_LOG_LEVEL: it must be one of debug, info, warn, error/, "serve --data d", {
-    WALRAFT_LOG_LEVEL: "loud",
-  });
-  mustReject(
+  assertRejected(/"4001" for --http: it must be HOST:PORT/, "serve --data d --http 4001");
+  assertRejected(/"a:70000"/, "serve --data d --join a:70000");
+  assertRejected(/"x" for --readers: it must be a whole number from 1 to 256/, "serve --data d --readers x");
+  assertRejected(
+    /"loud" for WALRAFT_LOG_LEVEL: it must be one of debug, info, warn, error/,
+    "serve --data d",
+    {
+      WALRAFT_LOG_LEVEL: "loud",
+    },
+  );
+  assertRejected(
     /"maybe" for --create-databases: it must be true or false/,
     "serve --data d --create-databases maybe",
   );
-  mustReject(/at least twice the heartbeat/, "serve --data d --heartbeat-ms 600");
-  mustReject(/at most half the timeout/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
-  mustReject(/501/, "cluster --data d --lease-ms 501");
-  mustReject(/ports of 3 nodes overlap/, "cluster --data d --raft-port 4002");
-  mustReject(/need ports up to 65537/, "cluster --data d --http-port 65535");
+  assertRejected(/at least twice the heartbeat/, "serve --data d --heartbeat-ms 600");
+  assertRejected(/at most half the timeout/, "serve --data d --lease-ms 400 --election-timeout-ms 700");
+  assertRejected(/501/, "cluster --data d --lease-ms 501");
+  assertRejected(/ports of 3 nodes overlap/, "cluster --data d --raft-port 4002");
+  assertRejected(/need ports up to 65537/, "cluster --data d --http-port 65535");
 });
 
 Deno.test("parseCommandLine() reads durations and sizes from flags, variables and the config file", () => {
@@ -320,25 +329,25 @@ Deno.test("parseCommandLine() reads durations and sizes from flags, variables an
     files,
   );
   assert.deepEqual(found.flags, ["--retain=7d", "--log-bytes=128MiB", "--checkpoint-age=90m"]);
-  mustReject(
+  assertRejected(
     /^Cannot use "24" for --retain: it must be a duration from 0 to 3650d with a unit \(ms, s, m, h, d\), such as 30s or 24h$/,
     "serve --data d --retain 24",
   );
-  mustReject(
+  assertRejected(
     /Cannot use 24 for "retain" in the config file: it must be a duration/,
     "serve --config bare.json",
     {},
     files,
   );
-  mustReject(
+  assertRejected(
     /"500ms" for --checkpoint-age: it must be a duration from 1s to 30d/,
     "serve --data d --checkpoint-age 500ms",
   );
-  mustReject(
+  assertRejected(
     /^Cannot use "1GB" for --log-bytes: it must be a size from 16MiB to 1TiB, in bytes or with a binary unit \(KiB, MiB, GiB, TiB\), such as 256MiB$/,
     "serve --data d --log-bytes 1GB",
   );
-  mustReject(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
+  assertRejected(/"15MiB" for WALRAFT_LOG_BYTES/, "serve --data d", { WALRAFT_LOG_BYTES: "15MiB" });
 });
 
 Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () => {
@@ -417,14 +426,14 @@ Deno.test("parseCommandLine() prints help and version", () => {
 });
 
 Deno.test("parseCommandLine() explains usage errors", () => {
-  mustReject(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
-  mustReject(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
-  mustReject(/missing required argument 'file': walraft load <database> <file>$/, "load a:1 b");
-  mustReject(/a workbook; export to x\.csv with --spreadsheet/, "export shop x.xlsx --table t");
-  mustReject(/a SQLite file; use walraft backup shop x\.db/, "export shop x.db");
-  mustReject(/too many arguments: "b" is not expected/, "status a:1 b");
-  mustReject(/^Usage: walraft/, "");
-  mustReject(/option '--data <DIR>' argument missing/, "serve --data");
+  assertRejected(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
+  assertRejected(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
+  assertRejected(/missing required argument 'file': walraft load <database> <file>$/, "load a:1 b");
+  assertRejected(/a workbook; export to x\.csv with --spreadsheet/, "export shop x.xlsx --table t");
+  assertRejected(/a SQLite file; use walraft backup shop x\.db/, "export shop x.db");
+  assertRejected(/too many arguments: "b" is not expected/, "status a:1 b");
+  assertRejected(/^Usage: walraft/, "");
+  assertRejected(/option '--data <DIR>' argument missing/, "serve --data");
 });
 
 Deno.test("parseCommandLine() accepts serve --role only with --join", () => {
@@ -432,10 +441,10 @@ Deno.test("parseCommandLine() accepts serve --role only with --join", () => {
   const { role, weight, failureDomain } = options(SERVE, line);
   assert.deepEqual([role, weight, failureDomain], ["spare", 7, 2]);
   assert.equal(options(SERVE, "serve --data d --weight 9007199254740991").weight, 2 ** 53 - 1);
-  mustReject(/Cannot use --role without --join/, "serve --data d --role stand_by");
-  mustReject(/Cannot use --role without --join/, "serve --data d --bootstrap --role voter");
-  mustReject(/--role/, "serve --data d --join h:1 --role learner");
-  mustReject(/--weight/, "serve --data d --weight -1");
+  assertRejected(/Cannot use --role without --join/, "serve --data d --role stand_by");
+  assertRejected(/Cannot use --role without --join/, "serve --data d --bootstrap --role voter");
+  assertRejected(/--role/, "serve --data d --join h:1 --role learner");
+  assertRejected(/--weight/, "serve --data d --weight -1");
 });
 
 Deno.test("parseCommandLine() reads the URL from an argument, --url or WALRAFT_URL", () => {
@@ -467,10 +476,10 @@ Deno.test("parseCommandLine() requires an ID and a change for member", () => {
   assert.equal(options(MEMBER, "member 3 --remove").change, undefined);
   const before = options(MEMBER, "member 3 --remove http://a:1");
   assert.deepEqual([before.change, before.urls], [undefined, ["http://a:1"]]);
-  mustReject(/missing required argument 'id'/, "member");
-  mustReject(/Nothing to do for member 3/, "member 3");
-  mustReject(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
+  assertRejected(/missing required argument 'id'/, "member");
+  assertRejected(/Nothing to do for member 3/, "member 3");
+  assertRejected(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
   for (const id of ["0", "x", "1.5", "9999999999999999"]) {
-    mustReject(/specify the numeric node ID/, `member ${id} --weight 1`);
+    assertRejected(/specify the numeric node ID/, `member ${id} --weight 1`);
   }
 });

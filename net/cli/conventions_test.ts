@@ -1,7 +1,7 @@
 /** Tests the conventions that all commands share. */
 import assert from "node:assert/strict";
 import { capturedContext } from "../../tests/support/captured_context.ts";
-import { mustReject, options, parse } from "../../tests/support/parsed_line.ts";
+import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
 import { runCommand } from "../../tests/support/run_command.ts";
 import { answer, clusterResponse, ScriptedNode } from "../../tests/support/scripted_node.ts";
 import { MEMBER } from "./admin/member.ts";
@@ -124,7 +124,7 @@ Deno.test("--database replaces the database argument of every command", () => {
     const expected = optionsOf(line.replace("%", "shop"), CONFIGURED);
     assert.deepEqual(optionsOf(line.replace("%", "--database shop"), CONFIGURED), expected, line);
   }
-  mustReject(/too many arguments: "other"/, "drop other --database shop");
+  assertRejected(/too many arguments: "other"/, "drop other --database shop");
 });
 
 Deno.test("WALRAFT_DATABASE fills in only a missing required database, and never for drop", () => {
@@ -134,7 +134,7 @@ Deno.test("WALRAFT_DATABASE fills in only a missing required database, and never
     lines.map((line) => optionsOf(line, environment).database),
     ["shop", "shop", "other", undefined, undefined],
   );
-  mustReject(/missing required argument 'database'/, "drop", environment);
+  assertRejected(/missing required argument 'database'/, "drop", environment);
 });
 
 Deno.test("millisecond options have duration aliases, and standby is a role", () => {
@@ -142,8 +142,8 @@ Deno.test("millisecond options have duration aliases, and standby is a role", ()
   assert.equal(timeout("status --timeout 5s", { WALRAFT_TIMEOUT_MS: "7" }), 5_000);
   assert.equal(timeout("status", { WALRAFT_TIMEOUT: "2m" }), 120_000);
   assert.equal(timeout("status --config c", {}, { c: '{"timeout":"1s"}' }), 1_000);
-  mustReject(/"30" for --timeout: it must be a duration/, "status --timeout 30");
-  mustReject(/--timeout-ms with --timeout: specify only one/, "status --timeout 1s --timeout-ms 5");
+  assertRejected(/"30" for --timeout: it must be a duration/, "status --timeout 30");
+  assertRejected(/--timeout-ms with --timeout: specify only one/, "status --timeout 1s --timeout-ms 5");
   assert.equal(options(SERVE, "serve --data d --election-timeout 2s").electionTimeoutMs, 2_000);
   assert.deepEqual(options(MEMBER, "member 3 --role standby").change, { role: "stand_by" });
 });
@@ -217,5 +217,5 @@ Deno.test("the zsh and fish completion scripts cover every command", async () =>
   for (const { name } of COMMANDS) {
     assert.ok(zsh.out.includes(` ${name}:*:-*) `) && fish.out.includes(` -a ${name} -d `), name);
   }
-  mustReject(/specify bash, zsh or fish/, "completion csh");
+  assertRejected(/specify bash, zsh or fish/, "completion csh");
 });

@@ -44,7 +44,7 @@ export class LastWrite {
    * Rewrites the statements of a request. CREATE statements are left unchanged, because their SQL is stored
    * and runs later.
    */
-  tell(statements: readonly SqlStatement[]): SqlStatement[] {
+  rewrite(statements: readonly SqlStatement[]): SqlStatement[] {
     let hasWritten = false;
     return statements.map((statement) => {
       const keyword = keywordOf(statement.sql);

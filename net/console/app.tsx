@@ -53,13 +53,13 @@ export function App() {
   const watch = useMemo(() => watchFor(token), [token]);
   const client = useMemo(() => clientFor(token, watch), [token, watch]);
   useEffect(() => watch.start(), [watch]);
-  const rejection = useWatchedBy(watch, (watched) => watched.refusal);
+  const rejection = useWatchedBy(watch, (watched) => watched.rejection);
   const enter = (next: string | undefined) => {
     storeToken(next);
     setToken(next);
   };
   if (rejection !== undefined) {
-    return <EnterForm key={token} refusal={token === undefined ? "" : rejection.message} onEnter={enter} />;
+    return <EnterForm key={token} rejection={token === undefined ? "" : rejection.message} onEnter={enter} />;
   }
   return (
     <WatchContext.Provider value={watch}>
@@ -98,7 +98,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const isConnected = useConnected();
   const me = useMe(client, isConnected);
   const [databases, reload] = useDatabases(client, isConnected);
-  const [chosenPointInTime, setPointInTime] = useState<ViewProps["moment"]>();
+  const [chosenPointInTime, setPointInTime] = useState<ViewProps["asOf"]>();
   const [isCreating, setIsCreating] = useState(false);
   const place = usePlace();
   useTitle(place.database, me && titlesFor(me.role)[place.view]);
@@ -107,7 +107,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   const view = views.includes(place.view) ? place.view : "cluster";
   const database = place.database ?? databases[0]?.name;
   // The Timeline view selects its own point in time.
-  const moment = view === "timeline" ? undefined : chosenPointInTime;
+  const asOf = view === "timeline" ? undefined : chosenPointInTime;
   const choose = (name: string | undefined) => go({ view, database: name, rest: [] });
   const created = (name: string) => {
     reload();
@@ -115,7 +115,7 @@ function Console({ client, onLeave }: ConsoleProps) {
   };
   const View = COMPONENTS[view];
   return (
-    <div class={moment === undefined ? "console" : "console past"}>
+    <div class={asOf === undefined ? "console" : "console past"}>
       <TopBar
         views={views}
         titles={titlesFor(me.role)}
@@ -136,7 +136,7 @@ function Console({ client, onLeave }: ConsoleProps) {
               <PointInTimeField
                 client={client}
                 database={database}
-                moment={moment}
+                asOf={asOf}
                 onChange={setPointInTime}
               />
             )}
@@ -144,12 +144,12 @@ function Console({ client, onLeave }: ConsoleProps) {
         )}
       </TopBar>
       <ConnectionNote />
-      {moment === undefined ? null : <PastNote moment={moment} onBack={() => setPointInTime(undefined)} />}
+      {asOf === undefined ? null : <PastNote asOf={asOf} onBack={() => setPointInTime(undefined)} />}
       <main>
         {/* If no database exists yet, views write to "main". Using "main" as the key preserves the view's state when that database is created. */}
         <View
           key={database ?? "main"}
-          {...{ client, database, moment, me }}
+          {...{ client, database, asOf, me }}
           onDatabasesChanged={reload}
           onPointInTimeChanged={setPointInTime}
         />
@@ -175,10 +175,10 @@ function mayCreate({ role, grants }: Me): boolean {
     grants.some(({ right, database }) => right === "schema" && database.includes("*"));
 }
 
-function PastNote({ moment, onBack }: { readonly moment: string | number; readonly onBack: () => void }) {
+function PastNote({ asOf, onBack }: { readonly asOf: string | number; readonly onBack: () => void }) {
   return (
     <div class="note" role="status">
-      Showing databases as of {describePointInTime(moment, new Date())}. This view is read-only.{" "}
+      Showing databases as of {describePointInTime(asOf, new Date())}. This view is read-only.{" "}
       <button type="button" class="link" onClick={onBack}>Back to now</button>
     </div>
   );

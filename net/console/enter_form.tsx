@@ -2,11 +2,11 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 interface EnterFormProps {
   /** Why the last token was rejected, or empty if none has been tried. */
-  readonly refusal: string;
+  readonly rejection: string;
   readonly onEnter: (token: string) => void;
 }
 
-export function EnterForm({ refusal, onEnter }: EnterFormProps) {
+export function EnterForm({ rejection, onEnter }: EnterFormProps) {
   const [token, setToken] = useState("");
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => field.current?.focus(), []);
@@ -30,7 +30,7 @@ export function EnterForm({ refusal, onEnter }: EnterFormProps) {
           onInput={(event) => setToken(event.currentTarget.value)}
         />
       </label>
-      {refusal === "" ? null : <p role="alert">{refusal}</p>}
+      {rejection === "" ? null : <p role="alert">{rejection}</p>}
       <button type="submit" class="primary">Sign in</button>
       <p class="hint">
         Enter the cluster's token or one from{" "}

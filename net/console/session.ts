@@ -13,21 +13,21 @@ export interface ViewProps {
   /** The selected database, or undefined if there is none. */
   readonly database: string | undefined;
   /** The point in time being viewed, as a time or a log index. It is undefined when viewing the current state. */
-  readonly moment: string | number | undefined;
-  /** The token's permissions. Use `hasRight` to decide which actions to offer. */
+  readonly asOf: string | number | undefined;
+  /** The token's permissions. Use `hasPermission` to decide which actions to offer. */
   readonly me: Me;
   /** Reloads the database list. Call it after creating, dropping or replacing a database. */
   readonly onDatabasesChanged: () => void;
-  /** Sets `moment` for all views. */
-  readonly onPointInTimeChanged: (pointInTime: ViewProps["moment"]) => void;
+  /** Sets `asOf` for all views. */
+  readonly onPointInTimeChanged: (pointInTime: ViewProps["asOf"]) => void;
 }
 
-export function hasRight(me: Me, right: Right, database: string): boolean {
+export function hasPermission(me: Me, right: Right, database: string): boolean {
   return may(toPrincipal(me), right, database);
 }
 
 /** Whether the token can call a module's write procedures. */
-export function hasCallRight(me: Me, module: string, database: string): boolean {
+export function hasCallPermission(me: Me, module: string, database: string): boolean {
   return mayCall(toPrincipal(me), module, database);
 }
 

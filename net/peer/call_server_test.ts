@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
-import { CALL_BODY_BYTES_MAX, type CallAnswer, decodeResponse, encodeRequest } from "./wire/call_codec.ts";
+import { assertDefined } from "../../core/base/assert.ts";
+import { CALL_BODY_BYTES_MAX, type CallOutcome, decodeResponse, encodeRequest } from "./wire/call_codec.ts";
 import { frameBytes } from "./wire/frame.ts";
 import { readFrames } from "./wire/frame_reader.ts";
 import { CallServer } from "./call_server.ts";
@@ -8,13 +8,13 @@ import { CallServer } from "./call_server.ts";
 const FRAME_MAX = 30_000_000;
 
 function newServer(serve: (method: string, body: Uint8Array) => Promise<Uint8Array>) {
-  const responses: CallAnswer[] = [];
+  const responses: CallOutcome[] = [];
   const state = { overflows: 0, accepts: true };
   const server = new CallServer({
     serve,
     send: (frame) => {
       if (state.accepts) {
-        responses.push(decodeResponse(mustHave(readFrames(frameBytes(frame), FRAME_MAX)[0], "frame")));
+        responses.push(decodeResponse(assertDefined(readFrames(frameBytes(frame), FRAME_MAX)[0], "frame")));
       }
       return state.accepts;
     },

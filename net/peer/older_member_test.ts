@@ -1,6 +1,6 @@
 /** Tests nodes of different versions. Each connection uses the newest protocol version that both support. */
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { Recorder } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
 import { type Frame, frameBytes, FrameKind } from "./wire/frame.ts";
@@ -35,7 +35,7 @@ Deno.test("TcpTransport omits the lease for a version 1 peer and accepts its hea
     await harness.until("both channels are open", () => harness.eventsNamed("peer_connected").length === 2);
     const heartbeat = { kind: "heartbeat", from: 1, to: 2, term: 3, commitIndex: 4, readRound: 5 } as const;
     one.send({ ...heartbeat, leaseMs: 200 });
-    const frame = await firstFrame(mustHave(channels.get("raft"), "raft channel"));
+    const frame = await firstFrame(assertDefined(channels.get("raft"), "raft channel"));
     equal(frame.kind, FrameKind.heartbeat);
     deepEqual(decodeMessage(frame, 1), { ...heartbeat, leaseMs: 0 });
 
@@ -70,7 +70,7 @@ Deno.test("TcpTransport uses the address that a version 3 peer introduced while 
   try {
     one.introduced(said);
     const dialler = new DiallerHandshake({ ...wanted, versions: { min: 1, max: 3 } });
-    await openConnection(mustHave(sockets[0], "socket"), dialler, harness.clock, PEER_TIMING);
+    await openConnection(assertDefined(sockets[0], "socket"), dialler, harness.clock, PEER_TIMING);
     await harness.until(
       "the connection is accepted",
       () => harness.eventsNamed("peer_accepted").length === 1,
@@ -78,7 +78,7 @@ Deno.test("TcpTransport uses the address that a version 3 peer introduced while 
     await rejects(one.call(2, "echo", new Uint8Array(0), 1_000), { message: /not among the peers/ });
     one.introduced(said);
     sockets.push(await listener.accept(), await listener.accept());
-    closeSocket(mustHave(sockets[0], "socket"));
+    closeSocket(assertDefined(sockets[0], "socket"));
     await harness.until(
       "the connection is lost",
       () => harness.eventsNamed("peer_accepted_lost").length === 1,
@@ -114,7 +114,7 @@ for (const allowOldMembers of [false, true]) {
 async function firstFrame(socket: Deno.TcpConn): Promise<Frame> {
   const reader = new FrameReader(10_000);
   for (;;) {
-    const count = mustHave(await socket.read(reader.space()) ?? undefined, "bytes");
+    const count = assertDefined(await socket.read(reader.space()) ?? undefined, "bytes");
     const [frame] = reader.received(count);
     if (frame !== undefined) return frame;
   }

@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../../core/base/assert.ts";
+import { assert, assertDefined } from "../../core/base/assert.ts";
 import type { EncodedFrame } from "./wire/frame.ts";
 
 /**
@@ -78,7 +78,7 @@ export class SendQueue {
     let bytes = 0;
     while (!this.isEmpty) {
       const lane = this.#lanes.urgent.length > 0 ? this.#lanes.urgent : this.#lanes.bulk;
-      const { frame, onTake } = mustHave(lane.first(), "first frame of a lane");
+      const { frame, onTake } = assertDefined(lane.first(), "first frame of a lane");
       if (frames.length > 0 && bytes + frame.byteLength > bytesMax) break;
       lane.shift();
       this.#waitingBytes -= frame.byteLength;

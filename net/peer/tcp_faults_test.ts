@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { append, heartbeat, Recorder, settle } from "../../tests/contracts/transport_contract.ts";
 import { TcpHarness } from "../../tests/support/transport_harness.ts";
 import { encodeControl } from "./wire/control.ts";
@@ -38,7 +38,7 @@ class Puppet {
     while (true) {
       if (send !== undefined) await this.write(send);
       if (opening !== undefined) return;
-      ({ send, opening } = handshake.onFrame(mustHave(await this.frame(), "handshake frame")));
+      ({ send, opening } = handshake.onFrame(assertDefined(await this.frame(), "handshake frame")));
     }
   }
 
@@ -229,7 +229,7 @@ withMember(
   "TcpTransport evicts the oldest pending handshake when there are too many",
   async (harness, _heard, port) => {
     const idle = [await Puppet.dial(port), await Puppet.dial(port), await Puppet.dial(port)];
-    await mustHave(idle[0], "first").ended();
+    await assertDefined(idle[0], "first").ended();
     equal(harness.eventsNamed("peer_listener_full").length, 1);
     for (const puppet of idle) puppet.close();
   },
@@ -367,14 +367,14 @@ withMember(
       );
     }
     await harness.until("both channels are open", () => harness.eventsNamed("peer_connected").length === 2);
-    const transport = mustHave(harness.transports.get(1), "transport");
+    const transport = assertDefined(harness.transports.get(1), "transport");
     const APPENDS = 300;
     for (let index = 0; index < APPENDS; index++) transport.send(append(1, 2, index, 100_000));
     for (let round = 1; round <= 50; round++) transport.send(heartbeat(1, 2, round));
     const kindsOf = async (puppet: Puppet) => {
       const kinds: number[] = [];
       while (kinds.filter((kind) => kind === FrameKind.append).length < APPENDS) {
-        kinds.push(mustHave(await puppet.frame(), "frame").kind);
+        kinds.push(assertDefined(await puppet.frame(), "frame").kind);
       }
       return kinds;
     };
@@ -382,7 +382,7 @@ withMember(
     const kinds = await Promise.race(puppets.map(kindsOf));
     const heartbeats = kinds.flatMap((kind, position) => kind === FrameKind.heartbeat ? [position] : []);
     equal(heartbeats.length, 1, "only the newest heartbeat is sent");
-    ok(mustHave(heartbeats[0], "heartbeat") <= 3, `the heartbeat is frame ${heartbeats[0]}`);
+    ok(assertDefined(heartbeats[0], "heartbeat") <= 3, `the heartbeat is frame ${heartbeats[0]}`);
     for (const puppet of puppets) puppet.close();
     listener.close();
     await harness.pass(0);
@@ -395,7 +395,7 @@ withMember(
     const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     harness.setPort(2, listener.addr.port);
     harness.connect(1, [2]);
-    const transport = mustHave(harness.transports.get(1), "transport");
+    const transport = assertDefined(harness.transports.get(1), "transport");
     // This call is queued during a handshake that then fails, so it is never sent.
     const early = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
     for (const puppet of [new Puppet(await listener.accept()), new Puppet(await listener.accept())]) {

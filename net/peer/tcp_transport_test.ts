@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { append, heartbeat, Recorder, settle } from "../../tests/contracts/transport_contract.ts";
 import { ManualClock } from "../../tests/support/memory_transport.ts";
 import { TcpHarness, TEST_RANDOM } from "../../tests/support/transport_harness.ts";
@@ -271,7 +271,7 @@ withHarness("TcpTransport delivers concurrent large calls and messages intact", 
   for (let index = 0; index < 20; index++) one.send(append(1, 2, index, 100_000));
   const responses = await settle(harness, Promise.all(calls));
   for (const [position, body] of bodies.entries()) {
-    const response = mustHave(responses[position], "answer");
+    const response = assertDefined(responses[position], "answer");
     equal(response.byteLength, body.byteLength);
     ok(response.every((byte) => byte === position));
   }

@@ -53,7 +53,7 @@ export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string
   if (url === undefined) return;
   try {
     const place = archivePlace(url);
-    if (!("folder" in place) || !`${place.folder}/`.startsWith(`${resolve(dataDirectory)}/`)) return;
+    if (!("directory" in place) || !`${place.directory}/`.startsWith(`${resolve(dataDirectory)}/`)) return;
   } catch (cause) {
     throw asUsageError(cause);
   }

@@ -139,7 +139,7 @@ Deno.test({
     await minio.restart();
     await caughtUp("the store's restart");
 
-    const path = `${cluster.folder}/restored.db`;
+    const path = `${cluster.directory}/restored.db`;
     await litestream([
       "restore",
       "-o",

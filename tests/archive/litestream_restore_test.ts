@@ -82,7 +82,7 @@ async function checkRestores(place: Place): Promise<void> {
   stop.abort();
   await writing;
   for (const [i, { time, index }] of pointsInTime.entries()) {
-    const restored = await restore(place, `${cluster.folder}/${i}.db`, "-timestamp", time);
+    const restored = await restore(place, `${cluster.directory}/${i}.db`, "-timestamp", time);
     const restoredIndex = new DataView(restored.buffer).getUint32(24);
     ok(restoredIndex >= index, `${time} shows entry ${restoredIndex}, which is older than ${index}`);
     for (const node of cluster.nodes) {
@@ -90,8 +90,8 @@ async function checkRestores(place: Place): Promise<void> {
       deepStrictEqual(restored, await response.bytes(), `${time}, entry ${restoredIndex}, ${node.name}`);
     }
   }
-  await restore(place, `${cluster.folder}/newest.db`);
-  using newest = new DatabaseSync(`${cluster.folder}/newest.db`);
+  await restore(place, `${cluster.directory}/newest.db`);
+  using newest = new DatabaseSync(`${cluster.directory}/newest.db`);
   deepStrictEqual({ ...newest.prepare("PRAGMA integrity_check").get() }, { integrity_check: "ok" });
 }
 

@@ -97,7 +97,7 @@ Deno.test({
     const replica =
       `${url}/shop?endpoint=${environment.AWS_ENDPOINT_URL_S3}&region=us-east-1&forcePathStyle=true`;
     for (const [time, expected] of [[before, ["of shop"]], [after, ["of shop", "after"]]] as const) {
-      const path = `${cluster.folder}/${time}.db`;
+      const path = `${cluster.directory}/${time}.db`;
       await litestream(["restore", "-timestamp", time, "-o", path, replica], environment);
       using file = new DatabaseSync(path);
       deepStrictEqual(file.prepare("SELECT value FROM item").all().map(({ value }) => value), expected);

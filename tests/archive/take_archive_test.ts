@@ -55,7 +55,7 @@ Deno.test({
       async () => /^archive \S+ {2}up to date/m.test(await run(cluster, "status")),
     );
 
-    const path = `${cluster.folder}/shop.db`;
+    const path = `${cluster.directory}/shop.db`;
     await litestream(["restore", "-o", path, `file://${archive.path}/shop`]);
     using restored = new DatabaseSync(path);
     deepStrictEqual(restored.prepare("SELECT value FROM item").all().map(({ value }) => value), [

@@ -20,7 +20,7 @@ Deno.test(
   { ignore: Deno.build.os !== "linux" },
   async () => {
     await using user = await NewUser.create();
-    const [prefix, project] = [`${user.folder}/global`, `${user.folder}/project`];
+    const [prefix, project] = [`${user.directory}/global`, `${user.directory}/project`];
     const port = freePorts(6);
     const env = {
       PATH: `${prefix}/bin:${user.env.PATH}`,
@@ -32,7 +32,7 @@ Deno.test(
     await Deno.mkdir(project);
     await user.run(
       "npm",
-      ["install", "--global", "--ignore-scripts", await buildPackage(user.folder)],
+      ["install", "--global", "--ignore-scripts", await buildPackage(user.directory)],
       project,
       env,
     );

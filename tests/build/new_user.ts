@@ -22,11 +22,11 @@ interface Result {
 
 /** A user with an empty home directory, Node, npm, git and this machine's npm configuration. */
 export class NewUser {
-  readonly folder: string;
+  readonly directory: string;
   readonly env: Readonly<Record<string, string>>;
 
   constructor(directory: string, env: Readonly<Record<string, string>>) {
-    this.folder = directory;
+    this.directory = directory;
     this.env = env;
   }
 
@@ -64,7 +64,7 @@ export class NewUser {
     return [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name)).flatMap(({ name }) => {
       try {
         const line = Deno.readTextFileSync(`/proc/${name}/cmdline`).replaceAll("\0", " ");
-        return line.includes(this.folder) ? [{ pid: Number(name), line }] : [];
+        return line.includes(this.directory) ? [{ pid: Number(name), line }] : [];
       } catch {
         return []; // The process just exited.
       }
@@ -78,7 +78,7 @@ export class NewUser {
   async [Symbol.asyncDispose](): Promise<void> {
     // A failed test can leave processes running.
     for (const { pid } of this.processes()) Deno.kill(pid, "SIGKILL");
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 }
 
@@ -113,7 +113,7 @@ export async function run(
 
 /** Copies the current working tree into a new repository with a single commit. */
 export async function copyOfRepository(user: NewUser): Promise<string> {
-  const copy = `${user.folder}/walraft`;
+  const copy = `${user.directory}/walraft`;
   const { out } = await run("git", ["ls-files", "-z", "-co", "--exclude-standard"], {
     cwd: ROOT,
     env: user.env,

@@ -19,7 +19,7 @@ Deno.test(
   async (test) => {
     await using user = await NewUser.create();
     const copy = await copyOfRepository(user);
-    const project = `${user.folder}/project`;
+    const project = `${user.directory}/project`;
     await Deno.mkdir(project);
     const walraft = `${project}/node_modules/.bin/walraft`;
     const version = await versionOf(user, copy);
@@ -58,7 +58,7 @@ Deno.test(
 async function demo(user: NewUser, walraft: string): Promise<void> {
   const port = freePorts(6);
   const command = `${walraft} demo --http-port ${port} --raft-port ${port + 3}; echo code $?; stty -a`;
-  const options = { cwd: user.folder, env: { ...user.env, TERM: "dumb" }, clearEnv: true } as const;
+  const options = { cwd: user.directory, env: { ...user.env, TERM: "dumb" }, clearEnv: true } as const;
   const piped = { stdin: "piped", stdout: "piped" } as const;
   const terminal = new Deno.Command("script", { args: ["-qc", command, "/dev/null"], ...options, ...piped })
     .spawn();
@@ -88,7 +88,7 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
  * two platforms by patching `process`.
  */
 async function rejections(user: NewUser, walraft: string): Promise<void> {
-  const home = `${user.folder}/second-home`;
+  const home = `${user.directory}/second-home`;
   await Deno.mkdir(home);
   const env = { ...user.env, HOME: home, npm_config_offline: "true", npm_config_cache: `${home}/.npm` };
   const windows = `Object.defineProperty(process, "platform", { value: "win32" })`;
@@ -104,7 +104,7 @@ async function rejections(user: NewUser, walraft: string): Promise<void> {
     ] as const
   ) {
     const args = ["--import", `data:text/javascript,${encodeURIComponent(change)}`, walraft, "--version"];
-    const { code, err } = await run("node", args, { cwd: user.folder, env });
+    const { code, err } = await run("node", args, { cwd: user.directory, env });
     const lines = err.trimEnd().split("\n");
     assert.match(lines.at(-1) ?? "", sentence);
     assert.deepEqual([code, lines.filter((line) => !line.startsWith("walraft: "))], [70, []]);
@@ -113,7 +113,7 @@ async function rejections(user: NewUser, walraft: string): Promise<void> {
 
 async function failedBuilds(user: NewUser, walraft: string, copy: string): Promise<void> {
   const fails = async (message: RegExp) => {
-    const { code, out, err } = await run(walraft, ["--version"], { cwd: user.folder, env: user.env });
+    const { code, out, err } = await run(walraft, ["--version"], { cwd: user.directory, env: user.env });
     assert.deepEqual([code, out], [70, ""]);
     assert.match(err, message);
   };
@@ -133,7 +133,7 @@ async function startNode(user: NewUser, walraft: string, data: string, more: rea
   const args = ["serve", "--data", data, "--http", `127.0.0.1:${port}`, "--raft", `127.0.0.1:${port + 1}`];
   const node = new Deno.Command(walraft, {
     args: [...args, ...more],
-    cwd: user.folder,
+    cwd: user.directory,
     env: user.env,
     clearEnv: true,
     stdin: "piped",
@@ -164,7 +164,7 @@ async function serveUntil(
 }
 
 async function passThrough(user: NewUser, walraft: string): Promise<void> {
-  const options = { cwd: user.folder, env: user.env };
+  const options = { cwd: user.directory, env: user.env };
   assert.equal((await run(walraft, ["verify", "--data", "none"], options)).code, 1);
   assert.equal((await run(walraft, ["no-such-command"], options)).code, 2);
   const { node, url } = await startNode(user, walraft, "input", ["--exit-with-parent"]);

@@ -14,7 +14,7 @@ const IMPORT = `import { connect } from "walraft"; import { local } from "walraf
 
 /** Installs Node and npm from the registry. Returns the user's PATH with the new programs at the front. */
 async function installNpm(user: NewUser, version: string): Promise<string> {
-  const directory = `${user.folder}/npm-${version}`;
+  const directory = `${user.directory}/npm-${version}`;
   await Deno.mkdir(directory);
   const packages = [`npm@${version}`, `node@npm:${NODE}`];
   await user.run("npm", ["install", "--ignore-scripts", "--prefix", directory, ...packages], directory);
@@ -27,13 +27,13 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
   assert.equal(commands.length, 6);
   await using user = await NewUser.create();
   const PATH = await installNpm(user, npm);
-  assert.equal(await user.run("npm", ["--version"], user.folder, { PATH }), `${npm}\n`);
+  assert.equal(await user.run("npm", ["--version"], user.directory, { PATH }), `${npm}\n`);
   const copy = await copyOfRepository(user);
   const version = await versionOf(user, copy);
-  const packed = await user.run("npm", ["pack", "--silent", "--pack-destination", user.folder], copy, {
+  const packed = await user.run("npm", ["pack", "--silent", "--pack-destination", user.directory], copy, {
     PATH,
   });
-  const tarball = `${user.folder}/${packed.trim().split("\n").at(-1)}`;
+  const tarball = `${user.directory}/${packed.trim().split("\n").at(-1)}`;
   const places: Record<string, string> = {
     "git+URL": `git+file://${copy}`,
     CLONE: copy,
@@ -42,7 +42,7 @@ async function installEachWay(test: Deno.TestContext, npm: string): Promise<void
   for (const command of commands) {
     await test.step(command, async () => {
       await Deno.remove(`${copy}/dist`, { recursive: true }).catch(() => {});
-      const project = await Deno.makeTempDir({ dir: user.folder });
+      const project = await Deno.makeTempDir({ dir: user.directory });
       await Deno.writeTextFile(`${project}/package.json`, "{}");
       const env = { PATH, npm_config_prefix: `${project}/global` };
       const args = command.split(/ +/).map((word) => places[word] ?? word);

@@ -25,10 +25,10 @@ export default procedures({
 
 /** Runs shell commands in a temporary directory, with the `walraft` under test on the PATH. */
 class Shell {
-  readonly folder: string;
+  readonly directory: string;
 
   constructor(directory: string) {
-    this.folder = directory;
+    this.directory = directory;
   }
 
   static async open(): Promise<Shell> {
@@ -43,14 +43,14 @@ class Shell {
   async run(lines: string): Promise<void> {
     const { success, stderr } = await new Deno.Command("sh", {
       args: ["-ec", lines],
-      cwd: this.folder,
-      env: { PATH: `${this.folder}:${Deno.env.get("PATH")}`, WALRAFT_TOKEN: TOKEN },
+      cwd: this.directory,
+      env: { PATH: `${this.directory}:${Deno.env.get("PATH")}`, WALRAFT_TOKEN: TOKEN },
     }).output();
     ok(success, new TextDecoder().decode(stderr));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 }
 
@@ -102,7 +102,7 @@ Deno.test({
     const client = connect(url, { token: TOKEN });
     const database = client.database("shop");
     const stock = async () => (await database.first("SELECT stock FROM item"))?.stock;
-    await Deno.writeTextFile(`${shell.folder}/shop.ts`, SHOP);
+    await Deno.writeTextFile(`${shell.directory}/shop.ts`, SHOP);
     await shell.run(`walraft deploy shop.ts --database shop --url ${url}`);
     const page = await browser.open(`${url}/console/#/code/shop`);
     await enter(page, TOKEN);

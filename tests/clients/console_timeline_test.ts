@@ -67,7 +67,7 @@ Deno.test({
       beforeDelete = new URL(page.page.url()).hash;
       await page.click("Later changes");
       await page.see("28 removed");
-      await page.page.click(".moments section .stop");
+      await page.page.click(".change-list section .stop");
       await page.see("No differences");
     });
 

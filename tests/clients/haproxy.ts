@@ -25,7 +25,7 @@ async function writeConfiguration(
       const own = port === "4001" ? node.httpPort : node.protocolPort;
       return `${server} 127.0.0.1:${own} port ${node.httpPort}`;
     });
-  const path = `${cluster.folder}/haproxy.cfg`;
+  const path = `${cluster.directory}/haproxy.cfg`;
   await Deno.writeTextFile(path, text);
   return path;
 }

@@ -10,7 +10,7 @@ import { drizzle } from "drizzle-orm/libsql";
 import { migrate } from "drizzle-orm/libsql/migrator";
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { type Generated, Kysely } from "kysely";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { installPython, run } from "./foreign_programs.ts";
 
@@ -52,7 +52,7 @@ async function useClient(client: Client): Promise<void> {
   await given.execute("DELETE FROM book");
   given.close();
   const kept = await client.transaction("deferred");
-  const { n } = mustHave((await kept.execute("SELECT count(*) AS n FROM book")).rows[0], "row");
+  const { n } = assertDefined((await kept.execute("SELECT count(*) AS n FROM book")).rows[0], "row");
   await kept.execute({ sql: "INSERT INTO book VALUES (1, ?)", args: [`${n} before`] });
   await kept.commit();
   deepStrictEqual(

@@ -9,7 +9,7 @@ const CONFIG = new URL("deno.json", import.meta.url).pathname;
 
 Deno.test("@libsql/client and mysql2 connect over TLS with certificates from `walraft certs`", async () => {
   await using cluster = await ProcessCluster.empty();
-  const certs = `${cluster.folder}/certs`;
+  const certs = `${cluster.directory}/certs`;
   const made = await walraft(["certs", certs, "node-1", "--host", "127.0.0.1"]);
   strictEqual(made.code, 0, made.stderr);
   const node = cluster.addNode();

@@ -55,7 +55,7 @@ export async function installWordPress(): Promise<string | undefined> {
 }
 
 export class WordPress implements AsyncDisposable {
-  readonly folder: string;
+  readonly directory: string;
   readonly url: string;
   readonly #log: string;
   readonly #server: Deno.ChildProcess;
@@ -63,7 +63,7 @@ export class WordPress implements AsyncDisposable {
   #nonce = "";
 
   constructor(directory: string, port: number, log: string, server: Deno.ChildProcess) {
-    this.folder = directory;
+    this.directory = directory;
     this.url = `http://127.0.0.1:${port}`;
     this.#log = log;
     this.#server = server;

@@ -105,7 +105,7 @@ async function uploadAndExtend(site: WordPress): Promise<void> {
   const picture = await site.api("POST", "media", PICTURE, disposition);
   match(await site.page("/wp-admin/upload.php?mode=list"), /point\.png/);
   ok((await site.page(new URL(picture.source_url).pathname)).includes("PNG"));
-  await Deno.writeTextFile(`${site.folder}/wp-content/plugins/visits.php`, PLUGIN);
+  await Deno.writeTextFile(`${site.directory}/wp-content/plugins/visits.php`, PLUGIN);
   strictEqual((await site.api("POST", "plugins/visits", { status: "active" })).status, "active");
 }
 

@@ -15,11 +15,11 @@ async function documentedCommands(): Promise<[string, string]> {
 
 /** A shell in a temporary directory, with `walraft` on its PATH. */
 class Shell {
-  readonly folder = Deno.makeTempDirSync({ prefix: "walraft-test-" });
+  readonly directory = Deno.makeTempDirSync({ prefix: "walraft-test-" });
 
   constructor() {
     const command = selfCommand({}, Deno.execPath(), PRESENT_PROGRAM).map((word) => `'${word}'`);
-    Deno.writeTextFileSync(`${this.folder}/walraft`, `#!/bin/sh\nexec ${command.join(" ")} "$@"\n`, {
+    Deno.writeTextFileSync(`${this.directory}/walraft`, `#!/bin/sh\nexec ${command.join(" ")} "$@"\n`, {
       mode: 0o755,
     });
   }
@@ -28,14 +28,14 @@ class Shell {
   async run(commands: string, url: string): Promise<{ code: number; printed: string }> {
     const { code, stdout, stderr } = await new Deno.Command("sh", {
       args: ["-ec", commands],
-      cwd: this.folder,
-      env: { PATH: `${this.folder}:${Deno.env.get("PATH")}`, WALRAFT_URL: url },
+      cwd: this.directory,
+      env: { PATH: `${this.directory}:${Deno.env.get("PATH")}`, WALRAFT_URL: url },
     }).output();
     return { code, printed: new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr) };
   }
 
   [Symbol.dispose](): void {
-    Deno.removeSync(this.folder, { recursive: true });
+    Deno.removeSync(this.directory, { recursive: true });
   }
 }
 

@@ -5,7 +5,7 @@ import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
 Deno.test("three empty nodes with the same command line form one cluster that survives a lost disk", async (test) => {
   await using cluster = await ProcessCluster.empty();
   const names = ["node-1", "node-2", "node-3"];
-  cluster.nodes.push(...names.map((name) => new NodeProcess(name, `${cluster.folder}/${name}`, [], [])));
+  cluster.nodes.push(...names.map((name) => new NodeProcess(name, `${cluster.directory}/${name}`, [], [])));
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   const addresses = cluster.nodes.map(({ raftPort }) => `127.0.0.1:${raftPort}`);
   for (const node of cluster.nodes) node.extra.push("--join", ...addresses);
@@ -117,7 +117,7 @@ Deno.test("a node that fails to start or is unreachable at its advertised addres
 
 Deno.test("a node with a secret does not create a cluster without --bootstrap", async () => {
   await using cluster = await ProcessCluster.empty();
-  const node = new NodeProcess("lone", `${cluster.folder}/lone`, [], ["--cluster-secret", "s".repeat(32)]);
+  const node = new NodeProcess("lone", `${cluster.directory}/lone`, [], ["--cluster-secret", "s".repeat(32)]);
   cluster.nodes.push(node);
   node.start();
   const { code, output } = await node.ended();

@@ -66,11 +66,11 @@ export async function checkCluster(cluster: ProcessCluster, model: CrashModel): 
   for (const database of DATABASES) {
     const backups = await backupsAtOneIndex(cluster, database);
     const [first, ...others] = backups as [Backup, ...Backup[]];
-    const path = `${cluster.folder}/${database}.backup.db`;
+    const path = `${cluster.directory}/${database}.backup.db`;
     await Deno.writeFile(path, first.bytes);
     for (const [i, other] of others.entries()) {
       if (Buffer.compare(first.bytes, other.bytes) === 0) continue;
-      await Deno.writeFile(`${cluster.folder}/${database}.backup-${i + 2}.db`, other.bytes);
+      await Deno.writeFile(`${cluster.directory}/${database}.backup-${i + 2}.db`, other.bytes);
       fail(
         `${database}: node-1 and node-${i + 2} differ at index ${first.index}; compare the saved backups`,
       );

@@ -228,7 +228,7 @@ export class CrashFaults {
     for (const node of nodes) {
       const printed = await node.printed;
       const text = `${printed}--- killed in round ${this.#round}\n`;
-      await Deno.writeTextFile(`${this.#cluster.folder}/${node.name}.log`, text, { append: true });
+      await Deno.writeTextFile(`${this.#cluster.directory}/${node.name}.log`, text, { append: true });
       this.#lookThrough(node, printed);
     }
   }

@@ -147,7 +147,7 @@ class CrashRun {
     return new Error(
       `Crash test with seed ${seed} failed in round ${this.#round} of ${rounds}: ${said}\n` +
         `round plan: ${JSON.stringify(this.#plan)}\n` +
-        `data directories and server logs: ${this.#cluster.folder}\n` +
+        `data directories and server logs: ${this.#cluster.directory}\n` +
         `to reproduce: deno task crash --rounds ${rounds} --seed ${seed}`,
       { cause },
     );

@@ -100,13 +100,13 @@ Deno.test("load reads back what export wrote", async (test) => {
     const expected = await rowsOf(database);
     const [exact, noted]: [string[], string[]] = [[], []];
     for (const format of ["csv", "tsv", "json", "jsonl", "sql"]) {
-      const file = `${cluster.folder}/t.${format}`;
+      const file = `${cluster.directory}/t.${format}`;
       const { code, err } = await runCommand("export", url, "shop", file, "--table", "t", "--replace");
       assert.equal(code, 0, err);
       (err.includes("Note:") ? noted : exact).push(format);
     }
     for (const format of exact) {
-      const file = `${cluster.folder}/t.${format}`;
+      const file = `${cluster.directory}/t.${format}`;
       await database.execute("DELETE FROM t");
       const { code, err } = await runCommand("load", url, "shop", file);
       assert.equal(code, 0, `${format}: ${err}`);
@@ -140,7 +140,7 @@ Deno.test("load reads back what export wrote", async (test) => {
     ];
     for (const table of cases) assert.deepEqual(await roundTrip(table), ["csv", "tsv"], table.definition);
     await roundTrip({ definition: "(a TEXT, b)", rows: [["=1", 2n]] });
-    assert.equal(await Deno.readTextFile(`${cluster.folder}/t.tsv`), "a\tb\n=1\t2\n");
+    assert.equal(await Deno.readTextFile(`${cluster.directory}/t.tsv`), "a\tb\n=1\t2\n");
     assert.match(
       (await runCommand("export", url, "shop", "--table", "t", "--spreadsheet")).err,
       /gets a leading '/,
@@ -153,7 +153,7 @@ Deno.test("load reads back what export wrote", async (test) => {
       "INSERT INTO parent VALUES (1)",
       "CREATE TABLE child (id INTEGER PRIMARY KEY, p INT REFERENCES parent, n INT CHECK (n > 0), s TEXT NOT NULL) STRICT",
     ]);
-    const file = `${cluster.folder}/child.csv`;
+    const file = `${cluster.directory}/child.csv`;
     const cases = [
       ["1,1,1,x", "UNIQUE", 1],
       ["0,1,1,", "NOT NULL", 1],

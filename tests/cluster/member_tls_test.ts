@@ -8,7 +8,7 @@ const SECRET = ["--cluster-secret", "c06d5f1a-c06d5f1a-c06d5f1a-c06d5"];
 /** Creates a certificate and returns its directory. */
 async function makeCertificate(authority: string, name: string): Promise<string> {
   const context = { ...capturedContext(), readFile: Deno.readTextFileSync };
-  await CERTS.run({ folder: authority, name, hosts: ["127.0.0.1"], days: 90 }, context);
+  await CERTS.run({ directory: authority, name, hosts: ["127.0.0.1"], days: 90 }, context);
   return `${authority}/${name}`;
 }
 

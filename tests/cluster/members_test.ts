@@ -254,7 +254,7 @@ Deno.test("a misconfigured node exits with an explanation", async (test) => {
   });
 
   await test.step("a non-loopback address without a token", async () => {
-    const open = new NodeProcess("open", `${cluster.folder}/open`, [], ["--http", "0.0.0.0:0"]);
+    const open = new NodeProcess("open", `${cluster.directory}/open`, [], ["--http", "0.0.0.0:0"]);
     const { code, output } = await rejected(open);
     strictEqual(code, 2, output);
     match(output, /without --token/);

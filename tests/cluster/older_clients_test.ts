@@ -102,14 +102,14 @@ Deno.test("a 0.1 data directory still works with its original options", async (t
     "--cluster-secret=short",
   ]);
   const commit = commits.find((each) => each.startsWith("e4ba31a")) as string;
-  const missing = await writeOlderProgram(commit, cluster.folder);
+  const missing = await writeOlderProgram(commit, cluster.directory);
   await test.step({
     name: missing === undefined
       ? "and warnings name the options to use instead"
       : `skipped without the history: ${missing}`,
     ignore: missing !== undefined,
     fn: async () => {
-      const older = `${cluster.folder}/main.ts`;
+      const older = `${cluster.directory}/main.ts`;
       for (let i = 0; i < 3; i++) {
         cluster.addNode().program = older;
         cluster.nodes[i]?.start();

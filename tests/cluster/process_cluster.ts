@@ -237,7 +237,7 @@ export class NodeProcess {
 }
 
 export class ProcessCluster {
-  readonly folder: string;
+  readonly directory: string;
   readonly nodes: NodeProcess[] = [];
   /** Environment variables for nodes that are added later. */
   environment: Readonly<Record<string, string>> = {};
@@ -245,7 +245,7 @@ export class ProcessCluster {
   readonly #program: string;
 
   constructor(directory: string, extra: readonly string[], program = PRESENT_PROGRAM) {
-    this.folder = directory;
+    this.directory = directory;
     this.#extra = extra;
     this.#program = program;
   }
@@ -288,7 +288,7 @@ export class ProcessCluster {
     const [first] = this.nodes;
     const firstStart = first === undefined ? ["--bootstrap"] : ["--join", `127.0.0.1:${first.raftPort}`];
     const name = `node-${this.nodes.length + 1}`;
-    const node = new NodeProcess(name, `${this.folder}/${name}`, firstStart, this.#extra);
+    const node = new NodeProcess(name, `${this.directory}/${name}`, firstStart, this.#extra);
     node.program = this.#program;
     node.environment = this.environment;
     this.nodes.push(node);
@@ -343,7 +343,7 @@ export class ProcessCluster {
       node.resume();
       await node.kill();
     }
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 }
 

@@ -65,7 +65,7 @@ function assertSameContent(actual: DatabaseSync, expected: DatabaseSync): void {
 Deno.test("a database of world cities matches native SQLite after loading, querying and backing up", async (test) => {
   await using cluster = await ProcessCluster.start(3);
   const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
-  const file = `${cluster.folder}/cities.db`;
+  const file = `${cluster.directory}/cities.db`;
   strictEqual(writeCitiesDatabase(file), CITIES);
 
   await test.step("load imports the whole file through any node", async () => {
@@ -97,7 +97,7 @@ Deno.test("a database of world cities matches native SQLite after loading, query
       strictEqual(Buffer.compare(backup, backups[0]!), 0, `node ${i + 1} has the same bytes`);
     }
     // The backups are identical, so checking one is enough.
-    const path = `${cluster.folder}/backup.db`;
+    const path = `${cluster.directory}/backup.db`;
     await Deno.writeFile(path, backups[2]!);
     const restored = new DatabaseSync(path);
     deepStrictEqual(nativeRows(restored, "PRAGMA integrity_check"), [["ok"]]);
@@ -107,7 +107,7 @@ Deno.test("a database of world cities matches native SQLite after loading, query
   });
 
   await test.step("load imports a script in one step into a new database, and in batches into an existing one", async () => {
-    const script = `${cluster.folder}/part.sql`;
+    const script = `${cluster.directory}/part.sql`;
     const rows = nativeRows(native, "SELECT id, name, population FROM city ORDER BY id LIMIT 2000");
     const inserts = rows.map(([id, name, population]) =>
       `INSERT OR REPLACE INTO part VALUES (${id}, '${String(name).replaceAll("'", "''")}', ${population});`
@@ -122,7 +122,7 @@ Deno.test("a database of world cities matches native SQLite after loading, query
     }
     const [backup, ...others] = await Promise.all(cluster.nodes.map((node) => node.backup("part")));
     for (const other of others) strictEqual(Buffer.compare(other, backup!), 0);
-    const path = `${cluster.folder}/part.db`;
+    const path = `${cluster.directory}/part.db`;
     await Deno.writeFile(path, backup!);
     const restored = new DatabaseSync(path);
     deepStrictEqual(nativeRows(restored, "PRAGMA integrity_check"), [["ok"]]);

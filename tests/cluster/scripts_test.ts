@@ -71,7 +71,7 @@ interface Ended {
 
 /** A node and a temporary directory for scripts. */
 class Scene implements AsyncDisposable {
-  readonly folder = Deno.makeTempDirSync({ prefix: "walraft-scripts-" });
+  readonly directory = Deno.makeTempDirSync({ prefix: "walraft-scripts-" });
   readonly #cluster: ProcessCluster;
   readonly url: string;
 
@@ -102,7 +102,7 @@ class Scene implements AsyncDisposable {
 
   /** Runs the script through every input method, each time in a separate database. */
   async *ways(script: string | Uint8Array<ArrayBuffer>): AsyncGenerator<Ended> {
-    const file = `${this.folder}/a script.sql`;
+    const file = `${this.directory}/a script.sql`;
     const bytes = typeof script === "string" ? new TextEncoder().encode(script) : script;
     Deno.writeFileSync(file, bytes);
     for (const state of ["empty", "full"] as const) {
@@ -126,7 +126,7 @@ class Scene implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
     await this.#cluster[Symbol.asyncDispose]();
   }
 }
@@ -260,7 +260,7 @@ Deno.test("a shell transaction with foreign keys off is rejected if it violates 
 
 Deno.test("load runs a script with VACUUM under the program's normal permissions", async () => {
   await using scene = await Scene.start();
-  const file = `${scene.folder}/vacuum.sql`;
+  const file = `${scene.directory}/vacuum.sql`;
   await Deno.writeTextFile(file, "CREATE TABLE t (a);\nINSERT INTO t VALUES (1);\nVACUUM;\nANALYZE;\n");
   const { code, stdout, stderr } = await walraft(["load", scene.url, "new", file]);
   strictEqual(code, 0, stdout + stderr);
@@ -273,7 +273,7 @@ const OLDER_COMMIT = "d8f59a3de960a67902263e694d3df98a9c0d0be4";
 
 Deno.test("an older leader does not silently ignore a batch's foreign key option", async (test) => {
   await using cluster = await ProcessCluster.empty();
-  const missing = await writeOlderProgram(OLDER_COMMIT, cluster.folder);
+  const missing = await writeOlderProgram(OLDER_COMMIT, cluster.directory);
   await test.step({
     name: missing === undefined
       ? "unsupported options are rejected"
@@ -281,7 +281,7 @@ Deno.test("an older leader does not silently ignore a batch's foreign key option
     ignore: missing !== undefined,
     fn: async () => {
       const [leader, member] = [cluster.addNode(), cluster.addNode()];
-      leader.program = `${cluster.folder}/main.ts`;
+      leader.program = `${cluster.directory}/main.ts`;
       leader.start();
       await cluster.ready();
       member.start();

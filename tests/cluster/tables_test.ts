@@ -10,7 +10,7 @@ import { walraft } from "./run_walraft.ts";
 
 interface Scene extends AsyncDisposable {
   readonly url: string;
-  readonly folder: string;
+  readonly directory: string;
   database(name: string): Database;
 }
 
@@ -19,7 +19,7 @@ async function openScene(): Promise<Scene> {
   const url = cluster.nodes[0]?.url ?? "";
   return {
     url,
-    folder: cluster.folder,
+    directory: cluster.directory,
     database: (name) => connect(url, { database: name, discover: false }),
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   };
@@ -31,7 +31,7 @@ const rowsOf = async (database: Database, sql: string) =>
 Deno.test("CSV is imported atomically from files and pipes into new and existing databases", async () => {
   await using scene = await openScene();
   const people = "id;name;born;height\n1;Zoë;31.12.1990;1,75\n2;Ann;01.02.2000;\n";
-  const file = `${scene.folder}/people.csv`;
+  const file = `${scene.directory}/people.csv`;
   await Deno.writeTextFile(file, people);
   const loaded = await walraft(["load", scene.url, "shop", file]);
   match(loaded.stdout, /people\.csv loaded into shop: 2 rows as table people, index \d+/);
@@ -118,7 +118,7 @@ Deno.test("an SQL export recreates the same database in walraft and in SQLite", 
   const expected = [1, "610062", 9, "3,9", 0];
   deepStrictEqual(await rowsOf(scene.database("old"), check), [expected]);
 
-  const path = `${scene.folder}/native.db`;
+  const path = `${scene.directory}/native.db`;
   new DatabaseSync(path, { defensive: false } as object).exec(dump);
   using native = new DatabaseSync(path);
   deepStrictEqual(Object.values(native.prepare(check).get() ?? {}), expected);
@@ -130,15 +130,22 @@ Deno.test("an export larger than one response is complete, and a failed export l
   await scene.database("big").execute("INSERT INTO t VALUES (1)");
   const rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 70)";
   const query = `${rows} SELECT i AS id, printf('%.*c', 1000000, 'x') AS text FROM n`;
-  const file = `${scene.folder}/t.csv`;
+  const file = `${scene.directory}/t.csv`;
   const { code, stderr } = await walraft(["export", scene.url, "big", file, "--query", query]);
   strictEqual(code, 0, stderr);
   strictEqual((await Deno.stat(file)).size, 8 + 70 * 1_000_002 + 70 + 61);
   const again = await walraft(["export", scene.url, "big", file, "--table", "t"]);
   match(again.stderr, /t\.csv: it already exists; use --replace/);
-  const missing = await walraft(["export", scene.url, "big", `${scene.folder}/none.csv`, "--table", "none"]);
+  const missing = await walraft([
+    "export",
+    scene.url,
+    "big",
+    `${scene.directory}/none.csv`,
+    "--table",
+    "none",
+  ]);
   match(missing.stderr, /no such table: none/);
-  deepStrictEqual([...Deno.readDirSync(scene.folder)].filter(({ name }) => /none|partial/.test(name)), []);
+  deepStrictEqual([...Deno.readDirSync(scene.directory)].filter(({ name }) => /none|partial/.test(name)), []);
 });
 
 Deno.test("tablePages() yields each row of a large table once, and stops when its consumer does", async () => {

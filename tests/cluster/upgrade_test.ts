@@ -1,5 +1,5 @@
 import { deepStrictEqual, fail, match, ok, strictEqual } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { deployment } from "../support/module_text.ts";
 import { utf16File } from "../support/utf16_file.ts";
@@ -97,7 +97,7 @@ async function upgradeAndReturn(cluster: ProcessCluster, program: string, isFirs
   } finally {
     await load.stop();
   }
-  const last = mustHave(cluster.nodes.at(-1), "last node");
+  const last = assertDefined(cluster.nodes.at(-1), "last node");
   await last.stop();
   match(await last.printed, /snapshot_installed/, "MISSED_MEGABYTES is not enough for a snapshot");
 }

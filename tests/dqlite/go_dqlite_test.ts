@@ -44,7 +44,7 @@ const hasBenchmark = await isInstalled("dqlite-benchmark");
 
 /** Runs one command in the dqlite shell and returns its output. */
 function shell(cluster: ProcessCluster, line: string, addresses = cluster.protocolAddresses): Promise<Ended> {
-  return run("dqlite", ["-s", addresses.join(","), "test.db", line], cluster.folder);
+  return run("dqlite", ["-s", addresses.join(","), "test.db", line], cluster.directory);
 }
 
 async function assertPrints(cluster: ProcessCluster, line: string, expected: string): Promise<void> {
@@ -106,7 +106,7 @@ Deno.test({
     await test.step("it dumps a database to a file", async () => {
       const { code, err } = await shell(cluster, `.dump ${addresses[1]} test.db`);
       strictEqual(code, 0, err);
-      const file = await Deno.readFile(`${cluster.folder}/test.db`);
+      const file = await Deno.readFile(`${cluster.directory}/test.db`);
       strictEqual(new TextDecoder().decode(file.subarray(0, 15)), "SQLite format 3");
       ok(file.length >= 8192);
     });
@@ -233,13 +233,13 @@ Deno.test({
       strictEqual(ended.code, 0, ended.err);
       return await readResults(`${directory}/${own}/results`);
     };
-    const quiet = await benchmark(`${cluster.folder}/quiet`);
+    const quiet = await benchmark(`${cluster.directory}/quiet`);
     // The number of calls depends on the machine, so check only a lower bound.
     ok(quiet.calls >= workers, JSON.stringify(quiet));
     // A worker's last call may fail because the benchmark's deadline interrupts it.
     ok(quiet.failures <= workers * 2, `no call fails in a healthy cluster: ${JSON.stringify(quiet)}`);
 
-    const disturbed = benchmark(`${cluster.folder}/disturbed`);
+    const disturbed = benchmark(`${cluster.directory}/disturbed`);
     const before = Number((await rowCount(cluster)).out);
     await eventually("it writes again", async () => Number((await rowCount(cluster)).out) > before);
     await (await cluster.leader()).kill();

@@ -6,12 +6,12 @@ import { freePorts } from "../support/free_ports.ts";
 const PROGRAM = new URL("./guest_book.ts", import.meta.url).pathname;
 
 class GuestBook {
-  readonly folder = Deno.makeTempDirSync({ prefix: "walraft-embedded-" });
+  readonly directory = Deno.makeTempDirSync({ prefix: "walraft-embedded-" });
   readonly #ports = freePorts(6);
   readonly #processes = new Map<number, Deno.ChildProcess>();
 
   start(number: number): void {
-    const args = [number, this.folder, this.#ports, this.#ports + 3].map(String);
+    const args = [number, this.directory, this.#ports, this.#ports + 3].map(String);
     const command = new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", V8_FLAGS, PROGRAM, ...args],
       stdin: "null",
@@ -32,7 +32,7 @@ class GuestBook {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#processes.keys()].map((number) => this.end(number, "SIGKILL")));
-    await Deno.remove(this.folder, { recursive: true });
+    await Deno.remove(this.directory, { recursive: true });
   }
 }
 

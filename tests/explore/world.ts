@@ -1,4 +1,4 @@
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import { type ClusterEvent, COST } from "./cluster_event.ts";
 import { checkCluster } from "./cluster_checks.ts";
@@ -33,7 +33,7 @@ export class World {
   constructor(core: Core, scope: Scope) {
     this.scope = scope;
     this.locals = new LocalStates(core, this.messages, (id) => ({
-      terms: mustHave(scope.start.logs[id - 1], () => `log of node ${id}`),
+      terms: assertDefined(scope.start.logs[id - 1], () => `log of node ${id}`),
       term: scope.start.term,
       lost: scope.lost,
     }));
@@ -153,7 +153,7 @@ export class World {
       case "read":
         return { kind, context: argument };
       case "crash":
-        return { kind, point: mustHave(this.locals.crashPoints(local)[argument], "crash point") };
+        return { kind, point: assertDefined(this.locals.crashPoints(local)[argument], "crash point") };
       case "transfer":
         return { kind, to: argument };
       case "sync":

@@ -12,7 +12,7 @@ import { decodeHeader, encodeHeader, type LtxHeader, stateIdOf } from "../../cor
 import { PagePacker } from "../../core/archive/ltx/packed_pages.ts";
 import { LtxWriter } from "../../core/archive/ltx/writer.ts";
 import { decodeLocalRecord, encodeLocalRecord } from "../../core/archive/history/local_record.ts";
-import { readOwner, reclaimArchive } from "../../core/archive/owners.ts";
+import { reacquireArchive, readOwner } from "../../core/archive/owners.ts";
 import { decodeProgress, encodeProgress } from "../../core/archive/progress.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { MemoryObjectStore } from "../support/memory_object_store.ts";
@@ -186,7 +186,7 @@ Deno.test("notes with marks, and a node's local record, match their golden files
   ]);
 
   const store = new MemoryObjectStore();
-  await reclaimArchive(store, clusterId, { reach: MARK, writer }, 1_798_106_400_000);
+  await reacquireArchive(store, clusterId, { reach: MARK, writer }, 1_798_106_400_000);
   const { bytes, takeover } = (await readOwner(store))!;
   deepStrictEqual([bytes, takeover], [stored("takeover.note"), { reach: MARK, writer }]);
 });

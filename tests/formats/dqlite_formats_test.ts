@@ -5,7 +5,7 @@
  * `deno test -A tests/formats/dqlite_formats_test.ts -- --update` adds missing lines to the second file.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { encodeFilesHeads } from "../../net/protocols/dqlite/files_head.ts";
 import type { Frame } from "../../net/protocols/dqlite/frame.ts";
 import { FrameReader } from "../../net/protocols/dqlite/frame_reader.ts";
@@ -209,7 +209,7 @@ function encode(message: Request | Response): string {
 function frameOf(hex: string): Frame {
   const reader = new FrameReader();
   reader.push(Uint8Array.fromHex(hex));
-  const frame = mustHave(reader.next(), "a frame");
+  const frame = assertDefined(reader.next(), "a frame");
   equal(reader.isMidMessage, false);
   return frame;
 }
@@ -219,7 +219,7 @@ function readGolden(file: string): Map<string, string> {
   const lines = Deno.readTextFileSync(urlOf(file)).trim().split("\n");
   return new Map(lines.map((line) => {
     const [name, hex] = line.split(" ");
-    return [mustHave(name, "name"), mustHave(hex, "hex")];
+    return [assertDefined(name, "name"), assertDefined(hex, "hex")];
   }));
 }
 
@@ -324,7 +324,7 @@ Deno.test("dqlite protocol: wire types follow from storage class and declared ty
   const declared = ["INTEGER", "TEXT", "FLOAT", "BLOB", "DATETIME", "BOOLEAN"].map(declaredTypeOf);
   const classes = [integer, StorageClass.null, StorageClass.null, blob, integer, StorageClass.null];
   const types = classes.map((each, column) =>
-    wireTypeOf(each, mustHave(declared[column], "a declared type"))
+    wireTypeOf(each, assertDefined(declared[column], "a declared type"))
   );
   deepEqual(types, [1, 5, 5, 4, 9, 5]);
 });
@@ -338,7 +338,7 @@ function declaredTypeBehind(type: number | undefined): string | undefined {
 Deno.test("dqlite protocol: DqliteResultWriter sends the captured results", () => {
   const lines = readGolden("dqlite_captured.hex");
   for (const name of ["response_rows", "response_rows_none"]) {
-    const response = mustHave(CAPTURED[name], name);
+    const response = assertDefined(CAPTURED[name], name);
     ok(response.kind === "rows");
     const columns = response.columns.map((column, index) => ({
       name: column,

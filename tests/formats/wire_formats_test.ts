@@ -5,7 +5,7 @@
  * `deno test -A tests/formats/wire_formats_test.ts -- --update` adds lines for new frames.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { encodeFailure, encodeRequest, encodeResponse } from "../../net/peer/wire/call_codec.ts";
 import { decodeRequest, decodeResponse } from "../../net/peer/wire/call_codec.ts";
 import { encodeControl } from "../../net/peer/wire/control.ts";
@@ -204,7 +204,7 @@ function sealedPing(side: "dialler" | "listener"): Golden {
   const ping = frameBytes(encodeFrame(FrameKind.ping, encodeControl([])));
   const encode = () => {
     const [chunk] = new Sealer(key).seal(ping);
-    const head = mustHave(chunk, "piece");
+    const head = assertDefined(chunk, "piece");
     return { head, bodies: [], byteLength: head.byteLength };
   };
   const decode = ({ kind, control, body }: Frame) => {
@@ -231,7 +231,7 @@ function readGolden(file: string): Map<string, string> {
   const lines = Deno.readTextFileSync(urlOf(file)).trim().split("\n");
   return new Map(lines.map((line) => {
     const [name, hex] = line.split(" ");
-    return [mustHave(name, "name"), mustHave(hex, "hex")];
+    return [assertDefined(name, "name"), assertDefined(hex, "hex")];
   }));
 }
 
@@ -259,8 +259,12 @@ for (const [file, frames] of Object.entries(FILES)) {
   Deno.test(`wire: ${file} can be decoded`, () => {
     for (const [name, hex] of readGolden(file)) {
       const [frame] = readFrames(Uint8Array.fromHex(hex), 10_000);
-      const known = mustHave(frames.find((each) => each.name === name), name);
-      deepEqual(structuredClone(known.decode(mustHave(frame, name))), structuredClone(known.value), name);
+      const known = assertDefined(frames.find((each) => each.name === name), name);
+      deepEqual(
+        structuredClone(known.decode(assertDefined(frame, name))),
+        structuredClone(known.value),
+        name,
+      );
     }
   });
 }

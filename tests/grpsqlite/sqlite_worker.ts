@@ -53,13 +53,13 @@ function asker<T extends CallTable>(shared: SharedArrayBuffer, service: string, 
   const head = new Int32Array(shared, 0, 3);
   return (name, request) => {
     Atomics.store(head, 0, 0);
-    const { request: fields, answer } = table[name]!;
+    const { request: fields, response } = table[name]!;
     worker.postMessage({ path: service + name, message: encodeMessage(fields, request) });
     // Loop, because a late notification for the previous response can cause a spurious wakeup.
     while (Atomics.load(head, 0) === 0) Atomics.wait(head, 0, 0);
     const bytes = new Uint8Array(shared, HEAD_BYTES, head[2]).slice();
     if (head[1] !== 0) throw new GrpcError(head[1]!, new TextDecoder().decode(bytes));
-    return decodeMessage(answer, bytes) as never;
+    return decodeMessage(response, bytes) as never;
   };
 }
 

@@ -7,7 +7,7 @@ import type { CallTable, MessageOf } from "../../net/protocols/grpsqlite/protobu
 export type Ask<T extends CallTable> = <C extends keyof T & string>(
   name: C,
   request: Partial<MessageOf<T[C]["request"]>>,
-) => MessageOf<T[C]["answer"]>;
+) => MessageOf<T[C]["response"]>;
 
 export interface Module {
   readonly HEAPU8: Uint8Array;

@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { mustHave } from "../../core/base/assert.ts";
+import { assertDefined } from "../../core/base/assert.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { packet, PacketClient } from "./packet_client.ts";
@@ -175,7 +175,7 @@ Deno.test("malformed input gets a response or a disconnect and does not affect o
 Deno.test("a client over the connection limit receives an error", async () => {
   await withServer(undefined, async (port) => {
     const client = await PacketClient.connect(port);
-    const { payload } = mustHave(await client.next(), "a response");
+    const { payload } = assertDefined(await client.next(), "a response");
     match(new TextDecoder().decode(payload), /#08004Too many connections$/);
     strictEqual(await client.next(), undefined);
     client.close();

@@ -239,7 +239,7 @@ Deno.test("6: a membership takes effect as soon as it is appended", () => {
   bench.lead();
   bench.acknowledge(2, 2);
   const proposed = bench.raft.proposeMembership({ kind: "remove", id: 3 });
-  strictEqual(proposed.refused, undefined);
+  strictEqual(proposed.rejected, undefined);
   deepStrictEqual(bench.raft.membership.voters, [1, 2]);
 });
 
@@ -282,10 +282,10 @@ Deno.test("6 and Ongaro 2015: membership changes happen one at a time, after a c
   const bench = new RaftFixture();
   bench.lead();
   const change = { kind: "remove", id: 3 } as const;
-  strictEqual(bench.raft.proposeMembership(change).refused, "term_not_committed");
+  strictEqual(bench.raft.proposeMembership(change).rejected, "term_not_committed");
   bench.acknowledge(2, 2);
-  strictEqual(bench.raft.proposeMembership(change).refused, undefined);
-  strictEqual(bench.raft.proposeMembership({ kind: "remove", id: 2 }).refused, "change_pending");
+  strictEqual(bench.raft.proposeMembership(change).rejected, undefined);
+  strictEqual(bench.raft.proposeMembership({ kind: "remove", id: 2 }).rejected, "change_pending");
 });
 
 Deno.test("7: a snapshot replaces a log that ends before it or conflicts with it", () => {
@@ -428,7 +428,7 @@ Deno.test("Thesis, 10.2.1: proposals are rejected above the limit on uncommitted
   bench.lead();
   const indexOf = (...texts: string[]) => {
     const proposed = bench.raft.propose(...texts.map(bytes));
-    return "refused" in proposed ? proposed.refused : proposed.index;
+    return "rejected" in proposed ? proposed.rejected : proposed.index;
   };
   deepStrictEqual([indexOf("123456"), indexOf("123456")], [3, "uncommitted_full"]);
   // The entries of one proposal are accepted or rejected together.

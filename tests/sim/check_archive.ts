@@ -54,7 +54,7 @@ export class ArchiveChecker {
     if (parseDroppedName(name) !== undefined) {
       const note = { ...decodeDropNote(bytes) as DropNote, writtenMs };
       this.#model.check(note.index, () => {
-        this.#model.mustHave(database, note.index, undefined, `What ${name} says`);
+        this.#model.assertPages(database, note.index, undefined, `What ${name} says`);
         this.#directory(database).drops.set(name, note);
       });
     } else if (parseFileName(name) !== undefined) {
@@ -85,13 +85,18 @@ export class ArchiveChecker {
     const { files } = this.#directory(database);
     const others = [...files.values()];
     files.set(file.name, file);
-    if (file.first === 1) this.#model.mustHave(database, file.index, unpacked(file, []), file.name);
+    if (file.first === 1) this.#model.assertPages(database, file.index, unpacked(file, []), file.name);
     for (const other of others) {
       const [older, newer] = other.last <= file.last ? [other, file] : [file, other];
-      mustBeInOrder(older, newer);
+      assertInOrder(older, newer);
       if (older.last === newer.last || older.last < newer.first - 1 || newer.first === 1) continue;
       const before = this.#model.stateAt(database, older.index)?.sums ?? [];
-      this.#model.mustHave(database, newer.index, unpacked(newer, before), `${newer.name} on ${older.name}`);
+      this.#model.assertPages(
+        database,
+        newer.index,
+        unpacked(newer, before),
+        `${newer.name} on ${older.name}`,
+      );
     }
     const isNewest = others.every(({ last }) => last < file.last);
     if (isNewest && this.#states(database).at(-1) !== file) {
@@ -148,18 +153,21 @@ export class ArchiveChecker {
    * Restores each database's latest state. Also restores older states, selected by index and by time. Call
    * this only when `behind` is empty.
    */
-  async mustRestore(store: ObjectStore, random: SeededRandom): Promise<void> {
+  async assertRestorable(store: ObjectStore, random: SeededRandom): Promise<void> {
     for (const database of this.#model.names) {
-      const mustBe = async (index: LogIndex, options: Partial<RestoreDatabaseOptions>): Promise<void> => {
+      const assertRestores = async (
+        index: LogIndex,
+        options: Partial<RestoreDatabaseOptions>,
+      ): Promise<void> => {
         const sums = await restored(store, { ...options, database, into: "db" });
-        this.#model.mustHave(
+        this.#model.assertPages(
           database,
           index,
           sums,
           `The restore with ${JSON.stringify(options)}`,
         );
       };
-      await mustBe(this.#model.index, {});
+      await assertRestores(this.#model.index, {});
       const states = this.#states(database);
       const { drops } = this.#directory(database);
       for (let count = Math.min(RESTORED_MAX, states.length - 1); count > 0; count--) {
@@ -167,7 +175,7 @@ export class ArchiveChecker {
         // If the database was changed and dropped at the same timestamp, a restore by time would fail.
         // Restore by index in that case.
         const isAnnounced = ![...drops.values()].some((drop) => drop.last === last && drop.timeMs <= timeMs);
-        await mustBe(index, {
+        await assertRestores(index, {
           clusterHash,
           asOf: isAnnounced && random.chance(0.5) ? { wallMs: timeMs } : { index },
         });
@@ -198,7 +206,7 @@ export async function restored(
 }
 
 /** Checks that each file number identifies one state, and that higher numbers identify later states. */
-function mustBeInOrder(older: CheckedFile, newer: CheckedFile): void {
+function assertInOrder(older: CheckedFile, newer: CheckedFile): void {
   const isInOrder = older.last === newer.last
     ? older.index === newer.index
     : older.index < newer.index && older.timeMs <= newer.timeMs;

@@ -40,16 +40,16 @@ export class HistoriesChecker {
   check(): void {
     for (const [older, newer] of this.#pairs) {
       const { model, database, index } = newer;
-      if (newer.first === 1) model.mustHave(database, index, unpacked(newer, []), newer.name);
+      if (newer.first === 1) model.assertPages(database, index, unpacked(newer, []), newer.name);
       if (older.last === newer.last) {
-        model.mustHave(
+        model.assertPages(
           database,
           index,
           stateOf(older),
           `${older.name}, which has the number of ${newer.name},`,
         );
       } else if (newer.first > 1 && older.last >= newer.first - 1) {
-        model.mustHave(database, index, unpacked(newer, stateOf(older)), `${newer.name} on ${older.name}`);
+        model.assertPages(database, index, unpacked(newer, stateOf(older)), `${newer.name} on ${older.name}`);
       }
     }
   }

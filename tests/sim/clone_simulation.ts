@@ -206,7 +206,7 @@ class CloneSimulation {
       }
     });
     if (state === undefined) return;
-    side.model.mustHave(
+    side.model.assertPages(
       database,
       state.index,
       sumsOfFile(state.bytes),

@@ -73,7 +73,7 @@ export class LogModel {
   }
 
   /** @param what describes the checked data in the error message */
-  mustHave(name: string, index: LogIndex, sums: PageSums | undefined, what: string): void {
+  assertPages(name: string, index: LogIndex, sums: PageSums | undefined, what: string): void {
     const difference = differenceOf(sums, this.stateAt(name, index)?.sums);
     if (difference !== undefined) {
       throw new Error(`${what} does not match ${name} at index ${index}: ${difference}`);
@@ -89,7 +89,7 @@ export class LogModel {
   }
 
   /** Throws if checks are still queued. Call this when no operation is in progress. */
-  mustHaveCheckedAll(): void {
+  assertAllChecked(): void {
     const [first] = this.#checks;
     if (first === undefined) return;
     throw new Error(`A client saw index ${first.index}, but only ${this.#index} entries are committed`);

@@ -1,7 +1,7 @@
 import { DatabaseSync } from "node:sqlite";
 import { NodeError } from "../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
-import type { BackupLevel, PastMoment, RestoreAsOfAnswer } from "../../core/service/databases.ts";
+import type { BackupLevel, PointInTimeInfo, RestoreAsOfResponse } from "../../core/service/databases.ts";
 import type { AsOf } from "../../core/service/sql.ts";
 import { Lost } from "./clients.ts";
 import { feed, joined, readList } from "./database_bytes.ts";
@@ -78,8 +78,8 @@ export class PastClients {
     const asOf = this.#drawPointInTime(name);
     const { index, bytes } = await this.#backup(machine, name, "linearizable", asOf);
     this.#model.check(index, () => {
-      this.#model.mustHave(name, index, sumsOfFile(bytes), `A backup as of ${JSON.stringify(asOf)}`);
-      this.#mustNotBeLater(name, index, asOf);
+      this.#model.assertPages(name, index, sumsOfFile(bytes), `A backup as of ${JSON.stringify(asOf)}`);
+      this.#assertNotLater(name, index, asOf);
     });
   }
 
@@ -104,8 +104,8 @@ export class PastClients {
       this.#meanwhile((machine) => clients.write(machine, from, [TABLE, "INSERT INTO blobs VALUES (1)"])),
     ]);
     this.#model.check(response.index, () => {
-      this.#mustHaveBeenFree(name, response.index);
-      if (asOf === undefined) this.#mustMissNothing(from, response.shows.index, committed);
+      this.#assertWasFree(name, response.index);
+      if (asOf === undefined) this.#assertNothingMissed(from, response.shows.index, committed);
     });
     this.#checkCopy(from, name, asOf, response);
     await this.#use(name);
@@ -124,16 +124,18 @@ export class PastClients {
       clients.ask(machine, (node) => node.rollback(name, { target, keepAs, timeoutMs: TIMEOUT_MS })),
       this.#meanwhile((machine) => this.#append(machine, name)),
     ]);
-    const mustHaveMoved = (from: string, to: string): void => {
+    const assertMoved = (from: string, to: string): void => {
       if (model.stateAt(from, index - 1)?.id === model.stateAt(to, index)?.id) return;
       throw new Error(`The rollback at index ${index} did not rename ${from} to ${to}`);
     };
     model.check(index, () => {
-      if (keepAs !== to) this.#mustHaveBeenFree(keepAs, index);
-      mustHaveMoved(name, keepAs);
-      if (to !== undefined) mustHaveMoved(to, name);
+      if (keepAs !== to) this.#assertWasFree(keepAs, index);
+      assertMoved(name, keepAs);
+      if (to !== undefined) assertMoved(to, name);
     });
-    if (!("database" in target)) this.#checkCopy(name, name, target, { index, shows: shows as PastMoment });
+    if (!("database" in target)) {
+      this.#checkCopy(name, name, target, { index, shows: shows as PointInTimeInfo });
+    }
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
@@ -144,7 +146,7 @@ export class PastClients {
     await clients.ask(machine, (node) => node.dropDatabase(name, TIMEOUT_MS));
   }
 
-  #mustHaveBeenFree(name: string, index: LogIndex): void {
+  #assertWasFree(name: string, index: LogIndex): void {
     if (this.#model.stateAt(name, index - 1)?.id === undefined) return;
     throw new Error(`Database ${name} was replaced at index ${index}, although no client requested that`);
   }
@@ -154,23 +156,30 @@ export class PastClients {
     from: string,
     name: string,
     asOf: AsOf | undefined,
-    { index, shows }: Pick<RestoreAsOfAnswer, "index" | "shows">,
+    { index, shows }: Pick<RestoreAsOfResponse, "index" | "shows">,
   ): void {
     const model = this.#model;
     this.#site.history.count(`copy from the ${shows.source}`);
     model.check(index, () => {
-      model.mustHave(from, shows.index, model.stateAt(name, index)?.sums, `Copy ${name} at index ${index}`);
+      model.assertPages(
+        from,
+        shows.index,
+        model.stateAt(name, index)?.sums,
+        `Copy ${name} at index ${index}`,
+      );
       if (asOf === undefined) return;
-      this.#mustNotBeLater(from, shows.index, asOf);
-      if (shows.source === "log" && "index" in asOf) this.#mustMissNothing(from, shows.index, asOf.index);
+      this.#assertNotLater(from, shows.index, asOf);
+      if (shows.source === "log" && "index" in asOf) this.#assertNothingMissed(from, shows.index, asOf.index);
     });
   }
 
   /** Compares a database with the model on every machine, then appends to the database and reads it again. */
   async #use(name: string): Promise<void> {
-    await Promise.all(this.#cluster.up.map((machine) => this.#compare(machine, name).catch(mustBeResponse)));
-    await this.#append(this.#anyone(), name).catch(mustBeResponse);
-    await this.#read(this.#anyone(), name).catch(mustBeResponse);
+    await Promise.all(
+      this.#cluster.up.map((machine) => this.#compare(machine, name).catch(assertIsResponse)),
+    );
+    await this.#append(this.#anyone(), name).catch(assertIsResponse);
+    await this.#read(this.#anyone(), name).catch(assertIsResponse);
   }
 
   /** Runs a few writes while a branch or rollback is in progress. */
@@ -178,7 +187,7 @@ export class PastClients {
     const { pause, random } = this.#site;
     await Promise.all(MEANWHILE_MS_MAX.map(async (msMax) => {
       await pause(random.integer(0, msMax));
-      await write(this.#anyone()).catch(mustBeResponse);
+      await write(this.#anyone()).catch(assertIsResponse);
     }));
   }
 
@@ -199,7 +208,7 @@ export class PastClients {
   async #compare(machine: Machine, name: string): Promise<{ index: LogIndex; bytes: Uint8Array }> {
     const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
     const what = `The copy on machine ${machine.slot}`;
-    this.#model.check(index, () => this.#model.mustHave(name, index, sumsOfFile(bytes), what));
+    this.#model.check(index, () => this.#model.assertPages(name, index, sumsOfFile(bytes), what));
     return { index, bytes };
   }
 
@@ -233,7 +242,7 @@ export class PastClients {
     return this.#model.stateAt(name, Infinity)?.id !== undefined;
   }
 
-  #mustNotBeLater(name: string, shown: LogIndex, asOf: AsOf): void {
+  #assertNotLater(name: string, shown: LogIndex, asOf: AsOf): void {
     const { index = 0, wallMs = 0 } = this.#model.stateAt(name, shown) ?? {};
     if ("index" in asOf ? index <= asOf.index : wallMs <= asOf.wallMs || this.#clocksJump) return;
     throw new Error(
@@ -241,7 +250,7 @@ export class PastClients {
     );
   }
 
-  #mustMissNothing(name: string, shown: LogIndex, wanted: LogIndex): void {
+  #assertNothingMissed(name: string, shown: LogIndex, wanted: LogIndex): void {
     const { index = 0 } = this.#model.stateAt(name, wanted) ?? {};
     if (index > shown) throw new Error(`${name} is shown at index ${shown}, without its change ${index}`);
   }
@@ -271,7 +280,7 @@ export class PastClients {
 }
 
 /** Rethrows any error that a client should never receive. */
-function mustBeResponse(error: unknown): void {
+function assertIsResponse(error: unknown): void {
   if (!(error instanceof Lost || (error instanceof NodeError && error.code !== "internal"))) throw error;
 }
 

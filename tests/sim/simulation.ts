@@ -187,7 +187,7 @@ class Simulation {
     for (const machine of [...machines]) {
       if (machine.disk.isDown || machine.fatal !== undefined) {
         this.#note(`machine ${machine.slot}: ended, ${machine.fatal?.message ?? "no power"}`);
-        this.#mustBeExpected(machine);
+        this.#assertExpected(machine);
         this.#cluster.kill(machine);
         // The node was removed successfully, but the response to the removal request was lost.
         if (wasRemoved(machine.fatal)) {
@@ -220,7 +220,7 @@ class Simulation {
     this.#note(`machine ${slot}: ${outcome}`);
   }
 
-  #mustBeExpected(machine: Machine): void {
+  #assertExpected(machine: Machine): void {
     const { fatal } = machine;
     if (fatal === undefined || machine.disk.isDown || isExpected(fatal, this.#plan)) return;
     throw new Error(`Machine ${machine.slot} exited unexpectedly: ${fatal.message}`, { cause: fatal });
@@ -370,12 +370,12 @@ class Simulation {
     await this.#checkLogs();
     if (this.#archive !== undefined) await this.#checkArchive(this.#archive);
     await this.#step();
-    this.#model.mustHaveCheckedAll();
+    this.#model.assertAllChecked();
   }
 
   async #checkArchive(archive: ArchiveChecker): Promise<void> {
     await this.#until("archive everything", () => archive.behind.length === 0);
-    await archive.mustRestore(this.#cluster.store.memory, this.#random);
+    await archive.assertRestorable(this.#cluster.store.memory, this.#random);
   }
 
   async #rows(machine: Machine, database: string, sql: string): Promise<{ rows: unknown[][] }> {
@@ -448,7 +448,7 @@ class Simulation {
       if (isKnown) this.#pages.noteFile(database, index, bytes, `machine ${machine.slot} at the end`);
       if (hasPast(this.#plan)) {
         const what = `The final copy on machine ${machine.slot}`;
-        this.#model.check(index, () => this.#model.mustHave(database, index, sumsOfFile(bytes), what));
+        this.#model.check(index, () => this.#model.assertPages(database, index, sumsOfFile(bytes), what));
       }
       const sum = crc32(bytes);
       if (expected !== undefined && sum !== expected.sum) {

@@ -409,7 +409,7 @@ export class Workload {
       if (done) break;
       parts.push(value);
     }
-    this.#mustHold(() =>
+    this.#assertHolds(() =>
       this.#pages.noteFile(database, index, joined(parts), `a backup from machine ${machine.slot}`)
     );
     const { items, integrity } = readList(parts);
@@ -456,12 +456,12 @@ export class Workload {
       await this.clients.ask(machine, (node) => node.member.onCall({ id: 0 }, "page", request)),
     );
     if (page === null) return;
-    this.#mustHold(() =>
+    this.#assertHolds(() =>
       this.#pages.note({ database, pageNumber, index: page.index }, page.bytes, `machine ${machine.slot}`)
     );
   }
 
-  #mustHold(check: () => void): void {
+  #assertHolds(check: () => void): void {
     try {
       check();
     } catch (error) {

@@ -53,7 +53,7 @@ export function failStore(reason: string): never {
 }
 
 /** Compares two databases. `deepStrictEqual` would need minutes and gigabytes to describe a difference. */
-export function mustBeSame(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
+export function assertSameBytes(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
   ok(
     Buffer.compare(actual, expected) === 0,
     `${what} differs: it has ${actual.length} bytes, and the expected one has ${expected.length}`,
@@ -148,9 +148,9 @@ export class ArchivingCluster implements AsyncDisposable {
     await this.until(() => this.status.problem === undefined && this.wallMs - this.status.behindMs > sinceMs);
   }
 
-  async mustEqual(database = "main"): Promise<void> {
+  async assertArchiveMatches(database = "main"): Promise<void> {
     await this.settle();
-    mustBeSame(await this.restored(database), await this.live(database));
+    assertSameBytes(await this.restored(database), await this.live(database));
   }
 
   events(name: string): Record<string, unknown>[] {

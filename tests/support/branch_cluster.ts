@@ -2,7 +2,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import type { NodeId } from "../../core/base/ids.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
 import type { PageStore } from "../../core/pages/page_store.ts";
-import type { BranchOptions, RestoreAsOfAnswer } from "../../core/service/databases.ts";
+import type { BranchOptions, RestoreAsOfResponse } from "../../core/service/databases.ts";
 import { Gate, NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
 /**
@@ -50,7 +50,7 @@ export class BranchCluster extends NodeCluster {
     return made;
   }
 
-  branch(...given: Parameters<BranchCluster["begin"]>): Promise<RestoreAsOfAnswer> {
+  branch(...given: Parameters<BranchCluster["begin"]>): Promise<RestoreAsOfResponse> {
     return this.finish(this.begin(...given));
   }
 
@@ -92,7 +92,7 @@ export class BranchCluster extends NodeCluster {
     }
   }
 
-  async mustHave(database: string, pages: readonly number[], ids = this.members.map(({ id }) => id)) {
+  async assertPages(database: string, pages: readonly number[], ids = this.members.map(({ id }) => id)) {
     for (const id of ids) {
       deepStrictEqual(await this.pages(id, database), pages, `${database} on node ${id}`);
     }

@@ -9,7 +9,7 @@ export interface CertificateFiles {
 
 /** A private certificate authority (CA) in a temporary directory, which is removed on disposal. */
 export class TestAuthority implements Disposable {
-  readonly folder: string;
+  readonly directory: string;
   /** The path of the CA certificate. */
   readonly file: string;
   /** The CA certificate in PEM format. */
@@ -17,8 +17,8 @@ export class TestAuthority implements Disposable {
   readonly #authority: CertificateAuthority;
 
   constructor(authority: CertificateAuthority) {
-    this.folder = Deno.makeTempDirSync({ prefix: "walraft-tls-" });
-    this.file = `${this.folder}/ca.pem`;
+    this.directory = Deno.makeTempDirSync({ prefix: "walraft-tls-" });
+    this.file = `${this.directory}/ca.pem`;
     this.text = authority.certificate;
     this.#authority = authority;
     Deno.writeTextFileSync(this.file, this.text);
@@ -34,14 +34,14 @@ export class TestAuthority implements Disposable {
    */
   async sign(name: string, kind: "node" | "client" = "node"): Promise<CertificateFiles> {
     const { certificate, key } = await this.#authority.sign(name, kind === "node" ? ["127.0.0.1"] : [], 90);
-    const files = { certificate: `${this.folder}/${name}.pem`, key: `${this.folder}/${name}-key.pem` };
+    const files = { certificate: `${this.directory}/${name}.pem`, key: `${this.directory}/${name}-key.pem` };
     Deno.writeTextFileSync(files.key, key);
     Deno.writeTextFileSync(files.certificate, certificate);
     return files;
   }
 
   [Symbol.dispose](): void {
-    Deno.removeSync(this.folder, { recursive: true });
+    Deno.removeSync(this.directory, { recursive: true });
   }
 }
 

@@ -12,16 +12,16 @@ import type {
 } from "../../core/service/cluster.ts";
 import type {
   BranchOptions,
-  CheckpointAnswer,
   CheckpointMode,
+  CheckpointResponse,
   DatabaseDescription,
   DiffOptions,
   DiffResponse,
   PastChange,
-  RestoreAsOfAnswer,
   RestoreAsOfOptions,
-  RollbackAnswer,
+  RestoreAsOfResponse,
   RollbackOptions,
+  RollbackResponse,
 } from "../../core/service/databases.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { PageView, PageWriter } from "../../core/service/pages.ts";
@@ -29,8 +29,8 @@ import type {
   ActivityReport,
   AsOf,
   CancelOutcome,
-  QueryAnswer,
   QueryRequest,
+  QueryResponse,
   Transaction,
   WriteOutcome,
   WriteOutcomeRequest,
@@ -61,7 +61,7 @@ export class FakeNodeService implements NodeService {
   /** Returns the commit time of a write. A test can also use it to advance the clock. */
   commit: () => number | undefined = () => undefined;
   /** Overrides the default response of `query`. */
-  onQuery: ((request: QueryRequest) => Promise<QueryAnswer>) | undefined;
+  onQuery: ((request: QueryRequest) => Promise<QueryResponse>) | undefined;
   /** The fields of the next responses, as JSON without the outer braces. */
   queryFields = `"columns":["a"],"types":["INTEGER"],"rows":[[1]]`;
   writeFields = `"changes":1,"last_insert_rowid":7`;
@@ -69,7 +69,7 @@ export class FakeNodeService implements NodeService {
   backupChunks: readonly Uint8Array[] = [new TextEncoder().encode("SQLite format 3\0"), new Uint8Array(100)];
   backupReleased = false;
 
-  async query(request: QueryRequest): Promise<QueryAnswer> {
+  async query(request: QueryRequest): Promise<QueryResponse> {
     this.queries.push(request);
     this.#throwFailure();
     if (this.onQuery !== undefined) return await this.onQuery(request);
@@ -108,7 +108,7 @@ export class FakeNodeService implements NodeService {
   }
 
   forward(_to: number | "leader", message: PassedMessage, timeoutMs: number): Promise<Uint8Array> {
-    return this.passed.answer(message, timeoutMs);
+    return this.passed.handle(message, timeoutMs);
   }
 
   handleForwarded(protocol: string, response: ForwardedHandler): void {
@@ -184,7 +184,7 @@ export class FakeNodeService implements NodeService {
     return { index: 17, pages: Math.ceil(bytes.length / 4096), pageSize: 4096 };
   }
 
-  restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfAnswer> {
+  restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse> {
     this.calls.push(`restoreAsOf(${name}, ${JSON.stringify(options)})`);
     return this.#respond(() => {
       if (!options.replace && this.databases.has(name)) {
@@ -201,7 +201,7 @@ export class FakeNodeService implements NodeService {
     });
   }
 
-  branch(from: string, options: BranchOptions): Promise<RestoreAsOfAnswer> {
+  branch(from: string, options: BranchOptions): Promise<RestoreAsOfResponse> {
     this.calls.push(`branch(${from}, ${JSON.stringify(options)})`);
     return this.#respond(() => {
       if (!this.databases.has(from)) throw notFound(from);
@@ -211,7 +211,7 @@ export class FakeNodeService implements NodeService {
     });
   }
 
-  rollback(name: string, options: RollbackOptions): Promise<RollbackAnswer> {
+  rollback(name: string, options: RollbackOptions): Promise<RollbackResponse> {
     this.calls.push(`rollback(${name}, ${JSON.stringify(options)})`);
     return this.#respond(() => {
       const { target, keepAs } = options;
@@ -246,7 +246,7 @@ export class FakeNodeService implements NodeService {
   activity(database: string): Promise<ActivityReport> {
     return this.#respond(() => {
       if (!this.databases.has(database)) throw notFound(database);
-      return { activities: ACTIVITIES, silent: [3] };
+      return { activities: ACTIVITIES, unreachable: [3] };
     });
   }
 
@@ -255,7 +255,7 @@ export class FakeNodeService implements NodeService {
     return this.#respond(() => "stopping");
   }
 
-  checkpoint(name: string, mode: CheckpointMode, timeoutMs: number): Promise<CheckpointAnswer> {
+  checkpoint(name: string, mode: CheckpointMode, timeoutMs: number): Promise<CheckpointResponse> {
     this.calls.push(`checkpoint(${name}, ${mode}, ${timeoutMs})`);
     return this.#respond(() => {
       if (!this.databases.has(name)) throw notFound(name);
@@ -415,7 +415,7 @@ const TRAFFIC: TrafficReport = {
     dataAgeMs: 0.5,
   }],
   databases: [{ name: "main", reads: 1 / 3, writes: 0 }],
-  silent: [2],
+  unreachable: [2],
 };
 
 function describe(name: string): DatabaseDescription {

@@ -11,7 +11,7 @@ import type { Clock, Disk } from "../../core/base/ports.ts";
 import type { Node } from "../../core/node/node.ts";
 import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { NewMember } from "../../core/service/cluster.ts";
-import type { CheckpointAnswer } from "../../core/service/databases.ts";
+import type { CheckpointResponse } from "../../core/service/databases.ts";
 import type { QueryRequest, WriteRequest, WriteResponse } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import type { SessionLimits } from "../../core/sql/session_limits.ts";
@@ -304,7 +304,7 @@ export class NodeCluster {
     return this.finish(this.write(id, sql, { database }));
   }
 
-  checkpoint(id: NodeId, database = "main"): Promise<CheckpointAnswer> {
+  checkpoint(id: NodeId, database = "main"): Promise<CheckpointResponse> {
     return this.finish(this.node(id).checkpoint(database, "full", 10_000));
   }
 
@@ -329,7 +329,7 @@ export class NodeCluster {
    * Repeats a statement until the node runs it inline. This can take several tries, because the main thread
    * limits how fast it opens sessions. @returns the number of tries
    */
-  async untilShort(
+  async untilInline(
     id: NodeId,
     kind: "reads" | "writes",
     run: (round: number) => Promise<unknown>,

@@ -28,7 +28,7 @@ export function options<Options>(command: Command<Options>, ...line: Line): Opti
   return parsed.options as Options;
 }
 
-export function mustReject(message: RegExp, ...line: Line): void {
+export function assertRejected(message: RegExp, ...line: Line): void {
   assert.throws(() => parse(...line), (error) => {
     assert.ok(error instanceof UsageError, String(error));
     assert.match(error.message, message);

@@ -113,7 +113,7 @@ export class PoolFixture {
   /** The work that was lost when an executor crashed. */
   readonly lost: [databaseId: number, isCulprit: boolean][] = [];
   readonly fatal: string[] = [];
-  readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, tell: () => {} });
+  readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, report: () => {} });
   readonly pool: SqlPool;
   readonly #databases = new Map<number, Database>();
   #index = 0;

@@ -341,7 +341,7 @@ export class RaftCluster {
     const changes: MembershipChange[] = [];
     for (let i = 0; i < count; i++) changes.push(this.#anyChange(node.raft.membership));
     const proposed = node.raft.proposeMembership(changes.length === 1 ? changes[0]! : changes);
-    if (proposed.refused === undefined) {
+    if (proposed.rejected === undefined) {
       // The node may already exist. An ID is assigned again if the entry that first assigned it was lost
       // before committing.
       for (const id of proposed.added) if (!this.nodes.has(id)) this.#addNode(id);

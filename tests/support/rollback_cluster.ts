@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import type { LogIndex, NodeId } from "../../core/base/ids.ts";
 import { readNodeIdentity } from "../../core/log/node_identity.ts";
-import type { RollbackAnswer, RollbackOptions } from "../../core/service/databases.ts";
+import type { RollbackOptions, RollbackResponse } from "../../core/service/databases.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
 /** A `NodeCluster` whose database `main` contains rows 1 and 2. At index `past`, it contained only row 1. */
@@ -33,7 +33,11 @@ export class RollbackCluster extends NodeCluster {
    * Starts a rollback. By default, it rolls back to `past` and saves the current state in a database named
    * `undone`.
    */
-  begin(options: Partial<RollbackOptions> = {}, id = this.leaderId, name = "main"): Promise<RollbackAnswer> {
+  begin(
+    options: Partial<RollbackOptions> = {},
+    id = this.leaderId,
+    name = "main",
+  ): Promise<RollbackResponse> {
     const usual = { target: { index: this.past }, keepAs: "undone", timeoutMs: 10_000 };
     return this.node(id).rollback(name, { ...usual, ...options });
   }
@@ -42,7 +46,7 @@ export class RollbackCluster extends NodeCluster {
     options: Partial<RollbackOptions> = {},
     id = this.leaderId,
     name = "main",
-  ): Promise<RollbackAnswer> {
+  ): Promise<RollbackResponse> {
     return this.finish(this.begin(options, id, name));
   }
 

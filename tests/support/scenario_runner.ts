@@ -291,7 +291,7 @@ export class ScenarioPlayer {
   }
 
   #reportNews(): boolean {
-    const leader = [...this.#nodes.values()].find(({ alive, raft }) => alive && raft.hasCommitNews);
+    const leader = [...this.#nodes.values()].find(({ alive, raft }) => alive && raft.hasCommitNotice);
     leader?.raft.greet();
     leader?.run();
     return leader !== undefined;
@@ -300,7 +300,7 @@ export class ScenarioPlayer {
   #propose(node: RaftNode, texts: string[]): void {
     for (const text of texts) {
       const proposed = node.raft.propose(new TextEncoder().encode(text));
-      if ("refused" in proposed) this.#say(`refused: ${proposed.refused}`);
+      if ("rejected" in proposed) this.#say(`refused: ${proposed.rejected}`);
     }
   }
 
@@ -319,7 +319,7 @@ export class ScenarioPlayer {
       return { kind, id: Number(id) };
     });
     const proposed = node.raft.proposeMembership(changes.length === 1 ? changes[0]! : changes);
-    if (proposed.refused !== undefined) this.#say(`refused: ${proposed.refused}`);
+    if (proposed.rejected !== undefined) this.#say(`refused: ${proposed.rejected}`);
   }
 
   #isolate(ids: readonly NodeId[]): void {

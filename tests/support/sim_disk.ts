@@ -40,7 +40,7 @@ export interface SimDiskOptions {
 }
 
 interface DirectoryChange {
-  readonly folder: string;
+  readonly directory: string;
   readonly apply: (files: Map<string, SimFile>) => void;
 }
 
@@ -123,7 +123,7 @@ export class SimDisk implements Disk {
     this.#pending = [];
     for (const change of this.#changes) if (this.#random.chance(0.5)) change.apply(this.#durableFiles);
     this.#changes = [];
-    for (const folder of this.#directories) if (this.#random.chance(0.5)) this.#keepDirectory(folder);
+    for (const directory of this.#directories) if (this.#random.chance(0.5)) this.#keepDirectory(directory);
     this.#directories = new Set(this.#durableDirectories);
     for (const path of this.#durableFiles.keys()) {
       if (!this.#durableDirectories.has(directoryOf(path))) this.#durableFiles.delete(path);
@@ -181,7 +181,7 @@ export class SimDisk implements Disk {
   /** Returns a disk with the same content and its own seed. All changes must have been synced. */
   clone(seed: number): SimDisk {
     const copy = new SimDisk({ seed, unitBytes: this.#unitBytes === 4096 ? 4096 : 512 });
-    for (const folder of this.#directories) copy.#keepDirectory(folder);
+    for (const directory of this.#directories) copy.#keepDirectory(directory);
     copy.#directories = new Set(copy.#durableDirectories);
     for (const [path, file] of this.#files) copy.putFile(path, file.content());
     return copy;
@@ -228,7 +228,9 @@ export class SimDisk implements Disk {
   makeDirectory(path: string): void {
     this.#checkUp();
     if (this.#directories.has(path)) return;
-    for (let folder = path; folder !== ""; folder = directoryOf(folder)) this.#directories.add(folder);
+    for (let directory = path; directory !== ""; directory = directoryOf(directory)) {
+      this.#directories.add(directory);
+    }
     this.#count("make_directory", path);
   }
 
@@ -270,12 +272,12 @@ export class SimDisk implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     if (!this.#directories.has(path)) throw new Error(`Cannot sync ${path}: no such folder`);
-    const changes = this.#changes.filter(({ folder }) => folder === path);
-    const directories = [...this.#directories].filter((folder) => directoryOf(folder) === path);
+    const changes = this.#changes.filter(({ directory }) => directory === path);
+    const directories = [...this.#directories].filter((directory) => directoryOf(directory) === path);
     await this.#sync(path, () => {
       for (const change of changes) change.apply(this.#durableFiles);
       this.#changes = this.#changes.filter((change) => !changes.includes(change));
-      for (const folder of directories) this.#keepDirectory(folder);
+      for (const directory of directories) this.#keepDirectory(directory);
     }, () => {});
   }
 
@@ -370,13 +372,15 @@ export class SimDisk implements Disk {
     return true;
   }
 
-  #changeDirectory(folder: string, apply: (files: Map<string, SimFile>) => void): void {
+  #changeDirectory(directory: string, apply: (files: Map<string, SimFile>) => void): void {
     apply(this.#files);
-    this.#changes.push({ folder, apply });
+    this.#changes.push({ directory, apply });
   }
 
   #keepDirectory(path: string): void {
-    for (let folder = path; folder !== ""; folder = directoryOf(folder)) this.#durableDirectories.add(folder);
+    for (let directory = path; directory !== ""; directory = directoryOf(directory)) {
+      this.#durableDirectories.add(directory);
+    }
   }
 
   #checkReadable(path: string, from: number, to: number): void {

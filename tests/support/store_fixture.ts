@@ -80,7 +80,7 @@ export class StoreFixture {
       // This limit is small enough that the writer's WAL is reset constantly.
       limits: { walBytesMax: 64 * 1024 },
       post: (message) => {
-        if (message.kind === "page_damaged") this.#corruption.push(structuredClone(message.damage));
+        if (message.kind === "page_damaged") this.#corruption.push(structuredClone(message.corruption));
         else this.#responses.push(structuredClone(message));
       },
     });

@@ -1,6 +1,6 @@
 /** Runs nodes on a transport implementation with a manual clock. */
 import { equal, fail } from "node:assert/strict";
-import { assert, mustHave } from "../../core/base/assert.ts";
+import { assert, assertDefined } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { PeerAddress, Random, Transport, TransportHandler } from "../../core/base/ports.ts";
 import { TcpTransport, type TcpTransportOptions } from "../../net/peer/tcp_transport.ts";
@@ -31,7 +31,7 @@ abstract class ClockedHarness implements TransportHarness {
 
   connect(id: NodeId, peers: readonly NodeId[]): void {
     const addresses = peers.map((peer): PeerAddress => ({ id: peer, raftAddress: this.addressOf(peer) }));
-    mustHave(this.transports.get(id), "transport").setPeers(addresses);
+    assertDefined(this.transports.get(id), "transport").setPeers(addresses);
   }
 
   /** @param stepMs how far the clock advances between checks */
@@ -112,7 +112,7 @@ export class TcpHarness extends ClockedHarness {
   }
 
   portOf(id: NodeId): number {
-    return mustHave(this.#ports.get(id), "port");
+    return assertDefined(this.#ports.get(id), "port");
   }
 
   /** Routes connections for node `id` to another port, such as a proxy or a test that imitates the node. */

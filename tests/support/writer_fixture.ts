@@ -21,7 +21,7 @@ export class WriterFixture {
   readonly proposed: Uint8Array[] = [];
   /** The number of entries in each proposal. */
   readonly proposals: number[] = [];
-  refusal: NodeError | undefined;
+  rejection: NodeError | undefined;
   /** Whether the writer has a session. Proposed entries are appended to the log before a new session opens. */
   hasSession = false;
   /** The error to return when proposed entries are appended. */
@@ -42,7 +42,7 @@ export class WriterFixture {
   /** The executor result that the writer is waiting for. */
   #running = Promise.withResolvers<WriteResults | TransactionResults>();
   readonly writer = new DatabaseWriter(new Database(1, "main", 512, true), {
-    quotas: { of: () => ({}), countWrite: () => {}, mustFit: () => {} },
+    quotas: { of: () => ({}), countWrite: () => {}, requireWithinQuota: () => {} },
     clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs },
     endOfTurn: (callback) => callback(),
     slow: new SlowStatements({ clock: { nowMs: () => this.nowMs }, events: { event: () => {} } }),
@@ -51,7 +51,7 @@ export class WriterFixture {
     commits: this.commits,
     versions: { keyTable: undefined },
     systemTables: {
-      refusal: () => undefined,
+      rejection: () => undefined,
       add: () => Promise.resolve(),
       addFrom: () => Promise.resolve([]),
       keep: () => {},
@@ -77,7 +77,7 @@ export class WriterFixture {
       isFull: false,
       proposePages: (bodies) => {
         if (bodies.length > 0) {
-          if (this.refusal !== undefined) throw this.refusal;
+          if (this.rejection !== undefined) throw this.rejection;
           this.proposals.push(bodies.length);
           this.proposed.push(...bodies);
         }

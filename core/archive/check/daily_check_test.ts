@@ -2,8 +2,8 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import {
   addRows,
   ArchivingCluster,
+  assertSameBytes,
   failStore,
-  mustBeSame,
   TABLE,
 } from "../../../tests/support/archiving_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
@@ -90,7 +90,7 @@ for (const [harm, [cause, words]] of Object.entries(HARMS)) {
     );
     match(archiving.status.flaw ?? "", words);
     strictEqual(metric(archiving.leader, "archive_flawed"), 1);
-    await archiving.mustEqual();
+    await archiving.assertArchiveMatches();
     await change(archiving);
     await archiving.check();
     strictEqual(archiving.status.flaw, undefined);
@@ -146,7 +146,7 @@ Deno.test("DailyCheck keeps the whole retention window and deletes older files a
     await archiving.wait(3_000);
     await archiving.check();
     for (const [wallMs, bytes] of pointsInTime.slice(-5)) {
-      mustBeSame(await archiving.restored("main", { wallMs }), bytes);
+      assertSameBytes(await archiving.restored("main", { wallMs }), bytes);
     }
     if (day < 4) strictEqual(archiving.files("gone").length, 1);
   }
@@ -201,7 +201,7 @@ Deno.test("DailyCheck deletes nothing when the clock briefly jumps years ahead",
   await archiving.check(3_000 * DAY_MS);
   await archiving.check();
   clock.stepWall(-3_000 * DAY_MS);
-  mustBeSame(await archiving.restored("main", { wallMs }), first);
+  assertSameBytes(await archiving.restored("main", { wallMs }), first);
 });
 
 for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 * DAY_MS]] as const) {
@@ -227,7 +227,7 @@ for (const [direction, stepMs] of [["ahead", 3_000 * DAY_MS], ["behind", -3_000 
     await change(archiving);
     await archiving.check();
     store.get = get;
-    mustBeSame(await archiving.restored("main", { wallMs }), first);
+    assertSameBytes(await archiving.restored("main", { wallMs }), first);
   });
 }
 

@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { addRows, failStore, mustBeSame, TABLE } from "../../../tests/support/archiving_cluster.ts";
+import { addRows, assertSameBytes, failStore, TABLE } from "../../../tests/support/archiving_cluster.ts";
 import { CopiedCluster } from "../../../tests/support/copied_cluster.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -51,7 +51,7 @@ async function overtaken(
   await copy.start();
   await copy.write(insert("copy"));
   await copy.write(TABLE, "staging");
-  await copy.mustEqual();
+  await copy.assertArchiveMatches();
   await copy.wait(1_000);
   original.syncClock(copy);
   return { original, copy, wallMs: copy.wallMs };
@@ -77,7 +77,7 @@ for (const size of [1, 3]) {
     await rejects(original.namesAsOf({ wallMs }, "staging"), /written by another cluster, or by a copy/);
 
     await original.takeArchive(size);
-    await original.mustEqual();
+    await original.assertArchiveMatches();
     strictEqual(original.status.hasConflict, undefined);
     ok(before.every((name) => name.includes("/progress/") || original.store.objects.has(name)));
     await rejects(original.restored("staging"), /it was dropped/);
@@ -89,7 +89,7 @@ for (const size of [1, 3]) {
 
     await copy.write(insert("late"));
     await expectConflict(copy, /never made/);
-    await original.mustEqual();
+    await original.assertArchiveMatches();
   });
 }
 
@@ -109,13 +109,13 @@ Deno.test("copies: equal terms and indexes are not mistaken for equal histories,
 
   await copy.start();
   await copy.write(insert("copy"));
-  await copy.mustEqual();
+  await copy.assertArchiveMatches();
   deepStrictEqual([copy.files().at(-1)?.index, metric(copy.leader, "raft_term")], [index, term]);
   await copy.stop();
   await original.start();
   await expectConflict(original, /never made/);
   await original.takeArchive();
-  await original.mustEqual();
+  await original.assertArchiveMatches();
 });
 
 Deno.test("copies: a file from another history is never extended, even if the progress note does not show it", async () => {
@@ -148,7 +148,7 @@ for (const size of [1, 3]) {
     deepStrictEqual(original.objectNames(), before);
     await original.start();
     await original.write(insert("original"));
-    await original.mustEqual();
+    await original.assertArchiveMatches();
     deepStrictEqual(original.events("archive_failed"), []);
   });
 }
@@ -159,7 +159,7 @@ Deno.test("copies: a stopped cluster that is moved archives immediately, and upl
   const moved = original.copy("moved");
   await moved.start();
   await moved.write(insert("moved"));
-  await moved.mustEqual();
+  await moved.assertArchiveMatches();
   deepStrictEqual(moved.events("archive_failed"), []);
   ok(moved.files().findLast(({ level }) => level === 0)!.stamp!.base !== 0);
 });
@@ -171,7 +171,7 @@ Deno.test("copies: a killed node that is moved to another host archives after th
   await moved.start();
   await moved.write(insert("moved"));
   await moved.until(() => /may still be writing/.test(moved.status.problem ?? ""));
-  await moved.mustEqual();
+  await moved.assertArchiveMatches();
   deepStrictEqual(moved.events("archive_conflict"), []);
 });
 
@@ -186,7 +186,7 @@ Deno.test("copies: a copy that runs briefly without archiving a change does not 
   }
   await original.start();
   await original.write(insert("original"));
-  await original.mustEqual();
+  await original.assertArchiveMatches();
   await original.stop();
 
   const before = original.objectNames(true);
@@ -196,7 +196,7 @@ Deno.test("copies: a copy that runs briefly without archiving a change does not 
   deepStrictEqual(original.objectNames(true), before);
   await original.start();
   await original.write(insert("again"));
-  await original.mustEqual();
+  await original.assertArchiveMatches();
   deepStrictEqual(original.events("archive_failed"), []);
 });
 
@@ -216,7 +216,7 @@ Deno.test("copies: the fork flag that an older release sets stops the older copy
   await expectConflict(older, /never made/);
   await original.start();
   await original.write(insert("again"));
-  await original.mustEqual();
+  await original.assertArchiveMatches();
 });
 
 Deno.test("copies: a drop in the other history does not affect this cluster's history", async () => {
@@ -232,7 +232,7 @@ Deno.test("copies: a drop in the other history does not affect this cluster's hi
   await original.start();
   await expectConflict(original, /never made/);
   await original.takeArchive();
-  await original.mustEqual();
+  await original.assertArchiveMatches();
   await compact(original);
   deepStrictEqual(await original.namesAsOf({ wallMs }), ["both"]);
 });
@@ -249,7 +249,7 @@ Deno.test("copies: a node that joins by snapshot learns which files are the clus
   await original.wait(5_000);
   ok(metric(original.cluster.node(2), "log_first_index") > 10);
   await original.cluster.finish(original.leader.transferLeadership(2, 10_000));
-  await original.mustEqual();
+  await original.assertArchiveMatches();
   deepStrictEqual(await original.namesAsOf({ wallMs }, "main", 2), ["both"]);
 });
 
@@ -280,7 +280,7 @@ Deno.test("copies: a cluster takes its archive back from a recovered copy, and n
   await original.stop();
   const copy = await recovered(original);
   await copy.write(TABLE, "staging");
-  await copy.mustEqual();
+  await copy.assertArchiveMatches();
   await copy.wait(1_000);
   original.syncClock(copy);
   const { wallMs } = original;
@@ -289,12 +289,12 @@ Deno.test("copies: a cluster takes its archive back from a recovered copy, and n
   await original.write(insert("original"));
   await compact(original);
   await original.takeArchive();
-  await original.mustEqual();
+  await original.assertArchiveMatches();
   deepStrictEqual(await original.namesAsOf({ wallMs }), ["both"]);
   await rejects(original.restored("staging"), /it was dropped/);
 
   await expectConflict(copy, /took it over from this cluster/);
-  mustBeSame(await original.restored(), await original.live());
+  assertSameBytes(await original.restored(), await original.live());
 });
 
 Deno.test("copies: a takeover changes nothing while archiving works", async () => {
@@ -324,10 +324,10 @@ Deno.test("copies: a restore rejects a file that is based on a different state",
     await original.settle();
   }
   original.store.objects.set(name, foreign);
-  mustBeSame(await original.restored(), state);
+  assertSameBytes(await original.restored(), state);
   await original.check();
   match(original.status.flaw ?? "", /is based on a different state than the one in main\/0000/);
-  await original.mustEqual();
+  await original.assertArchiveMatches();
 });
 
 for (const isListed of [true, false]) {
@@ -354,6 +354,6 @@ for (const isListed of [true, false]) {
       await original.wait(25);
     }
     deepStrictEqual([...alarms], [undefined]);
-    await original.mustEqual();
+    await original.assertArchiveMatches();
   });
 }

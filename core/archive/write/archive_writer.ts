@@ -87,10 +87,10 @@ export class ArchiveWriter {
     }
   }
 
-  sweep(): void {
+  tick(): void {
     const { clock, lease } = this.#deps;
-    this.#lastStates.sweep(clock.nowMs());
-    this.backlog.sweep();
+    this.#lastStates.tick(clock.nowMs());
+    this.backlog.tick();
     if (lease.isFresh && this.#isCheckDue) this.check.work();
     if (lease.isFresh && this.#patrol.isDue) this.#patrol.run().catch(() => lease.doubt());
   }
@@ -155,7 +155,7 @@ export class ArchiveWriter {
 
   end(): void {
     this.lease.end();
-    this.#lastStates.sweep(Infinity);
+    this.#lastStates.tick(Infinity);
   }
 
   async #write(name: string): Promise<void> {

@@ -57,16 +57,16 @@ export class Archiver {
   }
 
   /** Call on every tick while this node is responsible for archiving. */
-  sweep(): void {
+  tick(): void {
     const backoff = this.#backoff ??= new Backoff();
     if (this.#writer?.lease.hasEnded === true) this.#endWriter();
     const writer = this.#writer;
-    writer?.sweep();
+    writer?.tick();
     if (this.#isAcquiring || !backoff.isOver(this.#deps.clock.nowMs())) return;
     if (writer === undefined || writer.lease.isDue) void this.#acquireOrRenew(backoff);
   }
 
-  /** Stops archiving until the next `sweep`. */
+  /** Stops archiving until the next `tick`. */
   stop(): void {
     this.#backoff = undefined;
     this.#endWriter();
@@ -77,7 +77,7 @@ export class Archiver {
     await this.#lastWriter?.lease.release(this.#lastWriter.work);
   }
 
-  get hasClaim(): boolean {
+  get hasLease(): boolean {
     return this.#writer?.lease.hasEnded === false;
   }
 

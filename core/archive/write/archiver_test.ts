@@ -2,9 +2,9 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import {
   addRows,
   ArchivingCluster,
+  assertSameBytes,
   DisturbedStore,
   failStore,
-  mustBeSame,
   SHORT_PERIODS,
   TABLE,
 } from "../../../tests/support/archiving_cluster.ts";
@@ -43,10 +43,12 @@ Deno.test("Archiver restores every archived state byte for byte", async () => {
     const sql of [addRows(), "DELETE FROM t WHERE id > 50", "VACUUM", addRows(200), "UPDATE t SET name = 'x'"]
   ) {
     await archiving.write(sql);
-    await archiving.mustEqual();
+    await archiving.assertArchiveMatches();
     pointsInTime.push([archiving.wallMs, await archiving.live()]);
   }
-  for (const [wallMs, bytes] of pointsInTime) mustBeSame(await archiving.restored("main", { wallMs }), bytes);
+  for (const [wallMs, bytes] of pointsInTime) {
+    assertSameBytes(await archiving.restored("main", { wallMs }), bytes);
+  }
   ok(archiving.files().some(({ level }) => level === 1));
 });
 
@@ -75,7 +77,7 @@ Deno.test("Archiver on a new leader uploads only the changed pages that its pred
   for (let round = 0; round < 3; round++) {
     await archiving.write(addRows());
     await killLeader(archiving);
-    await archiving.mustEqual();
+    await archiving.assertArchiveMatches();
     ok(isSmall(archiving));
     await archiving.wait(5_000);
   }
@@ -95,7 +97,7 @@ Deno.test("Archiver archives databases that predate --archive, even after log co
 
   plain.tuning.archive = { ...archive!, store: plain.store };
   await plain.cluster.restart(1);
-  for (const name of ["a", "b"]) await plain.mustEqual(name);
+  for (const name of ["a", "b"]) await plain.assertArchiveMatches(name);
 });
 
 Deno.test("Archiver reports a failing store without blocking writes or compaction, and then catches up", async () => {
@@ -121,7 +123,7 @@ Deno.test("Archiver reports a failing store without blocking writes or compactio
   await archiving.wait(3_000);
   ok(archiving.status.behindMs >= 20_000, "the new leader knows how far behind the archive is");
   store.beforePut = () => {};
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   ok(isSmall(archiving));
   await archiving.wait(2_000);
   deepStrictEqual(archiving.events("archive_failed").length, 2, "once for each leader");
@@ -137,9 +139,9 @@ Deno.test("Archiver does not write a file twice after a lost response", async ()
     failStore("the connection was lost");
   };
   await archiving.write(addRows());
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   await archiving.write(addRows());
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   deepStrictEqual(archiving.files().filter(({ level }) => level === 0).map(({ last }) => last), [2, 3]);
 });
 
@@ -160,7 +162,7 @@ Deno.test("Archiver's slow uploads block neither writes nor other databases, and
 
   await cluster.finish(archiving.leader.transferLeadership(archiving.leader.nodeId % 3 + 1, 10_000));
   await archiving.write(addRows());
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   const before = archiving.files();
   late.resolve();
   await archiving.wait(3_000);
@@ -184,12 +186,12 @@ Deno.test("Archiver archives the last changes of a dropped or replaced database"
         : leader.restore("main", ReadableStream.from([first]), 10_000),
     );
     await archiving.settle();
-    mustBeSame(await archiving.restored("main", { wallMs }), last, end);
+    assertSameBytes(await archiving.restored("main", { wallMs }), last, end);
   }
   await rejects(archiving.restored(), /it was dropped at/);
   strictEqual(archiving.leader.member.group.options.store.gone.size, 0);
   await archiving.write(TABLE);
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
 });
 
 Deno.test("Archiver detects a drop that no node remembers", async () => {
@@ -201,7 +203,7 @@ Deno.test("Archiver detects a drop that no node remembers", async () => {
   while (metric(archiving.leader, "log_first_index") <= index) await archiving.write(addRows(100), "other");
   await cluster.restart(1);
   store.beforePut = () => {};
-  await archiving.mustEqual("other");
+  await archiving.assertArchiveMatches("other");
   await rejects(archiving.restored(), /it was dropped at/);
 });
 
@@ -269,7 +271,7 @@ Deno.test("Archiver pauses while any node has a different archive or none", asyn
 
   tuning.archive = archive!;
   await cluster.restart(3);
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
 });
 
 Deno.test("Archiver stops writing after another cluster takes over the archive", async () => {
@@ -299,9 +301,9 @@ Deno.test("Archiver keeps the previous owner's history after a takeover with an 
   next.cluster.network.clock.stepWall(60_000);
   const { clusterId } = next.leader.member.group.options;
   ok(await takeOverArchive(store, (await fingerprintOf(store))!, clusterId, next.wallMs));
-  await next.mustEqual();
-  mustBeSame(await next.restored("main", { wallMs }), last);
-  mustBeSame(await next.restored("main", { wallMs: next.wallMs }), await next.live());
+  await next.assertArchiveMatches();
+  assertSameBytes(await next.restored("main", { wallMs }), last);
+  assertSameBytes(await next.restored("main", { wallMs: next.wallMs }), await next.live());
 });
 
 for (const when of ["idle", "busy", "stopped"]) {
@@ -313,7 +315,7 @@ for (const when of ["idle", "busy", "stopped"]) {
     if (when === "busy") await archiving.write(addRows());
     if (when === "stopped") await archiving.cluster.restart(1);
     await archiving.wait(6_000);
-    for (const name of ["main", "other"]) await archiving.mustEqual(name);
+    for (const name of ["main", "other"]) await archiving.assertArchiveMatches(name);
     await archiving.cluster.restart(1);
     await archiving.settle();
     match(archiving.status.flaw ?? "", /the archive was found empty/);
@@ -338,7 +340,7 @@ for (
     }
     if (when === "busy") await archiving.write(addRows());
     else await archiving.wait(3 * SHORT_PERIODS.leaseRenewalMs);
-    await archiving.mustEqual();
+    await archiving.assertArchiveMatches();
     match(archiving.status.flaw ?? "", /files of database main were found missing/);
   });
 }
@@ -349,7 +351,7 @@ Deno.test("Archiver recognizes its own files after the notes were deleted", asyn
   for (const name of objects.keys()) if (name.startsWith("_walraft/")) objects.delete(name);
   await archiving.cluster.restart(1);
   await archiving.write(addRows());
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
 });
 
 Deno.test("Archiver preserves the lag across a full restart while the store fails", async () => {
@@ -363,7 +365,7 @@ Deno.test("Archiver preserves the lag across a full restart while the store fail
   await archiving.wait(3_000);
   ok(archiving.status.behindMs >= 30_000, `${archiving.status.behindMs} ms behind`);
   store.beforePut = () => {};
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   await archiving.wait(3_000);
   for (const id of [1, 2, 3]) cluster.crash(id);
   for (const id of [1, 2, 3]) await cluster.boot(id);
@@ -391,7 +393,7 @@ Deno.test("Archiver keeps a deposed leader from reusing the file number of a pag
   await cluster.finish(archiving.leader.transferLeadership(archiving.leader.nodeId % 3 + 1, 10_000));
   await changePageSize(archiving);
   store.beforePut = () => {};
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   const before = archiving.files();
   late.resolve();
   await archiving.wait(1_000);
@@ -406,10 +408,10 @@ Deno.test("Archiver keeps a page size change restorable if its snapshot fails, a
   store.beforePut = (name) => name.startsWith("main/0009/") ? failStore("it is down") : undefined;
   await changePageSize(archiving);
   await archiving.until(() => archiving.status.problem !== undefined);
-  mustBeSame(await archiving.restored(), await archiving.live());
+  assertSameBytes(await archiving.restored(), await archiving.live());
   await archiving.cluster.restart(1);
   store.beforePut = () => {};
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
   deepStrictEqual(archiving.files().slice(-2).map(({ level, last }) => [level, last]), [[0, 3], [9, 3]]);
 });
 
@@ -425,7 +427,7 @@ Deno.test("Archiver writes a drop note for a restored database that is dropped e
   await next.settle();
   await next.check();
   await rejects(next.restored(), /it was dropped at/);
-  mustBeSame(await next.restored("skipped"), await lost.live("skipped"));
+  assertSameBytes(await next.restored("skipped"), await lost.live("skipped"));
 });
 
 Deno.test("Archiver archives the last changes when a node stops without a successor", async () => {
@@ -433,7 +435,7 @@ Deno.test("Archiver archives the last changes when a node stops without a succes
   await archiving.write(addRows());
   const last = await archiving.live();
   await archiving.cluster.close();
-  mustBeSame(await archiving.restored(), last);
+  assertSameBytes(await archiving.restored(), last);
 });
 
 Deno.test("Archiver archives the right bytes when two databases repeatedly swap names", async () => {
@@ -454,7 +456,7 @@ Deno.test("Archiver archives the right bytes when two databases repeatedly swap 
     if (isArchivedBetween) await archiving.settle();
     await swap();
     await archiving.write("UPDATE t SET name = 'x' || id WHERE id = 3");
-    for (const name of ["main", "other"]) await archiving.mustEqual(name);
+    for (const name of ["main", "other"]) await archiving.assertArchiveMatches(name);
   }
 });
 
@@ -467,7 +469,7 @@ Deno.test("Archiver does not carry a timestamp from a clock that was years ahead
   await archiving.write(addRows());
   await archiving.settle();
   await archiving.wait(1_000);
-  mustBeSame(await archiving.restored("main", { wallMs: archiving.wallMs }), await archiving.live());
+  assertSameBytes(await archiving.restored("main", { wallMs: archiving.wallMs }), await archiving.live());
   await archiving.cluster.finish(archiving.leader.dropDatabase("main", 10_000));
   await archiving.settle();
   await rejects(archiving.restored("main", { wallMs: archiving.wallMs }), /it was dropped at/);
@@ -510,5 +512,5 @@ Deno.test("Archiver numbers a new database's files after the leftovers of an int
   await cluster.restart(1);
   await archiving.settle();
   await archiving.write(TABLE);
-  await archiving.mustEqual();
+  await archiving.assertArchiveMatches();
 });

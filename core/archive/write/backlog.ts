@@ -102,7 +102,7 @@ export class Backlog {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     if (this.#deps.clock.nowMs() >= this.#nextRoundMs) this.beginRound();
     this.#begin();
   }

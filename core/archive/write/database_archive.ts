@@ -413,7 +413,7 @@ function closedOnce(view: View): View {
     database: view.database,
     index: view.index,
     namedAt: view.namedAt,
-    mustBeKept: () => view.mustBeKept(),
+    requireRetained: () => view.requireRetained(),
     close: () => {
       if (isOpen) view.close();
       isOpen = false;

@@ -45,7 +45,7 @@ export class LastStates {
   }
 
   /** Releases the states that have been held too long. Pass `Infinity` to release all. */
-  sweep(nowMs: Milliseconds): void {
+  tick(nowMs: Milliseconds): void {
     for (const held of this.#held) {
       if (held.untilMs > nowMs) return;
       this.#release(held);
@@ -54,7 +54,7 @@ export class LastStates {
 
   #isKept(held: Held): boolean {
     try {
-      held.view.mustBeKept();
+      held.view.requireRetained();
       return this.#held.has(held);
     } catch {
       return false;

@@ -63,7 +63,7 @@ export class BranchCopies {
   }
 
   /** Starts the next copy. Call on every tick and whenever entries are published. */
-  sweep(): void {
+  tick(): void {
     const { store, pool, clock, onFatal } = this.#deps;
     // An unwanted copy would needlessly pin the Raft log and delay the next copy.
     if (this.#running !== undefined && !this.#isWanted(this.#running.branch)) pool.giveUpBranch();
@@ -74,7 +74,7 @@ export class BranchCopies {
       if ((this.#failures.get(branch)?.retryAtMs ?? 0) > clock.nowMs()) continue;
       const done = this.#copy(branch, source).then(() => {
         this.#running = undefined;
-        this.sweep();
+        this.tick();
       }).catch(onFatal);
       this.#running = { branch, done };
       return;

@@ -58,7 +58,7 @@ Deno.test("a node serves other databases but neither reads nor checkpoints a bra
   await cluster.advance(200);
   cluster.releaseCopies(3);
   deepStrictEqual(await waiting, [[ROW_COUNT + 1]]);
-  await cluster.mustHave("test", await cluster.pages(1, "test"));
+  await cluster.assertPages("test", await cluster.pages(1, "test"));
   await cluster.close();
 });
 
@@ -88,7 +88,7 @@ Deno.test("a disk failure during a copy is fatal and the copy is not retried", a
   deepStrictEqual([fatal.splice(0).length, failureCount], [1, 1]);
   disk.onOperation = undefined;
   await cluster.restart(3);
-  await cluster.mustHave("test", await cluster.pages(1, "test"));
+  await cluster.assertPages("test", await cluster.pages(1, "test"));
   await cluster.close();
 });
 
@@ -101,7 +101,7 @@ Deno.test("a node that becomes leader before it has copied a branch loses no wri
   cluster.releaseCopies(3);
   await cluster.finish(write);
   deepStrictEqual(await cluster.rows(2, COUNT, { database: "test" }), [[ROW_COUNT + 2]]);
-  await cluster.mustHave("test", await cluster.pages(3, "test"));
+  await cluster.assertPages("test", await cluster.pages(3, "test"));
   await cluster.close();
 });
 
@@ -127,7 +127,7 @@ for (const fate of ["written", "dropped", "replaced"] as const) {
     ok(happened(cluster, "log_limit_reached", 3) && happened(cluster, "branch_not_copied", 3));
     cluster.crash(3);
     await cluster.boot(3);
-    await cluster.mustHave("test", pages);
+    await cluster.assertPages("test", pages);
     ok(!happened(cluster, "snapshot_installed", 3));
     await cluster.close();
   });
@@ -144,7 +144,7 @@ Deno.test("a node remembers a staged branch after its entry is compacted away", 
   await cluster.restart(2);
   cluster.releaseCopies(1);
   await cluster.finish(made);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.close();
 });
 
@@ -156,7 +156,7 @@ Deno.test("a node copies a branch of a branch even if both sources were dropped"
   await cluster.advance(500);
   cluster.crash(3);
   await cluster.boot(3);
-  await cluster.mustHave("last", await cluster.pages(1, "last"));
+  await cluster.assertPages("last", await cluster.pages(1, "last"));
   await cluster.close();
   deepStrictEqual(cluster.member(3).disk.list("db"), ["last.db", "last.meta", "last.sum"]);
 });
@@ -185,7 +185,7 @@ Deno.test("a copying follower stays within its log limit without blocking the ot
   await cluster.churn("main", 5 * MIB);
   ok(cluster.logBytes(3) <= 2 * MIB, `${cluster.logBytes(3)} bytes`);
   cluster.releaseCopies(3);
-  for (const name of ["main", "test"]) await cluster.mustHave(name, await cluster.pages(1, name));
+  for (const name of ["main", "test"]) await cluster.assertPages(name, await cluster.pages(1, name));
   await cluster.close();
 });
 
@@ -200,13 +200,13 @@ Deno.test("a snapshot replaces a copy in progress and transfers only pages that 
   cluster.holdCopies(3);
   await cluster.boot(3);
   const pages = await cluster.pages(1, "test");
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   const { keptPages } = cluster.events.find(({ name }) => name === "snapshot_fetched")?.facts ?? {};
   ok(keptPages as number >= ROW_COUNT, `${keptPages} pages were kept`);
   cluster.releaseCopies(3);
   await cluster.advance(500);
   await cluster.restart(3);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.close();
 });
 
@@ -222,7 +222,7 @@ Deno.test("a snapshot includes a branch that the sender has not copied yet", asy
   await cluster.until(() => happened(cluster, "snapshot_installed", 3));
   cluster.releaseCopies(1);
   await cluster.finish(made);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   ok(!happened(cluster, "branch_copied", 3));
   await cluster.close();
 });
@@ -234,7 +234,7 @@ Deno.test("a corrupt source page is detected and repaired in the branch", async 
   await cluster.branch("main", "test");
   await rejects(cluster.pages(3, "test"), { code: "data_damaged" });
   await cluster.until(() => happened(cluster, "damage_repaired", 3));
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.close();
 });
 
@@ -258,7 +258,7 @@ Deno.test("a branch is intact after a power failure at any step of its copy (pro
     cluster.crash(3);
     cluster.member(3).fatal.length = 0;
     await cluster.boot(3);
-    await cluster.mustHave(name, await cluster.pages(1, name), [3]);
+    await cluster.assertPages(name, await cluster.pages(1, name), [3]);
     ok(!isCopied || step > 10);
   }
   await cluster.close();

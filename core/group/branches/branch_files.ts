@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import type { Disk } from "../../base/ports.ts";
 import { databaseFile, writeCheckpointMeta } from "../../pages/checkpoint_meta.ts";
 import { type BranchOrder, orderCheckpoint } from "../../pages/checkpoint_plan.ts";
@@ -26,7 +26,7 @@ export function orderBranch(branch: Database, source: Database): BranchOrder {
 /** Installs a finished copy as the branch's first checkpoint. No other checkpoint may be running. */
 export async function placeBranch(disk: Disk, store: PageStore, branch: Database): Promise<void> {
   const { id, pageSize } = branch;
-  const { pageCount } = mustHave(branch.origin, "the origin of a branch");
+  const { pageCount } = assertDefined(branch.origin, "the origin of a branch");
   const name = branch.fileName = fileNameFor(branch, store);
   for (const pathOf of [databaseFile, sumFile]) disk.rename(pathOf(draftName(branch)), pathOf(name));
   await disk.syncDirectory("db");

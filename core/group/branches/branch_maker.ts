@@ -3,7 +3,7 @@ import type { DatabaseId, LogIndex, Milliseconds, NodeId } from "../../base/ids.
 import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import { quorumValue } from "../../raft/quorum.ts";
-import type { RestoreAsOfAnswer } from "../../service/databases.ts";
+import type { RestoreAsOfResponse } from "../../service/databases.ts";
 import type { BranchRequest, CopyState } from "../call_types.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
@@ -23,7 +23,7 @@ export interface BranchMakerDeps
 interface Making {
   readonly key: string;
   readonly term: number;
-  readonly answer: Promise<RestoreAsOfAnswer>;
+  readonly answer: Promise<RestoreAsOfResponse>;
 }
 
 /**
@@ -57,7 +57,7 @@ export class BranchMaker {
    * @returns null if some node might be too old to read a branch entry. Nothing is added to the Raft log in
    * that case.
    */
-  async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfAnswer | null> {
+  async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfResponse | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
     const { from, name, idempotencyKey } = request;
     const { term } = driver;
@@ -169,7 +169,7 @@ export class BranchMaker {
     }
   }
 
-  #respond({ id, visibleFrom, branchedWith, pageSize }: Database): RestoreAsOfAnswer {
+  #respond({ id, visibleFrom, branchedWith, pageSize }: Database): RestoreAsOfResponse {
     const wallMs = this.#deps.store.times.notBefore(id);
     return {
       index: visibleFrom as LogIndex,

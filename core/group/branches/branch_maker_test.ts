@@ -12,7 +12,7 @@ Deno.test("a branch has its source's pages on every node without writing them to
   const made = await cluster.branch("main", "test", 2);
   ok(cluster.logBytes(1) - bytesBefore < 4_096);
   deepStrictEqual([made.pages, made.index], [pages.length, cluster.node(1).changeIndex("test")]);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.insert("test", 1);
   await cluster.execute("DELETE FROM t WHERE id > 1");
   deepStrictEqual(await cluster.rows(3, "SELECT count(*) FROM t", { database: "test" }), [[
@@ -34,7 +34,7 @@ Deno.test("a branch contains exactly the writes before its entry, even if the so
   notDeepStrictEqual(await cluster.pages(1, "main"), pages);
   cluster.releaseCopies(1, 2, 3);
   await cluster.finish(made);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.finish(cluster.node(1).createDatabase("empty", true, 1_000));
   strictEqual((await cluster.branch("empty", "other")).pages, 0);
   await cluster.execute("CREATE TABLE t (a)", "other");
@@ -74,7 +74,7 @@ Deno.test("a branch survives a leader crash, and a retry with the same key retur
   const [made, again] = await cluster.finish(Promise.all(attempts));
   deepStrictEqual(again, made);
   await cluster.boot(1);
-  await cluster.mustHave("test", pages);
+  await cluster.assertPages("test", pages);
   await cluster.insert("test", 5);
   await cluster.finish(cluster.node(2).transferLeadership(1, 10_000));
   deepStrictEqual(await cluster.branch("main", "test", 2, options), made);
@@ -121,16 +121,16 @@ Deno.test("a branch falls back to restore if a node is too old for its entry or 
   const pages = await cluster.pages(1, "main");
   const asOf = { index: cluster.store(1).publishedIndex };
   const { versions } = cluster.node(1).member.group;
-  versions.heard(3, 5);
+  versions.recordContact(3, 5);
   await cluster.branch("main", "present", 2);
-  versions.heard(3, 6);
+  versions.recordContact(3, 6);
   Reflect.deleteProperty(cluster.node(1).member.handlers, "branch");
   await cluster.branch("main", "older-leader", 2);
   await cluster.insert("main", 1);
   await cluster.branch("main", "past", 2, { asOf });
   await rejects(cluster.branch("main", "past", 2, { asOf }), { message: /^Cannot branch main as past/ });
   strictEqual(cluster.store(1).lastNewKindIndex, 0);
-  for (const name of ["present", "older-leader", "past"]) await cluster.mustHave(name, pages);
+  for (const name of ["present", "older-leader", "past"]) await cluster.assertPages(name, pages);
   await cluster.close();
 });
 
@@ -167,6 +167,6 @@ Deno.test("a branch is archived, and a leader can drop a branch that it has not 
   const asOf = { wallMs: cluster.network.clock.wallMs() - 1_000 };
   await cluster.finish(cluster.node(3).dropDatabase("test", 1_000));
   strictEqual((await cluster.branch("test", "back", 3, { asOf })).shows.source, "archive");
-  await cluster.mustHave("back", pages);
+  await cluster.assertPages("back", pages);
   await cluster.close();
 });

@@ -29,7 +29,7 @@ export class DiskRelief {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const { reserve, clock, driver, admin, handOverMs } = this.#deps;
     if (!reserve.isFull) this.#pauseMs = PAUSE_MS_MIN;
     if (!reserve.isFull || driver.role !== "leader" || clock.nowMs() < this.#nextMs) return;

@@ -14,14 +14,14 @@ Deno.test("DiskRelief backs off exponentially while a leader with a full disk ke
     admin: { transfer: () => Promise.resolve({ leaderId: handedOver.push(clock.nowMs()) }) },
     handOverMs: 1_000,
   });
-  const sweepUntil = (endMs: number) => {
-    for (; clock.nowMs() < endMs; clock.advance(100)) relief.sweep();
+  const tickUntil = (endMs: number) => {
+    for (; clock.nowMs() < endMs; clock.advance(100)) relief.tick();
   };
-  sweepUntil(40_000);
+  tickUntil(40_000);
   deepStrictEqual(handedOver.splice(0), [0, 500, 1_500, 3_500, 7_500, 15_500, 25_500, 35_500]);
   reserve.isFull = false;
-  sweepUntil(50_000);
+  tickUntil(50_000);
   reserve.isFull = true;
-  sweepUntil(51_000);
+  tickUntil(51_000);
   deepStrictEqual(handedOver, [50_000, 50_500]);
 });

@@ -49,7 +49,7 @@ export class ForkJudge {
    * reads from an unverified log. Call on every tick.
    * @param leader the leader's id, or 0 if unknown
    */
-  sweep(leader: NodeId): void {
+  tick(leader: NodeId): void {
     if (this.#unchecked === undefined || leader === 0) return;
     const { nodeId, log } = this.#deps;
     const { index, mark } = this.#unchecked;

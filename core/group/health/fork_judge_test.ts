@@ -142,29 +142,29 @@ Deno.test("ForkJudge immediately stops a node whose disk lost acknowledged entri
 
 Deno.test("ForkJudge compares the log found at startup with the leader's log once", async () => {
   const bench = new Bench();
-  const sweep = async () => {
+  const tick = async () => {
     bench.clock.advance(1_000);
-    bench.judge.sweep(2);
+    bench.judge.tick(2);
     await settled();
   };
-  bench.judge.sweep(0);
+  bench.judge.tick(0);
   strictEqual(bench.asked, 0, "there is no leader");
-  await sweep();
+  await tick();
   bench.responses = { 2: null };
-  await sweep();
+  await tick();
   bench.responses = { 2: mark(1, 3, false) };
-  await sweep();
+  await tick();
   strictEqual(bench.asked, 3, "it retries after no response, a missing entry and an uncommitted entry");
   bench.responses = { 2: mark(2, 7) };
-  await sweep();
-  await sweep();
+  await tick();
+  await tick();
   deepStrictEqual([bench.asked, bench.verdicts], [4, []]);
 });
 
 Deno.test("ForkJudge polls all nodes if the startup comparison finds a difference", async () => {
   const bench = new Bench();
   bench.responses = { 2: mark(2, 8), 3: mark(2, 8) };
-  bench.judge.sweep(2);
+  bench.judge.tick(2);
   await settled();
   match(bench.fatal[0]!, /minority.*entry 10/);
 });
@@ -173,13 +173,13 @@ Deno.test("ForkJudge skips the startup comparison if the log changed or this nod
   for (const change of [(bench: Bench) => bench.lastIndex++, (bench: Bench) => bench.lastIndex--]) {
     const bench = new Bench();
     change(bench);
-    bench.judge.sweep(2);
+    bench.judge.tick(2);
     await settled();
     strictEqual(bench.asked, 0);
   }
   const leading = new Bench();
-  leading.judge.sweep(1);
-  leading.judge.sweep(2);
+  leading.judge.tick(1);
+  leading.judge.tick(2);
   await settled();
   strictEqual(leading.asked, 0);
 });

@@ -188,7 +188,7 @@ export class Repair {
   async #fromAnyone<M extends RepairMethod>(
     method: M,
     request: GroupMethods[M]["request"],
-    use: (response: NonNullable<GroupMethods[M]["answer"]>) => Promise<boolean>,
+    use: (response: NonNullable<GroupMethods[M]["response"]>) => Promise<boolean>,
   ): Promise<"repaired" | "nobody_has_it" | "not_now"> {
     const { known: { others }, calls, events } = this.#deps;
     let haveNot = 0;
@@ -196,7 +196,7 @@ export class Repair {
       try {
         const response = await calls.to(member, method, request);
         if (response === null) haveNot++;
-        else if (await use(response as NonNullable<GroupMethods[M]["answer"]>)) return "repaired";
+        else if (await use(response as NonNullable<GroupMethods[M]["response"]>)) return "repaired";
       } catch (error) {
         if (!(error instanceof NodeError)) throw error;
         events.event("repair_refused", { member, method, reason: error.message });

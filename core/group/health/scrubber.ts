@@ -49,7 +49,7 @@ export class Scrubber {
   }
 
   /** Checks one chunk if it is due. Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const nowMs = this.#deps.clock.nowMs();
     if (nowMs < this.#nextMs) return;
     const bytes = this.#place.at === "log" ? this.#checkLog(this.#place.next) : this.#checkFile(this.#place);

@@ -2,7 +2,7 @@ import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../base/ports.ts";
 import type { MemberVersions } from "./member_versions.ts";
 import { decodeMembership, isSpare, type MemberPreferences, type Membership } from "../../raft/membership.ts";
-import type { MembershipNews } from "../group_calls.ts";
+import type { MembershipUpdate } from "../group_calls.ts";
 import type { GroupOptions } from "../group_options.ts";
 
 type KnownMembersOptions = Pick<GroupOptions, "nodeId" | "peers" | "events" | "onMembers"> & {
@@ -84,7 +84,7 @@ export class KnownMembers {
   }
 
   /** @throws Error if the membership is in an unknown format */
-  accept({ index, membership: bytes }: MembershipNews): void {
+  accept({ index, membership: bytes }: MembershipUpdate): void {
     const { raft, nodeId } = this.#options;
     if (index <= raft.commitIndex || index < (this.#reported?.index ?? 0)) return;
     const membership = decodeMembership(bytes);
@@ -94,7 +94,7 @@ export class KnownMembers {
   }
 
   /** Discards the leader's update once the local log has reached its index. Call on every tick. */
-  sweep(): void {
+  tick(): void {
     if (this.#reported === undefined || this.#reported.index > this.#options.raft.commitIndex) return;
     this.#reported = undefined;
     this.onChange();

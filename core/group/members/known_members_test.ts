@@ -33,14 +33,14 @@ Deno.test("KnownMembers uses the latest update sent to a spare until the log cat
   accept(25, SPARE);
   deepStrictEqual([known.current, peers], [LATER, [[1, 2], [1, 2, 3]]]);
   raft.commitIndex = 29;
-  known.sweep();
+  known.tick();
   strictEqual(known.isSpare, true);
   raft.membership = membershipOf([1, 2, 3, 5], [4]);
   raft.commitIndex = 30;
   deepStrictEqual([known.current, known.isSpare], [raft.membership, false]);
   // The peer list is updated even though nothing was just appended.
-  known.sweep();
-  known.sweep();
+  known.tick();
+  known.tick();
   deepStrictEqual(peers, [[1, 2], [1, 2, 3], [1, 2, 3, 5]]);
 });
 

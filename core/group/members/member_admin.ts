@@ -276,7 +276,7 @@ export class MemberAdmin {
   }
 
   /** Yields leadership to a lower-weight voter and promotes learners that have caught up. Call on every tick. */
-  sweep(): void {
+  tick(): void {
     this.#returnLeadership();
     this.#promote();
   }
@@ -375,13 +375,13 @@ export class MemberAdmin {
       }
       const proposed = driver.raft.proposeMembership(changes);
       driver.schedule();
-      if (proposed.refused === undefined) {
+      if (proposed.rejected === undefined) {
         await writes.barrier(deadlineMs);
         return proposed.added;
       }
-      const waits = proposed.refused === "change_pending" || proposed.refused === "term_not_committed";
-      if (!waits) throw rejection(proposed.refused, changes);
-      if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) throw rejection(proposed.refused, changes);
+      const waits = proposed.rejected === "change_pending" || proposed.rejected === "term_not_committed";
+      if (!waits) throw rejection(proposed.rejected, changes);
+      if (clock.nowMs() + CHANGE_RETRY_MS > deadlineMs) throw rejection(proposed.rejected, changes);
       await sleep(clock, CHANGE_RETRY_MS);
     }
   }

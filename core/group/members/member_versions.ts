@@ -43,7 +43,7 @@ export class MemberVersions {
   }
 
   /** Records a node's version when it connects. The version may have changed since its last connection. */
-  heard(id: NodeId, version: number): void {
+  recordContact(id: NodeId, version: number): void {
     this.#versions.set(id, version);
     this.#conclude();
   }

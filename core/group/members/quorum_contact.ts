@@ -32,7 +32,7 @@ export class QuorumContact {
   readonly #deps: QuorumContactDeps;
   #tick = 0;
   /** The tick of the last message from each node. */
-  readonly #heard = new Map<NodeId, number>();
+  readonly #lastContact = new Map<NodeId, number>();
   /** The tick of the last message from the most recent leader. */
   #leaderContact = 0;
   /** The last tick at which this node was in contact with a majority. */
@@ -51,12 +51,12 @@ export class QuorumContact {
   }
 
   /** Records that a message arrived from `member`. */
-  heard(member: NodeId): void {
-    this.#heard.set(member, this.#tick);
+  recordContact(member: NodeId): void {
+    this.#lastContact.set(member, this.#tick);
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const { driver: { leader }, events } = this.#deps;
     this.#tick++;
     if (leader !== 0) this.#leaderContact = this.#lastContactAt(leader);
@@ -137,6 +137,6 @@ export class QuorumContact {
   }
 
   #lastContactAt(member: NodeId): number {
-    return member === this.#deps.nodeId ? this.#tick : this.#heard.get(member) ?? 0;
+    return member === this.#deps.nodeId ? this.#tick : this.#lastContact.get(member) ?? 0;
   }
 }

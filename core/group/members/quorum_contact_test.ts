@@ -114,8 +114,8 @@ Deno.test("a new leader gives nodes time to respond before it logs them as unrea
   });
   const run = (ticks: number): void => {
     for (let tick = 0; tick < ticks; tick++) {
-      contact.heard(2);
-      contact.sweep();
+      contact.recordContact(2);
+      contact.tick();
     }
   };
   run(100);
@@ -137,8 +137,8 @@ Deno.test("quorum loss ends as soon as a majority responds, even before the next
     driver: { leader: 0 },
     known: { current: { voters: [1, 2, 3], members, nextNodeId: 4, ...none } },
   });
-  for (let tick = 0; tick < 60; tick++) contact.sweep();
+  for (let tick = 0; tick < 60; tick++) contact.tick();
   match(`${contact.loss}`, /no response from node 2 \(h2\), node 3 \(h3\)/);
-  contact.heard(3);
+  contact.recordContact(3);
   strictEqual(contact.loss, undefined);
 });

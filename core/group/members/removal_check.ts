@@ -33,7 +33,7 @@ export class RemovalCheck {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     const { clock, driver, known: { others } } = this.#deps;
     const nowMs = clock.nowMs();
     if (driver.leader !== 0) this.#askAtMs = undefined;

@@ -77,7 +77,7 @@ export class Quotas {
    * Checks the size quota for a database whose pages do not come from SQL writes. @throws NodeError
    * `database_full`
    */
-  mustFit(name: string, bytes: number): void {
+  requireWithinQuota(name: string, bytes: number): void {
     const { sizeBytes = Infinity } = this.of(name);
     if (bytes <= sizeBytes) return;
     throw new NodeError(

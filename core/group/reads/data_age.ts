@@ -40,7 +40,7 @@ export class DataAge {
   }
 
   /** Call on every tick while a leader is known, and whenever a new leader is found. */
-  sweep(): void {
+  tick(): void {
     const nowMs = this.#clock.nowMs();
     if (this.#isAsking || nowMs < this.#nextMs) return;
     this.#isAsking = true;

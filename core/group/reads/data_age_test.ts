@@ -28,21 +28,21 @@ class Bench {
 Deno.test("DataAge measures from the start of the last successful probe", async () => {
   const bench = new Bench();
   const { age, clock } = bench;
-  age.sweep();
+  age.tick();
   clock.advance(3_000);
-  age.sweep();
+  age.tick();
   strictEqual(bench.asked.length, 1, "only one probe runs at a time");
   strictEqual(age.ms, Infinity);
   await bench.answer();
   strictEqual(age.ms, 3_000);
-  age.sweep();
+  age.tick();
   await bench.answer(new NodeError("no_quorum", "no majority"));
   clock.advance(100);
   strictEqual(age.ms, 3_100, "a failed probe does not reset the age");
-  age.sweep();
+  age.tick();
   strictEqual(bench.asked.length, 2, "probes are rate-limited");
   clock.advance(1_000);
-  age.sweep();
+  age.tick();
   await bench.answer();
   strictEqual(age.ms, 0);
 });

@@ -100,7 +100,7 @@ export class ReadGate {
   }
 
   /** Call at least once per tick. @param loss the error with which to reject all waiters if the quorum is lost */
-  sweep(loss?: NodeError): void {
+  tick(loss?: NodeError): void {
     const nowMs = this.#deps.clock.nowMs();
     const roundTimeoutMs = this.#roundTimeoutMs;
     for (const [context, round] of this.#rounds) {

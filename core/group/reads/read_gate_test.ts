@@ -21,7 +21,7 @@ class Bench {
 
   after(milliseconds: number): void {
     this.clock.advance(milliseconds);
-    this.gate.sweep();
+    this.gate.tick();
   }
 }
 

@@ -15,7 +15,7 @@ import { IndexWaiters } from "./index_waiters.ts";
 import { droppedBeforeToken, isHiddenInLog } from "./name_history.ts";
 import type { ReadGate } from "./read_gate.ts";
 import type { DatabaseDescription } from "../../service/databases.ts";
-import type { AsOf, QueryAnswer, QueryRequest, ReadLevel } from "../../service/sql.ts";
+import type { AsOf, QueryRequest, QueryResponse, ReadLevel } from "../../service/sql.ts";
 
 export interface ReadPathDeps {
   readonly store: PageStore;
@@ -50,17 +50,17 @@ export class ReadPath {
   }
 
   /** See `NodeService`. */
-  query(request: QueryRequest): QueryAnswer | Promise<QueryAnswer> {
+  query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     return this.#queryInline(request, false) ?? this.#queryLater(request);
   }
 
-  async #queryLater(request: QueryRequest): Promise<QueryAnswer> {
+  async #queryLater(request: QueryRequest): Promise<QueryResponse> {
     const { level, index, maxAgeMs, asOf = { index: 0 } } = request;
     const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs;
     if (level === "as_of") {
       return await this.#queryExecutor(
         request,
-        await this.moment(request.database, asOf, deadlineMs),
+        await this.indexAsOf(request.database, asOf, deadlineMs),
         deadlineMs,
       );
     }
@@ -69,13 +69,13 @@ export class ReadPath {
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
-  #queryInline(request: QueryRequest, hasWaited: boolean): QueryAnswer | undefined {
+  #queryInline(request: QueryRequest, hasWaited: boolean): QueryResponse | undefined {
     const { install, store, pool } = this.#deps;
     if (request.isDescribed || request.signal?.aborted || install.isChangingOver) return undefined;
     const database = store.find(request.database);
     if (database === undefined || database.origin !== undefined) return undefined;
     if (!hasWaited && !this.#isReached(request)) return undefined;
-    const fields = pool.readShort(database, request);
+    const fields = pool.readInline(database, request);
     return fields && { fields, index: store.publishedIndex, ageMs: this.#ageMs(request.level) };
   }
 
@@ -83,7 +83,7 @@ export class ReadPath {
     request: QueryRequest,
     at: LogIndex | undefined,
     deadlineMs: Milliseconds,
-  ): Promise<QueryAnswer> {
+  ): Promise<QueryResponse> {
     const { database, sql, parameters, level, format, rowShape, signal, tokenId, isDescribed } = request;
     const { pool, store } = this.#deps;
     if (store.uncopied.size > 0) await this.copied(database, deadlineMs);
@@ -221,7 +221,7 @@ export class ReadPath {
     this.#waiters.published(commitIndex);
   }
 
-  sweep(): void {
+  tick(): void {
     this.#waiters.expire(this.#deps.clock.nowMs());
   }
 
@@ -233,7 +233,7 @@ export class ReadPath {
    * Returns the log index of a point in time.
    * @throws NodeError if the client may not read the database that had this name at that time
    */
-  async moment(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
+  async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store, log } = this.#deps;
     if ("index" in asOf) await this.#published(asOf.index, deadlineMs);
     const index = "index" in asOf ? asOf.index : indexAt(asOf.wallMs, store, log);

@@ -67,7 +67,7 @@ export class DiskReserve {
   }
 
   /** Periodically checks for free space while the disk is full. Call on every tick. */
-  sweep(): void {
+  tick(): void {
     if (!this.#isFull) return;
     const nowMs = this.#deps.clock.nowMs();
     if (nowMs - this.#triedMs < TRY_MS) return;

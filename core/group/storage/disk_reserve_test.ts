@@ -28,13 +28,13 @@ Deno.test("DiskReserve reports a full disk, uses no space on it, and is created 
   for (const hasNames of [false, true]) {
     disk.hasNames = hasNames;
     clock.advance(1_000);
-    reserve.sweep();
+    reserve.tick();
     ok(reserve.isFull);
     strictEqual(disk.usedBytes, 0);
   }
   disk.capacityBytes = Infinity;
   clock.advance(1_000);
-  reserve.sweep();
+  reserve.tick();
   strictEqual(reserve.isFull, false);
   strictEqual(disk.usedBytes, 1_000);
   deepStrictEqual(events, ["disk_full", "disk_has_room"]);

@@ -43,7 +43,7 @@ function countOpened(disk: SimDisk, ending: string): () => number {
   return () => count;
 }
 
-async function mustHold(cluster: NodeCluster, id: number, names: readonly string[]): Promise<void> {
+async function assertHolds(cluster: NodeCluster, id: number, names: readonly string[]): Promise<void> {
   for (const database of names) {
     deepStrictEqual(await cluster.rows(id, "SELECT a FROM t", { database, level: "stale" }), [[database]]);
   }
@@ -70,7 +70,7 @@ Deno.test("log compaction writes the catalog only after a database was created o
   await trim(cluster, 8);
   await cluster.restart(1);
   deepStrictEqual(await names(), ["empty", "main", "tenant-0"]);
-  await mustHold(cluster, 1, ["tenant-0"]);
+  await assertHolds(cluster, 1, ["tenant-0"]);
   await cluster.close();
 });
 
@@ -87,7 +87,7 @@ Deno.test("many small databases are checkpointed in a few ticks, and startup rea
   const read = countOpened(cluster.member(1).disk, ".meta");
   await cluster.restart(1);
   strictEqual(read(), names.length);
-  await mustHold(cluster, 1, names);
+  await assertHolds(cluster, 1, names);
   await cluster.close();
 });
 
@@ -110,7 +110,7 @@ Deno.test("a snapshot fetches small databases concurrently and does not reread t
   readerGate.release();
   await cluster.until(() => metric(cluster.node(3), "snapshots_installed_total") === 1);
   strictEqual(read(), 0);
-  await mustHold(cluster, 3, names);
+  await assertHolds(cluster, 3, names);
   await cluster.close();
 });
 

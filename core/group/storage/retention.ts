@@ -74,7 +74,7 @@ export class Retention {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     this.#moveWindow();
     if (this.#trimming !== undefined) return;
     const { log, logBytesMax, checkpoints, reserve } = this.#deps;

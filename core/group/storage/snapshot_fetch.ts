@@ -36,7 +36,7 @@ export interface SnapshotFetchDeps {
   readonly call: <M extends SnapshotMethod>(
     method: M,
     request: GroupMethods[M]["request"],
-  ) => Promise<GroupMethods[M]["answer"]>;
+  ) => Promise<GroupMethods[M]["response"]>;
   /**
    * Whether the local `.db` file can be kept. The file must match the snapshot, possibly after a checkpoint,
    * and no other database may need its file name.

@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -48,7 +48,7 @@ export class SnapshotViews {
     const databases: SnapshotDatabase[] = [];
     for (const known of this.#catalog.databases) {
       const { pageCount, index } = this.#opened.get(known.id) ??
-        this.#open(mustHave(this.#store.get(known.id), "a database in the catalog"));
+        this.#open(assertDefined(this.#store.get(known.id), "a database in the catalog"));
       const namedAt = isOlder ? known.visibleFrom ?? 0 : 0;
       if (
         databases.push({ ...known, pageCount, index: Math.max(index, namedAt) }) %

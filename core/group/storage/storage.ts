@@ -44,13 +44,13 @@ export class Storage {
   }
 
   /** Call on every tick. */
-  sweep(): void {
+  tick(): void {
     if (this.install.isSettling) return;
-    this.retention.sweep();
-    this.checkpoints.sweep();
-    this.branches.sweep();
-    this.snapshots.sweep();
-    this.scrubber.sweep();
+    this.retention.tick();
+    this.checkpoints.tick();
+    this.branches.tick();
+    this.snapshots.tick();
+    this.scrubber.tick();
   }
 
   /** Stops everything that could block the final checkpoint. */

@@ -16,7 +16,7 @@ export interface UploadsDeps {
   readonly pool: SqlPool;
   readonly calls: LeaderCalls;
   readonly store: Pick<PageStore, "groupId">;
-  readonly quotas: Pick<Quotas, "mustFit" | "of">;
+  readonly quotas: Pick<Quotas, "requireWithinQuota" | "of">;
 }
 
 export interface RestoredFile {
@@ -69,7 +69,7 @@ export class Uploads {
   ): Promise<Result> {
     const { disk, quotas } = this.#deps;
     const write = (path: string): Promise<void> =>
-      writeChunks(disk.openFile(path, "write"), chunks, (bytes) => quotas.mustFit(name, bytes));
+      writeChunks(disk.openFile(path, "write"), chunks, (bytes) => quotas.requireWithinQuota(name, bytes));
     return await this.restoreFile(name, write, timeoutMs, replacing, storing);
   }
 
@@ -186,13 +186,13 @@ function explainOlderLeader(error: unknown): never {
 async function writeChunks(
   file: DiskFile,
   chunks: AsyncIterable<Uint8Array>,
-  mustFit: (bytes: number) => void,
+  requireWithinQuota: (bytes: number) => void,
 ): Promise<void> {
   try {
     file.truncate(0);
     let offset = 0;
     for await (const chunk of chunks) {
-      mustFit(offset + chunk.length);
+      requireWithinQuota(offset + chunk.length);
       file.writeAt(chunk, offset);
       offset += chunk.length;
     }

@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -113,7 +113,7 @@ export class SystemTableList {
   }
 
   /** Returns the reason why the database may not get a system table now, or undefined if it may. */
-  refusal(database: string): string | undefined {
+  rejection(database: string): string | undefined {
     if (database === SETTINGS_DATABASE) {
       return `the database ${SETTINGS_DATABASE} is reserved for the cluster's settings`;
     }
@@ -164,7 +164,7 @@ export class SystemTableList {
    * Periodically removes stale rows, because they would block a downgrade. A stale row remains after a job
    * queue becomes empty, or after a leader crashes before removing the row. Call on every tick on the leader.
    */
-  sweep(): void {
+  tick(): void {
     const nowMs = this.#deps.clock.nowMs();
     this.#tidyAtMs ??= nowMs + FIRST_TIDY_MS;
     if (this.#isTidying || nowMs < this.#tidyAtMs) return;
@@ -256,7 +256,7 @@ export class SystemTableList {
     const { pool, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + LIMITS.requestMsDefault;
     const { bytes } = await pool.read(view, { sql, parameters: [], deadlineMs, ...AS_ROWS });
-    return mustHave(toRows<readonly [string]>(bytes)[0], "the only row")[0];
+    return assertDefined(toRows<readonly [string]>(bytes)[0], "the only row")[0];
   }
 
   /** Clears the cache, because another leader may now change the list. */

@@ -67,7 +67,7 @@ export class ScheduledRuns {
   }
 
   /** Writes the buffered records. They are dropped if the write fails. */
-  sweep(): void {
+  tick(): void {
     if (this.#new.size === 0 || this.#isWriting || this.#deps.clock.nowMs() < this.#writeMs) return;
     const rows = [...this.#new].slice(0, BATCH_SIZE_MAX)
       .map(([name, { index, due_ms, every_ms }]) => [name, index, due_ms, every_ms]);

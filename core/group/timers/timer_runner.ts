@@ -80,8 +80,8 @@ export class TimerRunner {
   }
 
   /** Call on every tick. */
-  sweep(): void {
-    this.#noted.sweep();
+  tick(): void {
+    this.#noted.tick();
     const nowMs = this.#deps.clock.nowMs();
     if (nowMs < this.#nextMs) return;
     if (nowMs >= this.#listMs) void this.#readList();

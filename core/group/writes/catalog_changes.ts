@@ -136,7 +136,7 @@ export class CatalogChanges {
     if (database.tipPageCount > 0) return true;
     // This leader did not create the database implicitly, so keep it. If an earlier leader created it, return
     // false, because that leader may have created it for a failed write.
-    if (!this.isUnused(database)) return this.#log.isOfOwnTerm(database.id);
+    if (!this.isUnused(database)) return this.#log.isInCurrentTerm(database.id);
     // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
     // If other writes are waiting, the last of them decides whether the database is dropped.
@@ -162,7 +162,7 @@ export class CatalogChanges {
     const source = store.findAtTip(from);
     if (source === undefined) return undefined;
     const { id: sourceId, pageSize, tipPageCount: pageCount } = source;
-    quotas.mustFit(name, pageCount * pageSize);
+    quotas.requireWithinQuota(name, pageCount * pageSize);
     const body = encodeBranch({ name, sourceId, pageSize, pageCount, key, wallMs: clock.wallMs() });
     return this.#add(name, body).database;
   }
@@ -180,7 +180,7 @@ export class CatalogChanges {
     const database = this.stagedOrThrow(databaseId);
     const pages = decodeEntryBody(body);
     if (pages.kind === "pages") {
-      this.#deps.quotas.mustFit(database.name, pages.pageCount * database.pageSize);
+      this.#deps.quotas.requireWithinQuota(database.name, pages.pageCount * database.pageSize);
     }
     const follows = pages.kind === "pages" && pages.databaseId === databaseId &&
       pages.pageNumbers[0] === database.tipPageCount + 1;

@@ -24,9 +24,9 @@ export class CommitNotices {
   }
 
   /** Call whenever a notice becomes necessary or unnecessary. */
-  set(hasNews: boolean): void {
-    this.#sinceMs = hasNews ? this.#clock.nowMs() : undefined;
-    if (hasNews && this.#cancelTimer === undefined) this.#wait(WAIT_MS);
+  set(hasNotice: boolean): void {
+    this.#sinceMs = hasNotice ? this.#clock.nowMs() : undefined;
+    if (hasNotice && this.#cancelTimer === undefined) this.#wait(WAIT_MS);
   }
 
   stop(): void {

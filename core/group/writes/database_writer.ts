@@ -99,7 +99,7 @@ export class DatabaseWriter implements HeldWriter {
   /** Queues a request for the write lock. @throws NodeError `queue_full`, `database_mounted` or `timeout` */
   add(pending: Pending): void {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
-    const rejection = this.#lockHolder?.refusal?.();
+    const rejection = this.#lockHolder?.rejection?.();
     if (rejection !== undefined) throw rejection;
     if ("noWait" in pending && pending.noWait === true && this.#hasTransaction) {
       const message =
@@ -154,7 +154,7 @@ export class DatabaseWriter implements HeldWriter {
     if (!isFree || this.#queue.length === 0 || !log.hasSpace || this.database.origin !== undefined) return;
     this.expire(clock.nowMs());
     const lockHolder = this.#lockHolder = nextLockHolder(this.#queue, this);
-    const rejection = lockHolder?.refusal?.();
+    const rejection = lockHolder?.rejection?.();
     if (rejection !== undefined) this.#queue.rejectAll(rejection);
     lockHolder?.begin();
   }
@@ -164,7 +164,7 @@ export class DatabaseWriter implements HeldWriter {
     return {
       batchNumber: nextBatchNumber(),
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
-      systemTablesRejection: systemTables.refusal(this.database.name),
+      systemTablesRejection: systemTables.rejection(this.database.name),
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,

@@ -81,11 +81,11 @@ Deno.test("DatabaseWriter.close() rejects unlogged writes and ignores the execut
 Deno.test("DatabaseWriter discards a session that is ahead of the log when a proposal is rejected", async () => {
   const bench = new Bench();
   const rejected = bench.write("a");
-  bench.refusal = new NodeError("queue_full", "too much");
+  bench.rejection = new NodeError("queue_full", "too much");
   await bench.answer();
   await rejects(rejected, { code: "queue_full" });
   strictEqual(bench.closedSessions, 1);
-  bench.refusal = undefined;
+  bench.rejection = undefined;
   const next = bench.write("b");
   strictEqual(bench.appends, 2, "a new session needs to see the whole log");
   await bench.answer();
@@ -275,13 +275,13 @@ Deno.test("DatabaseWriter retries writes one by one if their batch did not fit o
   const first = bench.write("a");
   const [large, small] = [bench.write("large"), bench.write("small")];
   await bench.answer();
-  bench.refusal = new NodeError("disk_full", "no room");
+  bench.rejection = new NodeError("disk_full", "no room");
   await bench.answer();
   deepStrictEqual(bench.names(2), ["large"]);
   await bench.answer();
   await rejects(large, { code: "disk_full" });
   deepStrictEqual(bench.names(3), ["small"]);
-  bench.refusal = undefined;
+  bench.rejection = undefined;
   const later = [bench.write("b"), bench.write("c")];
   await bench.answer();
   deepStrictEqual(bench.names(4), ["b", "c"], "the others run together again");

@@ -70,7 +70,7 @@ export class LeaderLog {
     const proposed = driver.raft.propose(...bodies);
     driver.schedule();
     if ("index" in proposed) return proposed;
-    switch (proposed.refused) {
+    switch (proposed.rejected) {
       case "uncommitted_full":
         throw new NodeError(
           "queue_full",
@@ -108,7 +108,7 @@ export class LeaderLog {
   }
 
   /** Whether this node is the leader and appended the entry during its current term. */
-  isOfOwnTerm(index: LogIndex): boolean {
+  isInCurrentTerm(index: LogIndex): boolean {
     const { role, term } = this.#driver.raft;
     return role === "leader" && this.termAt(index) === term;
   }

@@ -98,7 +98,9 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     assert(this.#first !== undefined, "A mount committed before it began");
     quotas.countWrite(database);
     const { frames, pageCount } = checkOutsidePages(database, this.#first, pages);
-    if (pageCount > database.tipPageCount) quotas.mustFit(database.name, pageCount * database.pageSize);
+    if (pageCount > database.tipPageCount) {
+      quotas.requireWithinQuota(database.name, pageCount * database.pageSize);
+    }
     const bodies = encodePages(frames, {
       wallMs: clock.wallMs(),
       databaseId: database.id,
@@ -186,7 +188,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
   }
 
   /** Returns the error for other clients that try to write. */
-  refusal(): NodeError {
+  rejection(): NodeError {
     const { database, deps: { clock } } = this.#writer;
     const seconds = Math.max(1, Math.ceil((this.#untilMs - clock.nowMs()) / 1_000));
     return new NodeError(

@@ -1,4 +1,4 @@
-import { assert, mustHave } from "../../base/assert.ts";
+import { assert, assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -198,7 +198,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   async #seen(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
       return this.#beganIndex ??= await this.#writer.deps.log.confirmed(
-        mustHave(this.#began, "the tip"),
+        assertDefined(this.#began, "the tip"),
         deadlineMs,
       );
     } catch (error) {
@@ -210,7 +210,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   #onResults(step: RunningStep, results: TransactionResults): void {
     this.#running = undefined;
-    const outcome = mustHave(unpackResponses(results.responses)[0], "outcome of the step");
+    const outcome = assertDefined(unpackResponses(results.responses)[0], "outcome of the step");
     if (results.died) return this.#onDied(step, outcome);
     switch (step.kind) {
       case "begin":

@@ -132,11 +132,11 @@ Deno.test("OpenTransaction fails the commit and discards the session if the prop
   const { bench, transaction } = await opened();
   const committed = transaction.commit(1_000);
   const next = bench.write("next");
-  bench.refusal = new NodeError("disk_full", "full");
+  bench.rejection = new NodeError("disk_full", "full");
   await bench.respondToStep();
   await rejects(committed, { code: "disk_full" });
   deepStrictEqual([bench.closedSessions, transaction.isOpen], [1, false]);
-  bench.refusal = undefined;
+  bench.rejection = undefined;
   strictEqual(bench.appends, 2, "in a new session");
   await bench.answer();
   bench.commit();

@@ -90,11 +90,11 @@ export function countOf({ request }: PendingWrite): number {
 }
 
 /** Maximum number of statements shown per write. This many are enough to recognize the write. */
-const TEXTS_MAX = 8;
+const STATEMENTS_MAX = 8;
 
 /** Returns the SQL of a write's first statements, for display. */
 export function textOf(statements: readonly Statement[]): string {
-  return statements.slice(0, TEXTS_MAX).map(({ sql }) => sql).join("; ");
+  return statements.slice(0, STATEMENTS_MAX).map(({ sql }) => sql).join("; ");
 }
 
 /**

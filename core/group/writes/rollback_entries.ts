@@ -22,7 +22,7 @@ export interface RollbackEntriesDeps {
   readonly clock: Clock;
   readonly events: EventSink;
   readonly reads: Pick<ReadPath, "copied">;
-  readonly quotas: Pick<Quotas, "mustFit">;
+  readonly quotas: Pick<Quotas, "requireWithinQuota">;
   readonly featureGate: Pick<FeatureGate, "requireSupportOnAllNodes">;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "keep">;
 }
@@ -124,7 +124,7 @@ export class RollbackEntries {
 
   #checkQuotaAs({ name, tipPageCount, pageSize }: Database, keepAs: string): void {
     try {
-      this.#deps.quotas.mustFit(keepAs, tipPageCount * pageSize);
+      this.#deps.quotas.requireWithinQuota(keepAs, tipPageCount * pageSize);
     } catch (error) {
       if (!(error instanceof NodeError)) throw error;
       const message =
@@ -137,7 +137,7 @@ export class RollbackEntries {
     const { store, quotas } = this.#deps;
     const database = store.findAtTip(to);
     if (database === undefined) throw cannot("database_not_found", name, `there is no database ${to}`);
-    quotas.mustFit(name, database.tipPageCount * database.pageSize);
+    quotas.requireWithinQuota(name, database.tipPageCount * database.pageSize);
     return database;
   }
 }

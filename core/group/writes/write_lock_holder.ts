@@ -30,8 +30,8 @@ export interface WriterDeps {
   readonly endOfTurn: EndOfTurn;
   readonly commits: Pick<CommitQueue, "add">;
   readonly versions: Pick<MemberVersions, "keyTable">;
-  readonly quotas: Pick<Quotas, "of" | "countWrite" | "mustFit">;
-  readonly systemTables: Pick<SystemTableList, "refusal" | "add" | "addFrom" | "keep">;
+  readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota">;
+  readonly systemTables: Pick<SystemTableList, "rejection" | "add" | "addFrom" | "keep">;
   /**
    * Returns a number that identifies a batch's pages until they are in the log. It never repeats within a
    * session.
@@ -84,7 +84,7 @@ export interface WriteLockHolder {
    * Returns the error for other requests that arrive while the lock is held. If the holder omits this method,
    * those requests wait for the lock instead.
    */
-  refusal?(): NodeError;
+  rejection?(): NodeError;
   begin(): void;
   /**
    * Called when the writer is closed. Anything that the holder has not logged is discarded. The holder must

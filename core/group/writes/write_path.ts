@@ -65,13 +65,13 @@ export class WritePath {
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
-  readonly #news: CommitNotices;
+  readonly #notices: CommitNotices;
   #isStopped = false;
 
   constructor(deps: WritePathDeps) {
     this.#deps = deps;
     const { clock, driver } = deps;
-    this.#news = new CommitNotices(clock, () => {
+    this.#notices = new CommitNotices(clock, () => {
       driver.raft.greet();
       driver.schedule();
     });
@@ -299,8 +299,8 @@ export class WritePath {
   }
 
   /** See `DriverListener`. */
-  onCommitNews(hasNews: boolean): void {
-    this.#news.set(hasNews);
+  onCommitNotice(hasNotice: boolean): void {
+    this.#notices.set(hasNotice);
   }
 
   /** Rejects the writes that have not been logged. Logged writes keep waiting for their outcome. */
@@ -316,7 +316,7 @@ export class WritePath {
   }
 
   /** @param loss if set, the quorum is lost and everything that waits for a commit fails */
-  sweep(loss: NodeError | undefined): void {
+  tick(loss: NodeError | undefined): void {
     const nowMs = this.#deps.clock.nowMs();
     this.commits.expire(nowMs, loss);
     for (const writer of this.#writers) writer.expire(nowMs);
@@ -324,7 +324,7 @@ export class WritePath {
 
   stop(): void {
     this.#isStopped = true;
-    this.#news.stop();
+    this.#notices.stop();
     this.#writers.closeAll(stopping());
     this.commits.stop();
   }

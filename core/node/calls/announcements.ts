@@ -64,7 +64,7 @@ export class Announcements {
    * when this node joined, it has no other way to learn where to reply. Newer versions learn the address from
    * each connection.
    */
-  sweep(): void {
+  tick(): void {
     const { clock, nodeId: id, addresses: { raftAddress }, driver, versions, calls } = this.#deps;
     const { role, raft } = driver;
     if (clock.nowMs() >= this.#againMs) this.toLeader();

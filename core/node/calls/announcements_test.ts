@@ -67,18 +67,18 @@ Deno.test("a node re-announces addresses that the leader dropped, but announces 
 
 Deno.test("once a second, a leader sends the membership to spares and its address to older nodes", async () => {
   const bench = new Bench(membershipOf([1, 2, 3], [], [], [4]));
-  bench.versions.heard(2, 3);
-  bench.versions.heard(3, 4);
-  const sweep = (role: Role) => {
+  bench.versions.recordContact(2, 3);
+  bench.versions.recordContact(3, 4);
+  const tick = (role: Role) => {
     bench.driver.role = role;
-    return bench.said(() => bench.announcements.sweep());
+    return bench.said(() => bench.announcements.tick());
   };
   const self = { id: 1, raftAddress: "a:1" };
-  deepStrictEqual(await sweep("follower"), []);
-  deepStrictEqual(await sweep("pre_candidate"), [[2, self]]);
-  deepStrictEqual(await sweep("leader"), []);
+  deepStrictEqual(await tick("follower"), []);
+  deepStrictEqual(await tick("pre_candidate"), [[2, self]]);
+  deepStrictEqual(await tick("leader"), []);
   bench.clock.advance(1_000);
-  deepStrictEqual(await sweep("leader"), [[2, self], [4, {
+  deepStrictEqual(await tick("leader"), [[2, self], [4, {
     ...self,
     news: { index: 9, membership: "news" },
   }]]);

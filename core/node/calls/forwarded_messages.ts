@@ -15,7 +15,7 @@ export class ForwardedMessages {
     this.#responses.set(protocol, respond);
   }
 
-  async answer({ protocol, body }: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
+  async handle({ protocol, body }: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
     const respond = this.#responses.get(protocol);
     if (respond !== undefined) return await respond(body, timeoutMs);
     throw new NodeError(

@@ -52,7 +52,7 @@ export class RemoteCalls {
     method: M,
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds = MEMBER_CALL_MS_MAX,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     const body = encodeRequest<M>(request, timeoutMs);
     return decodeResponse<M>(await this.#transport.call(member, method, body, timeoutMs + VERDICT_MS_MAX));
   }
@@ -77,7 +77,7 @@ export class MemberCalls {
     method: M,
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds = MEMBER_CALL_MS_MAX,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     const { remote, handlers, nodeId } = this.#deps;
     if (member !== nodeId) return await remote.to(member, method, request, timeoutMs);
     return await handlers[method](request, timeoutMs, { id: nodeId });
@@ -92,7 +92,7 @@ export class MemberCalls {
     method: M,
     request: PeerMethods[M]["request"],
     deadlineMs: Milliseconds,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     const { clock, quorum } = this.#deps;
     let unknown: NodeError | undefined;
     // Chooses the error to report. The last attempt may be safe to retry while an earlier attempt has an
@@ -120,7 +120,7 @@ export class MemberCalls {
     method: M,
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     const { nodeId, handlers, driver: { role, leader } } = this.#deps;
     if (role === "leader") return await handlers[method](request, timeoutMs, { id: nodeId });
     if (leader === 0) throw new NodeError("no_leader", "No leader is known; nothing was logged; try again");

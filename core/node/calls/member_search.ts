@@ -34,7 +34,7 @@ export class MemberSearch {
   }
 
   /** Called on every tick. */
-  sweep(): void {
+  tick(): void {
     const { clock, known: { others }, transport } = this.#deps;
     if (clock.nowMs() < this.#nextMs) return;
     this.#nextMs = clock.nowMs() + EVERY_MS;

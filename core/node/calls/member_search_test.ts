@@ -70,9 +70,9 @@ Deno.test("MemberSearch ignores nodes of other clusters, and prefers a direct re
       found: (peer) => void found.push(peer),
     },
   });
-  search.sweep();
+  search.tick();
   clock.advance(2_000);
-  search.sweep();
+  search.tick();
   await new Promise((resolve) => setTimeout(resolve));
   deepStrictEqual(found, [{ id: 2, raftAddress: "b:2" }]);
 });

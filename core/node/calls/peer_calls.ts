@@ -27,30 +27,30 @@ import type { Asker, SelfReport } from "../start/bootstrap.ts";
  */
 export interface PeerMethods extends GroupMethods {
   /** Returns the running and waiting statements on the called node, or null if it has no such database. */
-  activity: { request: { database: string }; answer: readonly Activity[] | null };
-  cancel: { request: { database: string; id: string }; answer: CancelOutcome };
+  activity: { request: { database: string }; response: readonly Activity[] | null };
+  cancel: { request: { database: string; id: string }; response: CancelOutcome };
   /** The leader responds as soon as the write is queued. */
-  write_queued: { request: Omit<QueuedWrite, "timeoutMs">; answer: WriteResponse };
+  write_queued: { request: Omit<QueuedWrite, "timeoutMs">; response: WriteResponse };
   /** Returns the state of a queued write, as known to the leader. */
-  queued_write: { request: { database: string; key: string }; answer: QueuedWriteState };
+  queued_write: { request: { database: string; key: string }; response: QueuedWriteState };
   /** Returns the called node's load. */
-  traffic: { request: Record<string, never>; answer: OwnTraffic };
+  traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */
-  executor_ended: { request: EndedExecutors; answer: null };
+  executor_ended: { request: EndedExecutors; response: null };
   /** Forwards a client's message to the node that holds the client's state, or to the leader. */
-  pass_on: { request: PassedMessage; answer: Uint8Array };
+  pass_on: { request: PassedMessage; response: Uint8Array };
   /** Runs one step of a transaction for a client of the calling node. */
-  transaction: { request: TransactionCall; answer: TransactionResponse };
+  transaction: { request: TransactionCall; response: TransactionResponse };
   /**
    * Asks any node to identify itself. The caller has no cluster yet, or is looking for a member that has
    * moved.
    */
-  who: { request: Asker; answer: SelfReport };
+  who: { request: Asker; response: SelfReport };
   /**
    * Asks to become a member. The leader uses `birthId` to check that the caller is reachable. Older versions
    * omit it, because they do not accept connections until they have joined.
    */
-  join: { request: NewMember & { birthId?: string }; answer: JoinResponse };
+  join: { request: NewMember & { birthId?: string }; response: JoinResponse };
 }
 
 export interface JoinResponse {
@@ -117,7 +117,7 @@ export type PeerHandlers = {
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds,
     from: Caller,
-  ) => Promise<PeerMethods[M]["answer"]>;
+  ) => Promise<PeerMethods[M]["response"]>;
 };
 
 interface Envelope {
@@ -149,8 +149,8 @@ function hasNegativeZero(value: unknown): boolean {
   return !(value instanceof Uint8Array) && Object.values(value).some(hasNegativeZero);
 }
 
-export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMethods[M]["answer"] {
-  return decode(bytes, DECODE) as PeerMethods[M]["answer"];
+export function decodeResponse<M extends PeerMethod>(bytes: Uint8Array): PeerMethods[M]["response"] {
+  return decode(bytes, DECODE) as PeerMethods[M]["response"];
 }
 
 /**

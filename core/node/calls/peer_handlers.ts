@@ -39,10 +39,10 @@ export function peerHandlers(
       requireLeadership(driver, "report a write's outcome");
       return await queued.stateOf(database, key, clock.nowMs() + timeoutMs);
     },
-    pass_on: (message, timeoutMs) => passed.answer(message, timeoutMs),
+    pass_on: (message, timeoutMs) => passed.handle(message, timeoutMs),
     transaction: async (call, timeoutMs, from) => {
       if (call.step === "begin") requireLeadership(driver, "begin a transaction");
-      return await transactions.answer(call, timeoutMs, from.id);
+      return await transactions.handle(call, timeoutMs, from.id);
     },
     activity: ({ database }) => Promise.try(() => activities.here(database)),
     cancel: ({ database, id }) => Promise.try(() => activities.cancelHere(database, id)),

@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import { isWithinFairShare } from "../../base/fair_share.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
@@ -58,7 +58,7 @@ export class HeldTransactions {
    * Runs one step. Once a transaction has begun, its errors are returned in the response instead of being
    * thrown.
    */
-  async answer(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionResponse> {
+  async handle(call: TransactionCall, timeoutMs: Milliseconds, from: NodeId): Promise<TransactionResponse> {
     if (call.step === "begin") {
       const name = `${from} ${call.key}`;
       const stop = new AbortController();
@@ -137,7 +137,7 @@ export class HeldTransactions {
     this.#held.set(id, held);
     if (first === undefined) return this.#responseFor(id, transaction);
     try {
-      return await this.answer({ step: "run", id, ...first }, timeoutMs, from);
+      return await this.handle({ step: "run", id, ...first }, timeoutMs, from);
     } finally {
       held.stop = new AbortController();
     }
@@ -230,7 +230,7 @@ export class RemoteTransaction implements Transaction {
         const first = this.#last === undefined ? await this.#begin(sent, timeoutMs) : undefined;
         const fields = first?.fields ??
           (await this.#ask((id) => ({ step: "run", id, ...sent }), timeoutMs)).fields;
-        return mustHave(fields, "fields");
+        return assertDefined(fields, "fields");
       } catch (error) {
         throw explainCall(error, [statement]);
       }

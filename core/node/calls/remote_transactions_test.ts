@@ -110,7 +110,7 @@ Deno.test("HeldTransactions gives one token at most half of the leader's capacit
   withFollower(async (cluster) => {
     const { transactions } = cluster.node(1).member;
     const beginWith = (tokenId: string) =>
-      transactions.answer(
+      transactions.handle(
         { step: "begin", database: "main", options: { isDeferred: true, tokenId } },
         5_000,
         2,

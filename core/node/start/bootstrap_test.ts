@@ -62,11 +62,11 @@ function ask(nodes: Nodes, at: number, asked: number): Nodes {
   if (member !== undefined) return next;
   const asker = { raftAddress: addressOf(at), birthId: birthOf(nodes, at) };
   // Only a node that has lost a disk can contradict its earlier report.
-  const isNews = lost > 0 && !askers.some(({ birthId }) => birthId === asker.birthId);
+  const isChanged = lost > 0 && !askers.some(({ birthId }) => birthId === asker.birthId);
   const isSaver = saved !== undefined && saved.clusterId === first?.clusterId &&
     !savers.includes(asker.birthId);
   return change(next, asked, {
-    askers: isNews ? [...askers, asker] : askers,
+    askers: isChanged ? [...askers, asker] : askers,
     savers: isSaver ? [...savers, asker.birthId].sort() : savers,
   });
 }

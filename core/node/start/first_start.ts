@@ -180,7 +180,7 @@ export class FirstStart {
     method: M,
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds,
-  ): Promise<PeerMethods[M]["answer"]> {
+  ): Promise<PeerMethods[M]["response"]> {
     const body = encodeRequest<M>(request, timeoutMs);
     return decodeResponse<M>(await this.#options.callOnce(address, method, body, timeoutMs));
   }

@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { deepStrictEqual, notStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -41,8 +41,8 @@ Deno.test("recoverData() turns a surviving node into a single-node cluster with 
   const clusterId = await recoverData(disk, remains, new SeededRandom(1));
   notStrictEqual(clusterId, before?.clusterId);
   ok(isSuccessor(clusterId, before!.clusterId), "the new cluster may continue the archive");
-  const { birthId: _, ...identity } = mustHave(readNodeIdentity(disk), "identity");
-  const { raftAddress } = mustHave(before, "identity before");
+  const { birthId: _, ...identity } = assertDefined(readNodeIdentity(disk), "identity");
+  const { raftAddress } = assertDefined(before, "identity before");
   deepStrictEqual(identity, { clusterId, nodeId: 2, state: "member", peers: [], raftAddress });
   await cluster.boot(2);
   await cluster.until(() => cluster.node(2).isReady());

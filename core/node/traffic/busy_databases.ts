@@ -40,7 +40,7 @@ export class BusyDatabases {
   }
 
   /** Advances the window. It must be called every few seconds. */
-  sweep(nowMs: Milliseconds): void {
+  tick(nowMs: Milliseconds): void {
     const elapsedMs = nowMs - this.#sinceMs;
     if (elapsedMs < WINDOW_MS) return;
     this.#before = elapsedMs < 2 * WINDOW_MS ? this.#now : new Map();

@@ -10,7 +10,7 @@ Deno.test("BusyDatabases reports the last minute's rates, busiest first, and for
   const pass = (seconds: number, act: () => void): void => {
     for (const end = nowMs + seconds * 1_000; nowMs < end; nowMs += 1_000) {
       act();
-      databases.sweep(nowMs);
+      databases.tick(nowMs);
     }
   };
   pass(150, () => {

@@ -95,7 +95,7 @@ export class Traffic {
   }
 
   /** Called on every tick. */
-  sweep(): void {
+  tick(): void {
     const nowMs = this.#deps.clock.nowMs();
     const elapsedMs = nowMs - this.#stepStartMs;
     if (elapsedMs < STEP_MS) return;
@@ -109,7 +109,7 @@ export class Traffic {
     this.#steps.push({ reads: summary(this.#reads), writes: summary(this.#writes) });
     this.#steps.splice(0, this.#steps.length - LIMITS.trafficStepsMax);
     this.#stepStartMs = nowMs;
-    this.#databases.sweep(nowMs);
+    this.#databases.tick(nowMs);
   }
 
   /** Returns this node's traffic. */
@@ -133,14 +133,14 @@ export class Traffic {
 
   async everywhere(): Promise<TrafficReport> {
     const { nodeId, remote, tickMs, known } = this.#deps;
-    const silent: NodeId[] = [];
+    const unreachable: NodeId[] = [];
     const members: MemberTraffic[] = [];
     const databases = new Map<string, DatabaseTraffic>();
     await Promise.all(known.current.members.map(async ({ id }) => {
       const response = id === nodeId
         ? this.here()
         : await remote.to(id, "traffic", {}, ASK_TICKS_MAX * tickMs).catch(() => undefined);
-      if (response === undefined) return void silent.push(id);
+      if (response === undefined) return void unreachable.push(id);
       const { databases: own, ...member } = response;
       members.push({ id, ...member });
       for (const { name, reads, writes } of own) {
@@ -149,8 +149,8 @@ export class Traffic {
       }
     }));
     members.sort((a, b) => a.id - b.id);
-    silent.sort((a, b) => a - b);
-    return { stepMs: STEP_MS, members, databases: busiest([...databases.values()]), silent };
+    unreachable.sort((a, b) => a - b);
+    return { stepMs: STEP_MS, members, databases: busiest([...databases.values()]), unreachable };
   }
 }
 

@@ -38,12 +38,12 @@ Deno.test("Node.traffic() counts each call on the node that received it from the
     }
     await cluster.finish(transaction.commit(5_000));
     await cluster.advance(5_000);
-    const { members, databases, silent, stepMs } = await report(cluster, 3);
+    const { members, databases, unreachable, stepMs } = await report(cluster, 3);
     const counts = members.map((
       { id, reads, writes },
     ) => [id, callsIn(reads, stepMs), callsIn(writes, stepMs)]);
     deepStrictEqual(counts, [[1, 0, 1], [2, 0, 3], [3, 5, 0]]);
-    deepStrictEqual([databases.map(({ name }) => name), silent], [["main"], []]);
+    deepStrictEqual([databases.map(({ name }) => name), unreachable], [["main"], []]);
     const [leader] = members;
     ok((leader?.writes.medianMs.at(-1) ?? 0) > 0 && (leader?.dataBytes ?? 0) > 4_096);
   });
@@ -52,8 +52,8 @@ Deno.test("Node.traffic() counts each call on the node that received it from the
 Deno.test("Node.traffic() lists unreachable nodes", async () => {
   await withCluster(async (cluster) => {
     cluster.crash(3);
-    const { members, silent } = await report(cluster, 1);
-    deepStrictEqual([members.map(({ id }) => id), silent], [[1, 2], [3]]);
+    const { members, unreachable } = await report(cluster, 1);
+    deepStrictEqual([members.map(({ id }) => id), unreachable], [[1, 2], [3]]);
   });
 });
 
@@ -65,7 +65,7 @@ Deno.test("Traffic keeps 15 minutes of history, with a gap where the machine sle
   const traffic = new Traffic(options as unknown as TrafficDeps);
   const pass = (ms: number): void => {
     clock.advance(ms);
-    traffic.sweep();
+    traffic.tick();
   };
   for (let step = 0; step < 200; step++) {
     traffic.countRead("main", traffic.startRead());

@@ -54,7 +54,7 @@ const TEXT = new TextDecoder();
  *
  * @throws NodeError, SqliteError
  */
-export function isShortText(session: SqlSession, sql: string): boolean {
+export function canRunInline(session: SqlSession, sql: string): boolean {
   if (sql.length > TEXT_LENGTH_MAX) return false;
   const schemaSize = session.internal(
     "SELECT COUNT(*) FROM sqlite_schema",
@@ -65,7 +65,9 @@ export function isShortText(session: SqlSession, sql: string): boolean {
   return session.use(`EXPLAIN ${sql}`, ({ engine }) => {
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
-      if (length > PROGRAM_LENGTH_MAX || !isShort(opcode, TEXT.decode(engine.columnText(P4_COLUMN)))) {
+      if (
+        length > PROGRAM_LENGTH_MAX || !isInlineOperation(opcode, TEXT.decode(engine.columnText(P4_COLUMN)))
+      ) {
         return false;
       }
     }
@@ -74,7 +76,7 @@ export function isShortText(session: SqlSession, sql: string): boolean {
 }
 
 /** @param operand the P4 operand as EXPLAIN prints it. For a function, this is the name and argument count. */
-function isShort(opcode: string, operand: string): boolean {
+function isInlineOperation(opcode: string, operand: string): boolean {
   if (INLINE_OPERATIONS.has(opcode)) return true;
   const functionName = operand.replace(/\(.*$/, "");
   if (FUNCTION_OPERATIONS.has(opcode)) return INLINE_FUNCTIONS.has(functionName);

@@ -62,8 +62,8 @@ function isShortWrite(database: SqlDatabase, sql: string): boolean {
   } catch {
     // Missing parameters are expected; the statement only needs to be compiled.
   }
-  strictEqual(database.writer.isShort(sql), false, "after the first run");
-  return database.writer.isShort(sql);
+  strictEqual(database.writer.canRunInline(sql), false, "after the first run");
+  return database.writer.canRunInline(sql);
 }
 
 for (const engine of ENGINE_NAMES) {
@@ -131,7 +131,7 @@ Deno.test("WriterSession does not inline a write that is fast only with foreign 
   const client = { foreignKeys: false, lastInsertRowid: 0, changes: 0 };
   for (let run = 0; run < 2; run++) {
     database.execute(sql, [], { client });
-    strictEqual(database.writer.isShort(sql), false);
+    strictEqual(database.writer.canRunInline(sql), false);
   }
 });
 
@@ -140,12 +140,12 @@ Deno.test("a statement does not run inline if its program or the schema is large
   database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
   database.execute(`CREATE TABLE wide (${Array.from({ length: 500 }, (_, i) => `c${i}`).join()})`);
   const reader = await database.openReader();
-  const isShort = (sql: string) => isShortQuery(reader, sql, database.pages.tip);
-  strictEqual(isShort(`SELECT ${Array(200).fill("id").join()} FROM t`), true);
-  strictEqual(isShort("SELECT * FROM wide"), false);
-  strictEqual(isShort(`SELECT id FROM t WHERE v = '${"x".repeat(1_000)}'`), false);
+  const canRunInline = (sql: string) => isShortQuery(reader, sql, database.pages.tip);
+  strictEqual(canRunInline(`SELECT ${Array(200).fill("id").join()} FROM t`), true);
+  strictEqual(canRunInline("SELECT * FROM wide"), false);
+  strictEqual(canRunInline(`SELECT id FROM t WHERE v = '${"x".repeat(1_000)}'`), false);
   database.batch(Array.from({ length: 500 }, (_, i) => `CREATE TABLE t${i} (v)`));
-  strictEqual(isShort("SELECT id FROM t"), false);
+  strictEqual(canRunInline("SELECT id FROM t"), false);
 });
 
 Deno.test("ReaderSession runs an inline query only under the schema it was checked with", async () => {

@@ -186,7 +186,7 @@ export class StatementPolicy {
   }
 
   /** The reason for the first denial since `begin`, if any. */
-  get refusal(): string | undefined {
+  get rejection(): string | undefined {
     return this.#rejection;
   }
 

@@ -14,8 +14,8 @@ const ASSET_NAME = "quickjs.wasm";
  * builds use the file in the npm package.
  */
 export function scriptFile(): string {
-  const beside = new URL(`./${ASSET_NAME}`, import.meta.url);
-  if (beside.protocol === "file:" && existsSync(fileURLToPath(beside))) return fileURLToPath(beside);
+  const adjacent = new URL(`./${ASSET_NAME}`, import.meta.url);
+  if (adjacent.protocol === "file:" && existsSync(fileURLToPath(adjacent))) return fileURLToPath(adjacent);
   return fileURLToPath(import.meta.resolve("@jitl/quickjs-wasmfile-release-sync/wasm"));
 }
 

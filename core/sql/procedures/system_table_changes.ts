@@ -59,7 +59,7 @@ export class SystemTableChanges {
   #isKnown = false;
   hasChanged = false;
   /** If set, the reason why system tables cannot currently be created. */
-  refusal: string | undefined;
+  rejection: string | undefined;
 
   constructor(session: SqlSession) {
     this.#session = session;
@@ -67,8 +67,8 @@ export class SystemTableChanges {
 
   /** @throws NodeError */
   onWrite: OnSystemTableWrite = (what) => {
-    if (what === "new_table" && this.refusal !== undefined) {
-      throw new NodeError("statement_refused", `Cannot store this: ${this.refusal}`);
+    if (what === "new_table" && this.rejection !== undefined) {
+      throw new NodeError("statement_refused", `Cannot store this: ${this.rejection}`);
     }
     this.hasChanged ||= !this.#isKnown || what !== "rows";
   };

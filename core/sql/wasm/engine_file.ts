@@ -26,7 +26,7 @@ export function engineFiles(): Readonly<Record<EngineName, string>> {
  */
 export function engineFile(name: EngineName = DEFAULT_ENGINE): string {
   const { assetName, specifier } = FILES[name];
-  const beside = new URL(`./${assetName}`, import.meta.url);
-  if (beside.protocol === "file:" && existsSync(fileURLToPath(beside))) return fileURLToPath(beside);
+  const adjacent = new URL(`./${assetName}`, import.meta.url);
+  if (adjacent.protocol === "file:" && existsSync(fileURLToPath(adjacent))) return fileURLToPath(adjacent);
   return fileURLToPath(import.meta.resolve(specifier));
 }

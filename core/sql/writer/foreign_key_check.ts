@@ -1,4 +1,4 @@
-import { mustHave } from "../../base/assert.ts";
+import { assertDefined } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type EngineStatement, ResultCode, SqliteError } from "../engine.ts";
@@ -177,7 +177,7 @@ export class ForeignKeyCheck {
       (row) => {
         const id = Number(row.columnInteger(0));
         if (!columns.has(id)) columns.set(id, []);
-        mustHave(columns.get(id), "foreign key").push(`CAST(t.${quoted(text(row, 1))} AS TEXT)`);
+        assertDefined(columns.get(id), "foreign key").push(`CAST(t.${quoted(text(row, 1))} AS TEXT)`);
       },
     );
     const cases = [...columns].map(([id, values]) => `WHEN ${id} THEN ${values.join(" || ',' || ")}`);

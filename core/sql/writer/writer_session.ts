@@ -11,7 +11,7 @@ import { type PageSource, sqliteVersionIn } from "../page_source.ts";
 import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
-import { isShortText } from "../policy/inline_program.ts";
+import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
@@ -199,7 +199,7 @@ export class WriterSession {
    * again.
    */
   rejectSystemTables(reason: string | undefined): void {
-    this.#runner.systemTables.refusal = reason;
+    this.#runner.systemTables.rejection = reason;
   }
 
   #exceeded(): { name: string; value: number } | undefined {
@@ -376,13 +376,13 @@ export class WriterSession {
    * successful run. It returns true only once per statement.
    * @throws NodeError
    */
-  isShort(sql: string): boolean {
+  canRunInline(sql: string): boolean {
     if (!this.#session.isUsedAgain(sql)) return false;
     return this.#session.guard(() => {
       // Check the statement with foreign keys on, because enforcing them can add operations. Another client
       // may run the same statement in that mode.
       this.#runner.foreignKeys.enforce(true);
-      return isShortText(this.#session, sql);
+      return canRunInline(this.#session, sql);
     });
   }
 

@@ -333,16 +333,16 @@ Deno.test("SQL gets its time and random numbers from the injected ports", async 
 Deno.test("WriterSession can stop a write at any point before its commit, but never after (promise 5)", async () => {
   const database = await SqlDatabase.open({ limits: { progressOperations: 1 } });
   database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
-  let questionsLeft = Infinity;
-  Object.defineProperty(database, "isCancelled", { get: () => --questionsLeft < 0 });
+  let checksLeft = Infinity;
+  Object.defineProperty(database, "isCancelled", { get: () => --checksLeft < 0 });
   const outcomes: string[] = [];
   for (let questions = 0; questions < 100 && outcomes.at(-1) !== "ok"; questions++) {
-    questionsLeft = questions;
+    checksLeft = questions;
     const [result] = database.runBatch([job("INSERT INTO t (v) VALUES (1)")]).results;
     outcomes.push(result!.ok ? "ok" : result!.error.code);
   }
   assert.deepEqual([...new Set(outcomes)], ["cancelled", "ok"]);
-  questionsLeft = Infinity;
+  checksLeft = Infinity;
   assert.deepEqual(await database.rows("SELECT COUNT(*) FROM t"), [[1]]);
 });
 

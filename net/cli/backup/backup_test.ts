@@ -17,7 +17,7 @@ interface Printed {
 
 interface Scene {
   readonly node: SqliteNode;
-  readonly folder: string;
+  readonly directory: string;
   /** Runs a command line, replacing `URL` with the node's URL and `DIR` with the directory. */
   run(line: string, columns?: number): Promise<Printed>;
   /** Lists the files in the directory or in one of its subdirectories. */
@@ -27,7 +27,7 @@ interface Scene {
 /** Runs `work` against a node with the databases `main` and `stock`. */
 async function withScene(work: (scene: Scene) => Promise<void>): Promise<void> {
   await using node = new SqliteNode();
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   for (const name of ["main", "stock"]) {
     const db = new DatabaseSync(":memory:");
     db.exec(`CREATE TABLE t (a); INSERT INTO t VALUES ('${name}')`);
@@ -36,21 +36,21 @@ async function withScene(work: (scene: Scene) => Promise<void>): Promise<void> {
   try {
     await work({
       node,
-      folder,
+      directory,
       run: async (line, columns) => {
         const context = capturedContext(columns === undefined ? {} : { columns });
-        const words = line.replaceAll("URL", node.url).replaceAll("DIR", folder).split(" ");
+        const words = line.replaceAll("URL", node.url).replaceAll("DIR", directory).split(" ");
         const code = await runCommandLine(words, context);
         const [out, err] = [context.output.out, context.output.err].map((text) =>
-          text.replaceAll(folder, "DIR")
+          text.replaceAll(directory, "DIR")
         );
         const bytes = await new Blob(context.output.bytes as BlobPart[]).bytes();
         return { code, out: out as string, err: err as string, bytes };
       },
-      files: (below = "") => [...Deno.readDirSync(`${folder}/${below}`)].map(({ name }) => name).sort(),
+      files: (below = "") => [...Deno.readDirSync(`${directory}/${below}`)].map(({ name }) => name).sort(),
     });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -60,9 +60,13 @@ function valueIn(path: string): unknown {
 }
 
 Deno.test("backup saves one or all databases and overwrites only with --replace", async () => {
-  await withScene(async ({ node, folder, run, files }) => {
+  await withScene(async ({ node, directory, run, files }) => {
     assert.equal((await run("backup URL main DIR/a.db")).out, "main: saved as DIR/a.db, 8.0 KiB\n");
-    assert.equal((Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o077, 0, "only the owner can read the file");
+    assert.equal(
+      (Deno.statSync(`${directory}/a.db`).mode ?? 0) & 0o077,
+      0,
+      "only the owner can read the file",
+    );
     node.databases.get("main")?.exec("UPDATE t SET a = 'new'");
     const rejected = await run("backup URL main DIR/a.db");
     assert.deepEqual([rejected.code, rejected.out], [1, ""]);
@@ -70,12 +74,12 @@ Deno.test("backup saves one or all databases and overwrites only with --replace"
       rejected.err,
       "walraft backup: Cannot write DIR/a.db: it already exists; use --replace to overwrite it\n",
     );
-    assert.equal(valueIn(`${folder}/a.db`), "main");
-    Deno.chmodSync(`${folder}/a.db`, 0o640);
+    assert.equal(valueIn(`${directory}/a.db`), "main");
+    Deno.chmodSync(`${directory}/a.db`, 0o640);
     assert.equal((await run("backup URL --replace main DIR/a.db")).code, 0);
-    assert.equal(valueIn(`${folder}/a.db`), "new");
+    assert.equal(valueIn(`${directory}/a.db`), "new");
     assert.equal(
-      (Deno.statSync(`${folder}/a.db`).mode ?? 0) & 0o777,
+      (Deno.statSync(`${directory}/a.db`).mode ?? 0) & 0o777,
       0o640,
       "the replaced file's mode is kept",
     );
@@ -87,12 +91,12 @@ Deno.test("backup saves one or all databases and overwrites only with --replace"
 });
 
 Deno.test("backup - writes the database and nothing else to standard output", async () => {
-  await withScene(async ({ node, folder, run, files }) => {
+  await withScene(async ({ node, directory, run, files }) => {
     for (const name of ["-", "/dev/stdout", "/dev/fd/1"]) {
       const { code, out, err, bytes } = await run(`backup URL main ${name}`);
       assert.deepEqual([code, out, err], [0, "", "main: saved as standard output, 8.0 KiB\n"]);
-      await Deno.writeFile(`${folder}/copy.db`, bytes);
-      assert.equal(valueIn(`${folder}/copy.db`), "main");
+      await Deno.writeFile(`${directory}/copy.db`, bytes);
+      assert.equal(valueIn(`${directory}/copy.db`), "main");
     }
     assert.match((await run("backup URL main -", 80)).err, /Cannot write standard output: it is a terminal/);
     assert.equal((await run("backup URL --all -")).code, 2);
@@ -105,20 +109,20 @@ Deno.test("backup - writes the database and nothing else to standard output", as
 });
 
 Deno.test("backup follows symlinks, and rejects non-files and paths with a leftover WAL", async () => {
-  await withScene(async ({ node, folder, run, files }) => {
+  await withScene(async ({ node, directory, run, files }) => {
     await run("backup URL stock DIR/a.db");
-    await Deno.symlink("a.db", `${folder}/link.db`);
+    await Deno.symlink("a.db", `${directory}/link.db`);
     assert.equal((await run("backup URL main DIR/link.db")).code, 1);
     assert.equal((await run("backup URL main DIR/link.db --replace")).code, 0);
-    assert.equal(valueIn(`${folder}/a.db`), "main");
-    assert.ok(Deno.lstatSync(`${folder}/link.db`).isSymlink);
+    assert.equal(valueIn(`${directory}/a.db`), "main");
+    assert.ok(Deno.lstatSync(`${directory}/link.db`).isSymlink);
 
     // If another program left a WAL at this path, SQLite would apply it to the new backup file.
-    const program = new DatabaseSync(`${folder}/b.db`);
+    const program = new DatabaseSync(`${directory}/b.db`);
     program.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (a); INSERT INTO t VALUES ('old')");
     const rejection = /changes are still in DIR\/b\.db-wal/;
     assert.match((await run("backup URL main DIR/b.db --replace")).err, rejection);
-    await Deno.copyFile(`${folder}/b.db-wal`, `${folder}/c.db-wal`);
+    await Deno.copyFile(`${directory}/b.db-wal`, `${directory}/c.db-wal`);
     program.close();
     assert.match(
       (await run("backup URL main DIR/c.db")).err,
@@ -126,9 +130,9 @@ Deno.test("backup follows symlinks, and rejects non-files and paths with a lefto
     );
     assert.equal((await run("backup URL main DIR/b.db --replace")).code, 0);
 
-    await new Deno.Command("mkfifo", { args: [`${folder}/pipe`] }).output();
-    await Deno.mkdir(`${folder}/folder`);
-    await Deno.symlink("nowhere", `${folder}/lost`);
+    await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
+    await Deno.mkdir(`${directory}/folder`);
+    await Deno.symlink("nowhere", `${directory}/lost`);
     node.requests.length = 0;
     for (const name of ["pipe", "folder", "lost"]) {
       assert.equal((await run(`backup URL main DIR/${name} --replace`)).code, 1, name);
@@ -156,9 +160,9 @@ Deno.test("backup --as-of saves an earlier state of one or all databases", async
 });
 
 Deno.test("backup continues after a failure, reports it, and leaves no partial file", async () => {
-  await withScene(async ({ node, folder, run, files }) => {
+  await withScene(async ({ node, directory, run, files }) => {
     await run("backup URL --all DIR");
-    const before = await Deno.readFile(`${folder}/main.db`);
+    const before = await Deno.readFile(`${directory}/main.db`);
     const whole = node.script;
     // The first response lacks a page, as if a proxy had truncated it. The second response is not a database
     // at all.
@@ -172,7 +176,7 @@ Deno.test("backup continues after a failure, reports it, and leaves no partial f
         /^main: Cannot write DIR\/main\.db: it .*(is truncated: .*|not a SQLite database)\nwalraft backup: 1 of 2 databases failed: main\n$/,
       );
       assert.deepEqual(files(), ["main.db", "stock.db"]);
-      assert.deepEqual(await Deno.readFile(`${folder}/main.db`), before);
+      assert.deepEqual(await Deno.readFile(`${directory}/main.db`), before);
     }
   });
 });
@@ -227,9 +231,9 @@ Deno.test("restore overwrites a database only with --replace and reports what it
 });
 
 Deno.test("restore uploads only SQLite databases", async () => {
-  await withScene(async ({ node, folder, run }) => {
-    await Deno.mkdir(`${folder}/none`);
-    await Deno.writeTextFile(`${folder}/dump.sql`, "CREATE TABLE t (a);".repeat(9));
+  await withScene(async ({ node, directory, run }) => {
+    await Deno.mkdir(`${directory}/none`);
+    await Deno.writeTextFile(`${directory}/dump.sql`, "CREATE TABLE t (a);".repeat(9));
     assert.match(
       (await run("restore URL main DIR/dump.sql --replace")).err,
       /dump\.sql: it is not a SQLite database/,
@@ -264,8 +268,8 @@ Deno.test("the crontab line in the backup help parses", async () => {
 });
 
 Deno.test("backup --all and restore --all keep names that differ only in case on a case-insensitive file system", async () => {
-  await withScene(async ({ node, folder, run, files }) => {
-    using _ = foldCaseBelow(folder);
+  await withScene(async ({ node, directory, run, files }) => {
+    using _ = foldCaseBelow(directory);
     const db = new DatabaseSync(":memory:");
     db.exec("CREATE TABLE t (a); INSERT INTO t VALUES ('Main')");
     node.databases.set("Main", db);
@@ -279,7 +283,7 @@ Deno.test("backup --all and restore --all keep names that differ only in case on
       assert.equal(node.databases.get(name)?.prepare("SELECT a FROM t").get()?.a, name);
     }
 
-    Deno.copyFileSync(`${folder}/all/main.db`, `${folder}/all/main~case-0.db`);
+    Deno.copyFileSync(`${directory}/all/main.db`, `${directory}/all/main~case-0.db`);
     const ambiguous = await run("restore URL --all DIR/all --replace");
     assert.match(ambiguous.err, /main\.db and main~case-0\.db .* remove one/);
   });

@@ -87,7 +87,7 @@ export async function sendScript(
     try {
       const call = { ...batch.options, signal: context.signal };
       const { results, index } = await database.batch(
-        lastWrite.tell(batch.statements),
+        lastWrite.rewrite(batch.statements),
         call,
       );
       lastWrite.note(batch.statements, results);

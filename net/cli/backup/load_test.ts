@@ -10,7 +10,7 @@ import { checkSource, upload } from "./upload.ts";
 
 interface Scene {
   readonly node: SqliteNode;
-  readonly folder: string;
+  readonly directory: string;
   /** Writes a file, loads it, and returns the output. */
   load(
     name: string,
@@ -21,13 +21,13 @@ interface Scene {
 
 async function withScene(run: (scene: Scene) => Promise<void>): Promise<void> {
   await using node = new SqliteNode();
-  const folder = await Deno.makeTempDir();
+  const directory = await Deno.makeTempDir();
   try {
     await run({
       node,
-      folder,
+      directory,
       load: async (name, content, options = {}) => {
-        const file = `${folder}/${name}`;
+        const file = `${directory}/${name}`;
         if (typeof content === "string") await Deno.writeTextFile(file, content);
         else if (content !== undefined) await Deno.writeFile(file, content);
         const context = capturedContext();
@@ -50,7 +50,7 @@ async function withScene(run: (scene: Scene) => Promise<void>): Promise<void> {
       },
     });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -61,22 +61,22 @@ function makeDatabase(path: string, sql: string): void {
 }
 
 Deno.test("load uploads a database file unchanged", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES ('x'), (zeroblob(300000))");
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES ('x'), (zeroblob(300000))");
     const out = await load("a.db", undefined);
     assert.match(out, /a\.db loaded into main: \d+ pages, [\d.]+ KiB, index 11, [\d.]+ s\n$/);
     assert.deepEqual(node.rows("main", "SELECT count(*) AS n, max(length(a)) AS l FROM t"), [{
       n: 2,
       l: 300_000,
     }]);
-    assert.deepEqual(node.seen("/v1/databases/main")[0]?.bytes, await Deno.readFile(`${folder}/a.db`));
+    assert.deepEqual(node.seen("/v1/databases/main")[0]?.bytes, await Deno.readFile(`${directory}/a.db`));
   });
 });
 
 Deno.test("load shows a progress bar on a terminal and clears it", async () => {
   await using node = new SqliteNode();
-  const folder = await Deno.makeTempDir();
-  makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a)");
+  const directory = await Deno.makeTempDir();
+  makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a)");
   const context = capturedContext({ columns: 100 });
   await LOAD.run(
     {
@@ -84,13 +84,13 @@ Deno.test("load shows a progress bar on a terminal and clears it", async () => {
       token: undefined,
       timeoutMs: 5_000,
       database: "main",
-      file: `${folder}/a.db`,
+      file: `${directory}/a.db`,
       replace: false,
       batchStatements: 3,
     },
     context,
   );
-  await Deno.remove(folder, { recursive: true });
+  await Deno.remove(directory, { recursive: true });
   assert.match(
     context.output.err,
     /^\rsending \[#+\.*\] {1,3}\d+ % {2}8\.0 KiB of 8\.0 KiB {2}\S+ \S+\/s\r +\r$/,
@@ -98,9 +98,9 @@ Deno.test("load shows a progress bar on a terminal and clears it", async () => {
 });
 
 Deno.test("load rejects invalid database files before uploading", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a)");
-    const bytes = await Deno.readFile(`${folder}/a.db`);
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a)");
+    const bytes = await Deno.readFile(`${directory}/a.db`);
     const odd = bytes.slice();
     odd.set([0x12, 0x34], 16);
     await assert.rejects(
@@ -112,15 +112,15 @@ Deno.test("load rejects invalid database files before uploading", async () => {
     await assert.rejects(load("text.sqlite", "SELECT 1"), /not a SQLite database/);
     await assert.rejects(load("empty.sql", ""), /it is empty/);
     await assert.rejects(load("none.sql", undefined), /Cannot load .*none\.sql: /);
-    await Deno.writeTextFile(`${folder}/a.db-wal`, "frames");
+    await Deno.writeTextFile(`${directory}/a.db-wal`, "frames");
     await assert.rejects(load("a.db", undefined), /changes are still in .*a\.db-wal/);
     assert.equal(node.requests.length, 0);
   });
 });
 
 Deno.test("load finds the WAL of a file that has symlinks or hard links", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    const path = (name: string) => `${folder}/${name}`;
+  await withScene(async ({ node, directory, load }) => {
+    const path = (name: string) => `${directory}/${name}`;
     await Deno.mkdir(path("real"));
     await Deno.symlink("real", path("folder"));
     await Deno.symlink("real/shop.db", path("link.db"));
@@ -159,11 +159,11 @@ Deno.test("load finds the WAL of a file that has symlinks or hard links", async 
 });
 
 Deno.test("load explains how to unpack compressed files and archives", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    await Deno.writeTextFile(`${folder}/dump.sql`, "CREATE TABLE t (a)");
-    await new Deno.Command("gzip", { args: [`${folder}/dump.sql`] }).output();
+  await withScene(async ({ node, directory, load }) => {
+    await Deno.writeTextFile(`${directory}/dump.sql`, "CREATE TABLE t (a)");
+    await new Deno.Command("gzip", { args: [`${directory}/dump.sql`] }).output();
     for (const name of ["dump.sql.gz", "dump.db"]) {
-      const bytes = await Deno.readFile(`${folder}/dump.sql.gz`);
+      const bytes = await Deno.readFile(`${directory}/dump.sql.gz`);
       await assert.rejects(load(name, bytes), /: it is compressed; .*: zcat FILE \| walraft load … -$/);
     }
     await assert.rejects(load("a.dump", "PGDMP\x01"), /a PostgreSQL archive; .*pg_restore -f - FILE/);
@@ -173,10 +173,10 @@ Deno.test("load explains how to unpack compressed files and archives", async () 
 });
 
 Deno.test("load rejects a hot journal but accepts a persisted one", async () => {
-  await withScene(async ({ folder, load }) => {
-    const program = new DatabaseSync(`${folder}/a.db`);
+  await withScene(async ({ directory, load }) => {
+    const program = new DatabaseSync(`${directory}/a.db`);
     program.exec("PRAGMA journal_mode = PERSIST; CREATE TABLE t (a); PRAGMA cache_size = 5");
-    assert.ok(Deno.statSync(`${folder}/a.db-journal`).size > 0);
+    assert.ok(Deno.statSync(`${directory}/a.db-journal`).size > 0);
     await load("a.db", undefined);
     program.exec(
       "BEGIN; WITH n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 999) INSERT INTO t SELECT zeroblob(500) FROM n",
@@ -189,16 +189,16 @@ Deno.test("load rejects a hot journal but accepts a persisted one", async () => 
 });
 
 Deno.test("load changes nothing if the file is modified during the upload", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES (zeroblob(3000000))");
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES (zeroblob(3000000))");
     const context = capturedContext();
-    const source = await openSource(`${folder}/a.db`, context);
+    const source = await openSource(`${directory}/a.db`, context);
     const { open } = source;
     const changing: Source = {
       ...source,
       open: (onBytes) =>
         open((bytes) => {
-          if (bytes === source.bytes) makeDatabase(`${folder}/a.db`, "UPDATE t SET a = zeroblob(2999999)");
+          if (bytes === source.bytes) makeDatabase(`${directory}/a.db`, "UPDATE t SET a = zeroblob(2999999)");
           onBytes(bytes);
         }),
     };
@@ -212,16 +212,16 @@ Deno.test("load changes nothing if the file is modified during the upload", asyn
 });
 
 Deno.test("load replaces tables only with --replace, and suggests commands to replace or append", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    makeDatabase(`${folder}/a b.db`, "CREATE TABLE price (a)");
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/a b.db`, "CREATE TABLE price (a)");
     node.databases.set("main", new DatabaseSync(":memory:"));
     await load("a b.db", undefined);
     await assert.rejects(load("a b.db", undefined), (error: Error) => {
       const command = `walraft load --url ${node.url} main`;
       assert.equal(
         error.message,
-        `Cannot load ${folder}/a b.db: main already has tables (12.0 KiB). To replace the database: ${command} ` +
-          `'${folder}/a b.db' --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
+        `Cannot load ${directory}/a b.db: main already has tables (12.0 KiB). To replace the database: ${command} ` +
+          `'${directory}/a b.db' --replace. To add to it: sqlite3 FILE .dump | ${command} -`,
       );
       return true;
     });
@@ -253,15 +253,15 @@ Deno.test("load does not replace tables that another client creates while the sc
 });
 
 Deno.test("load reads a database or a script from standard input and from other pipes", async () => {
-  await withScene(async ({ node, folder }) => {
+  await withScene(async ({ node, directory }) => {
     const load = async (file: string, input: string | Uint8Array<ArrayBuffer>) => {
       const context = capturedContext({ input });
       const options = { urls: [node.url], token: undefined, timeoutMs: 5_000, database: "main", file };
       await LOAD.run({ ...options, replace: true, batchStatements: 3 }, context);
       return context.output;
     };
-    makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES ('x')");
-    const bytes = await Deno.readFile(`${folder}/a.db`);
+    makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a); INSERT INTO t VALUES ('x')");
+    const bytes = await Deno.readFile(`${directory}/a.db`);
     for (const name of ["-", "/dev/stdin", "/dev/fd/0"]) {
       const { out, err } = await load(name, bytes);
       assert.match(out, /^standard input loaded into main: 2 pages, 8\.0 KiB, /);
@@ -281,9 +281,9 @@ Deno.test("load reads a database or a script from standard input and from other 
     bytes.set([2, 2], 18);
     assert.match((await load("-", bytes)).err, /^Note: standard input is a database in WAL mode\. /);
 
-    await new Deno.Command("mkfifo", { args: [`${folder}/pipe`] }).output();
-    const written = Deno.writeTextFile(`${folder}/pipe`, "CREATE TABLE p (c)");
-    assert.match((await load(`${folder}/pipe`, "")).out, /pipe loaded into main: 1 statements/);
+    await new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).output();
+    const written = Deno.writeTextFile(`${directory}/pipe`, "CREATE TABLE p (c)");
+    assert.match((await load(`${directory}/pipe`, "")).out, /pipe loaded into main: 1 statements/);
     await written;
     assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema"), [{ name: "p" }]);
   });
@@ -464,8 +464,8 @@ Deno.test("load rejects scripts that access other files or are truncated", async
 });
 
 Deno.test("load does not overwrite concurrent writes without --replace", async () => {
-  await withScene(async ({ node, folder, load }) => {
-    makeDatabase(`${folder}/a.db`, "CREATE TABLE t (a)");
+  await withScene(async ({ node, directory, load }) => {
+    makeDatabase(`${directory}/a.db`, "CREATE TABLE t (a)");
     await load("a.db", undefined);
     await load("a.db", undefined, { replace: true });
     await load("a.sql", "CREATE TABLE t (a)", { database: "other" });

@@ -5,7 +5,7 @@ import { UsageError } from "../../common/usage_error.ts";
 
 export interface CertsOptions {
   /** The CA's directory, which has a subdirectory for each certificate. */
-  readonly folder: string;
+  readonly directory: string;
   /** The certificate's subject. */
   readonly name: string;
   /** The node's host names and addresses. Empty for a client. */
@@ -70,7 +70,7 @@ again with the same name. The node picks up the new files without a restart.`,
         }: it must be a name or an address without a port, such as 10.0.0.1`,
       );
     }
-    return { folder: dir, name, hosts, days };
+    return { directory: dir, name, hosts, days };
   },
   run: async (options, context) => await (await import("./make_certificate.ts")).runCerts(options, context),
 });

@@ -9,11 +9,11 @@ const PRIVATE = 0o600;
 
 /** Creates one certificate. If the CA does not exist yet, it is created first. */
 export async function runCerts(
-  { folder, name, hosts: named, days }: CertsOptions,
+  { directory, name, hosts: named, days }: CertsOptions,
   { output, readFile }: CommandContext,
 ): Promise<number> {
-  const authority = await openCertificateAuthority(folder, readFile);
-  const own = await pathForName(folder, await entriesOf(folder), name);
+  const authority = await openCertificateAuthority(directory, readFile);
+  const own = await pathForName(directory, await entriesOf(directory), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
   // If no hosts are given, reuse the previous certificate's hosts. Without hosts, a renewed node certificate
   // would become a client certificate, which other nodes reject.
@@ -31,10 +31,10 @@ export async function runCerts(
 }
 
 async function openCertificateAuthority(
-  folder: string,
+  directory: string,
   readFile: CommandContext["readFile"],
 ): Promise<CertificateAuthority> {
-  const [path, keyPath] = [`${folder}/ca.pem`, `${folder}/ca-key.pem`];
+  const [path, keyPath] = [`${directory}/ca.pem`, `${directory}/ca-key.pem`];
   const [certificate, key] = [readIfThere(path, readFile), readIfThere(keyPath, readFile)];
   if (certificate !== undefined && key !== undefined) {
     return await CertificateAuthority.open(certificate, key);
@@ -42,11 +42,11 @@ async function openCertificateAuthority(
   if (certificate !== undefined || key !== undefined) {
     const [there, missing] = key === undefined ? [path, keyPath] : [keyPath, path];
     throw new Error(
-      `Cannot use the CA in ${folder}: ${there} exists, but ${missing} is missing; restore it, or use a new directory`,
+      `Cannot use the CA in ${directory}: ${there} exists, but ${missing} is missing; restore it, or use a new directory`,
     );
   }
   const made = await CertificateAuthority.create();
-  await mkdir(folder, { recursive: true });
+  await mkdir(directory, { recursive: true });
   await place(keyPath, made.key, PRIVATE);
   await place(path, made.certificate, PUBLIC);
   return made;

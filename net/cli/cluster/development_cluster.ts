@@ -113,7 +113,7 @@ export class DevelopmentCluster {
     const timer = setTimeout(() => {
       for (const child of children) {
         if (child.hasExited) continue;
-        this.#say(
+        this.#print(
           `${child.node.name} (pid ${child.pid}) did not stop within ${STOP_MS_MAX} ms; killing it`,
         );
         child.kill("SIGKILL");
@@ -124,7 +124,7 @@ export class DevelopmentCluster {
     await Promise.all(this.#watching);
   }
 
-  #say(text: string): void {
+  #print(text: string): void {
     this.#context.output.stderr(`${text}\n`);
   }
 
@@ -145,10 +145,10 @@ export class DevelopmentCluster {
     if (this.#stopping.signal.aborted || this.#isStarting || this.#expected.has(child)) return;
     const { node } = child;
     if (!this.#options.restart) {
-      this.#say(`${describeEnd(child)}; use --restart to restart nodes automatically`);
+      this.#print(`${describeEnd(child)}; use --restart to restart nodes automatically`);
       return;
     }
-    this.#say(`${describeEnd(child)}; restarting it`);
+    this.#print(`${describeEnd(child)}; restarting it`);
     await sleep(RESTART_PAUSE_MS, this.#stopping.signal);
     if (!this.#stopping.signal.aborted) this.#startNode(node);
   }

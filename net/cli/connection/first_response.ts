@@ -22,7 +22,7 @@ export function untilFirstResponse(
   const rejected = new Set<string>();
   const startMs = performance.now();
   let isUnresponsive = true;
-  const say = () => {
+  const print = () => {
     if (isUnresponsive) {
       output.stderr(`No response yet from ${urls().join(", ")}; retrying for up to ${timeoutMs / 1_000} s\n`);
     }
@@ -31,7 +31,7 @@ export function untilFirstResponse(
   let hasResponded = false;
   return async (url, init) => {
     if (hasResponded) return await fetch(url, init);
-    const timer = setTimeout(say, Math.max(0, startMs + UNRESPONSIVE_MS_MAX - performance.now()));
+    const timer = setTimeout(print, Math.max(0, startMs + UNRESPONSIVE_MS_MAX - performance.now()));
     try {
       const response = await fetch(url, init);
       hasResponded = true;

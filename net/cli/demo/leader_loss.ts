@@ -35,7 +35,7 @@ export class Outage {
   readonly #database: string;
   readonly #downtimeMs: number;
   readonly #signal: AbortSignal;
-  readonly #say: (text: string) => void;
+  readonly #print: (text: string) => void;
   #isInFlight = false;
 
   /** @param downtimeMs how long the node stays down, so that the user can see the outage */
@@ -44,32 +44,32 @@ export class Outage {
     database: string,
     downtimeMs: number,
     signal: AbortSignal,
-    say: (text: string) => void,
+    print: (text: string) => void,
   ) {
     this.#cluster = cluster;
     this.#database = database;
     this.#downtimeMs = downtimeMs;
     this.#signal = signal;
-    this.#say = say;
+    this.#print = print;
   }
 
   async begin(): Promise<void> {
     if (this.#isInFlight) {
-      this.#say("One node is already down; killing a second would leave no quorum");
+      this.#print("One node is already down; killing a second would leave no quorum");
       return;
     }
     this.#isInFlight = true;
     try {
       const { name, nextWriteMs, nextLeader } = await killLeader(this.#cluster, this.#database);
-      this.#say(
+      this.#print(
         `Killed the leader, ${name}; the next write took ${nextWriteMs} ms, and ${nextLeader} is the new leader`,
       );
       await sleep(this.#downtimeMs, this.#signal);
       if (this.#signal.aborted) return;
       await this.#cluster.startAgain(name);
-      this.#say(`${name} is back and has caught up`);
+      this.#print(`${name} is back and has caught up`);
     } catch (error) {
-      if (!this.#signal.aborted) this.#say(String(error));
+      if (!this.#signal.aborted) this.#print(String(error));
     } finally {
       this.#isInFlight = false;
     }

@@ -69,7 +69,7 @@ class Demo {
   }
 
   async run(): Promise<void> {
-    this.#say(`Starting three nodes as separate processes, with data in ${this.#directory}`);
+    this.#print(`Starting three nodes as separate processes, with data in ${this.#directory}`);
     await this.#cluster.start();
     const nodes = this.#cluster.urls.map((url) => connect(url).database(DATABASE));
     await this.#load();
@@ -87,7 +87,7 @@ class Demo {
     await connect(this.#cluster.urls).database(DATABASE).restore(openStream(path));
     await Deno.remove(path);
     const [megabytes, seconds] = [size / 1e6, (performance.now() - startMs) / 1_000];
-    this.#say(
+    this.#print(
       `Loaded ${count} cities: ${megabytes.toFixed(1)} MB, replicated to a majority in ${
         seconds.toFixed(2)
       } s`,
@@ -104,7 +104,7 @@ class Demo {
       index,
     });
     const cities = found.rows.map(({ city, country }) => `${city} (${country})`).join(", ");
-    this.#say(`Full-text search for "san jo*" on node-3: ${cities}`);
+    this.#print(`Full-text search for "san jo*" on node-3: ${cities}`);
   }
 
   async #write(nodes: readonly Database[]): Promise<void> {
@@ -118,19 +118,19 @@ class Demo {
       const last = "SELECT city FROM visit ORDER BY id DESC";
       readBack.push(String((await reader.first(last, [], { level: "index", index }))?.city));
     }
-    this.#say(`Wrote on each node and read back from the next: ${readBack.join(", ")}`);
+    this.#print(`Wrote on each node and read back from the next: ${readBack.join(", ")}`);
   }
 
   async #loseLeader(nodes: readonly Database[]): Promise<void> {
     const { name, nextWriteMs, nextLeader } = await killLeader(this.#cluster, DATABASE);
-    this.#say(
+    this.#print(
       `kill -9 of ${name}, the leader: next write acknowledged after ${nextWriteMs} ms by ${nextLeader}`,
     );
     await this.#cluster.startAgain(name);
     const kept =
       await nodes[this.#cluster.urls.findIndex((url) => this.#cluster.nameOf(new URL(url).host) === name)]!
         .first("SELECT group_concat(city, ', ') AS cities FROM visit");
-    this.#say(`${name} is back and has all writes: ${kept?.cities}`);
+    this.#print(`${name} is back and has all writes: ${kept?.cities}`);
   }
 
   /** Generates a light load until the user stops the demo. */
@@ -139,7 +139,7 @@ class Demo {
     using keyboard = input.isTerminal && output.isTerminal ? new Keyboard() : undefined;
     const ended = keyboard === undefined ? signal : AbortSignal.any([signal, keyboard.ended]);
     this.#invite(keyboard !== undefined);
-    const outage = new Outage(this.#cluster, DATABASE, DOWNTIME_MS, ended, (text) => this.#say(text));
+    const outage = new Outage(this.#cluster, DATABASE, DOWNTIME_MS, ended, (text) => this.#print(text));
     // A read error means that the terminal has closed.
     keyboard?.listen((key) => {
       if (key === "k") outage.begin();
@@ -149,9 +149,9 @@ class Demo {
 
   #invite(hasKeys: boolean): void {
     const [url] = this.#cluster.urls as [string];
-    this.#say(`\nWeb console: ${url}/console/`);
-    this.#say(`SQL: ${this.#programName()} shell ${url} ${DATABASE}`);
-    this.#say(
+    this.#print(`\nWeb console: ${url}/console/`);
+    this.#print(`SQL: ${this.#programName()} shell ${url} ${DATABASE}`);
+    this.#print(
       hasKeys
         ? "Press k to kill the leader, or Ctrl-C to stop"
         : `ready ${this.#cluster.urls.join(" ")}   (Ctrl-C to stop)`,
@@ -165,7 +165,7 @@ class Demo {
     return others.length === 0 ? file : "npx -y deno@2.9.6 task walraft";
   }
 
-  #say(text: string): void {
+  #print(text: string): void {
     this.#context.output.stdout(`${text}\n`);
   }
 }

@@ -1,6 +1,6 @@
 /** Tests that command lines from earlier versions still work. */
 import assert from "node:assert/strict";
-import { mustReject, options, parse } from "../../../tests/support/parsed_line.ts";
+import { assertRejected, options, parse } from "../../../tests/support/parsed_line.ts";
 import type { Command } from "../command.ts";
 import { SERVE } from "../node/serve.ts";
 import { CLUSTER } from "../cluster/cluster.ts";
@@ -84,7 +84,7 @@ Deno.test("parseCommandLine() accepts the --wire options and reports their new n
       "--wire-insecure: --insecure dqlite",
     ],
   });
-  mustReject(/accept it with --insecure dqlite/, `serve --data d ${far}`);
+  assertRejected(/accept it with --insecure dqlite/, `serve --data d ${far}`);
   const both = serve("--listen dqlite=127.0.0.1:9001 mysql=127.0.0.1:3306", { WALRAFT_WIRE: "127.0.0.1:5" });
   assert.deepEqual(both.listeners.map(({ port }) => port), [9001, 3306], "the current name wins");
   const cluster = options(CLUSTER, "cluster --data d --wire-port 9001 --token t");
@@ -109,8 +109,8 @@ Deno.test("parseCommandLine() accepts unsafe options only for a version 0.1 data
     ["--cluster-secret short", /at least 32 random characters/],
   ] as const;
   for (const [line, reason] of lines) {
-    mustReject(/Cannot/, `serve --data d ${line}`);
-    mustReject(/Cannot/, `serve --data d ${line}`, {}, { ...OLDER, "d/executors": "" });
+    assertRejected(/Cannot/, `serve --data d ${line}`);
+    assertRejected(/Cannot/, `serve --data d ${line}`, {}, { ...OLDER, "d/executors": "" });
     const { warnings } = options(SERVE, `serve --data d ${line}`, {}, OLDER);
     assert.ok(warnings.some(({ facts }) => reason.test(facts.reason ?? "")), JSON.stringify(warnings));
     const later = { ...OLDER, "d/executors": "", "d/options-as-in-0.1": "" };
@@ -132,5 +132,5 @@ Deno.test("parseCommandLine() accepts unsafe options only for a version 0.1 data
   ]);
   const { bootstrap } = options(SERVE, `serve --data d --cluster-secret ${SECRET}`, {}, OLDER);
   assert.equal(bootstrap, false, "no second cluster is bootstrapped");
-  mustReject(/without --token/, "serve --data d --http 10.0.0.1:4001", {}, OLDER);
+  assertRejected(/without --token/, "serve --data d --http 10.0.0.1:4001", {}, OLDER);
 });

@@ -40,7 +40,7 @@ const LIBRARY = [
 ] as const;
 
 export interface BundledProgram {
-  readonly folder: string;
+  readonly directory: string;
   /**
    * A single JavaScript module that contains everything except `node:` modules. It is also the executors'
    * entry point.
@@ -49,28 +49,28 @@ export interface BundledProgram {
   readonly assetNames: readonly string[];
 }
 
-/** Bundles `entryPath` into `folder` and copies its assets there. */
-export async function bundleProgram(entryPath: string, folder: string): Promise<BundledProgram> {
+/** Bundles `entryPath` into `directory` and copies its assets there. */
+export async function bundleProgram(entryPath: string, directory: string): Promise<BundledProgram> {
   const programName = "walraft.js";
-  const path = `${folder}/${programName}`;
+  const path = `${directory}/${programName}`;
   await bundle(entryPath, ["--output", path], "--platform=deno");
   await Deno.writeTextFile(
     path,
     withVersion(await Deno.readTextFile(path), await programVersion(import.meta.url)),
   );
   for (const { name, source } of ASSETS) {
-    await Deno.copyFile(new URL(import.meta.resolve(source)), `${folder}/${name}`);
+    await Deno.copyFile(new URL(import.meta.resolve(source)), `${directory}/${name}`);
   }
   for (const [entry, name] of LIBRARY) {
-    await bundle(entry, ["--output", `${folder}/${name}`], "--platform=browser");
+    await bundle(entry, ["--output", `${directory}/${name}`], "--platform=browser");
   }
-  await bundle(CONSOLE.entry, ["--outdir", folder], "--platform=browser", "--minify");
-  for (const [made, name] of CONSOLE.files) await Deno.rename(`${folder}/${made}`, `${folder}/${name}`);
+  await bundle(CONSOLE.entry, ["--outdir", directory], "--platform=browser", "--minify");
+  for (const [made, name] of CONSOLE.files) await Deno.rename(`${directory}/${made}`, `${directory}/${name}`);
   const assetNames = [
     ...ASSETS.map((asset) => asset.name),
     ...[...LIBRARY, ...CONSOLE.files].map(([, name]) => name),
   ];
-  return { folder, programName, assetNames };
+  return { directory, programName, assetNames };
 }
 
 async function bundle(

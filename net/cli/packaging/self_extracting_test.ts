@@ -24,16 +24,18 @@ class Machine {
   readonly #executable: string;
   readonly #tools: Promise<string>;
 
-  constructor(readonly folder: string, executableName = "walraft") {
-    this.#tools = toolDirectory(`${folder}/tools`);
-    this.#executable = `${folder}/${executableName}`;
+  constructor(readonly directory: string, executableName = "walraft") {
+    this.#tools = toolDirectory(`${directory}/tools`);
+    this.#executable = `${directory}/${executableName}`;
   }
 
   async install(program = "program", bytes = executable(program)): Promise<void> {
     // Let another process copy the file. If this process wrote the executable, a concurrent fork could
     // inherit the open file, and executing it would fail.
-    await Deno.writeFile(`${this.folder}/written`, bytes, { mode: 0o755 });
-    const { success } = await new Deno.Command("cp", { args: [`${this.folder}/written`, this.#executable] })
+    await Deno.writeFile(`${this.directory}/written`, bytes, { mode: 0o755 });
+    const { success } = await new Deno.Command("cp", {
+      args: [`${this.directory}/written`, this.#executable],
+    })
       .output();
     assert.ok(success);
   }
@@ -42,7 +44,7 @@ class Machine {
   async run(env: Record<string, string>, args: string[] = [], command = this.#executable): Promise<Run> {
     const { code, stdout, stderr } = await new Deno.Command(command, {
       args,
-      cwd: this.folder,
+      cwd: this.directory,
       env: { PATH: await this.#tools, ...env },
       clearEnv: true,
       stdin: "null",
@@ -78,11 +80,11 @@ async function withMachine(
   body: (machine: Machine) => Promise<void>,
   executableName?: string,
 ): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "walraft-stub-" });
+  const directory = await Deno.makeTempDir({ prefix: "walraft-stub-" });
   try {
-    await body(new Machine(await Deno.realPath(folder), executableName));
+    await body(new Machine(await Deno.realPath(directory), executableName));
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -98,11 +100,11 @@ function onlyDirectory(root: string): string {
 Deno.test("stub.sh starts the runtime with the program, the arguments and its own command", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    const cache = `${machine.folder}/cache`;
+    const cache = `${machine.directory}/cache`;
     const run = await machine.run({ XDG_CACHE_HOME: cache }, ["serve", "--data", "a b", "$HOME", ""]);
     const home = onlyDirectory(`${cache}/walraft`);
     assert.deepEqual(run.out, [
-      `self=["${machine.folder}/walraft"]`,
+      `self=["${machine.directory}/walraft"]`,
       `cache=${home}/deno_dir`,
       ...[
         "run",
@@ -130,14 +132,14 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
 Deno.test("stub.sh finds its own path when started by a relative path or through PATH", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
+    const env = { XDG_CACHE_HOME: `${machine.directory}/cache` };
     const relative = await machine.run(env, ["-c", "exec ./walraft"], "sh");
-    assert.equal(relative.out[0], `self=["${machine.folder}/./walraft"]`);
-    await Deno.symlink(`${machine.folder}/walraft`, `${machine.folder}/tools/walraft`);
+    assert.equal(relative.out[0], `self=["${machine.directory}/./walraft"]`);
+    await Deno.symlink(`${machine.directory}/walraft`, `${machine.directory}/tools/walraft`);
     const found = await machine.run(env, ["-c", "exec walraft"], "sh");
-    assert.equal(found.out[0], `self=["${machine.folder}/tools/walraft"]`);
+    assert.equal(found.out[0], `self=["${machine.directory}/tools/walraft"]`);
     const asScript = await machine.run(env, ["walraft"], "sh");
-    assert.equal(asScript.out[0], `self=["${machine.folder}/walraft"]`);
+    assert.equal(asScript.out[0], `self=["${machine.directory}/walraft"]`);
   });
 });
 
@@ -145,32 +147,32 @@ Deno.test("stub.sh escapes quotes in its own path as JSON", async () => {
   const name = `wal"raft\\x`;
   await withMachine(async (machine) => {
     await machine.install();
-    const run = await machine.run({ XDG_CACHE_HOME: `${machine.folder}/cache` });
-    assert.deepEqual(JSON.parse((run.out[0] ?? "").slice("self=".length)), [`${machine.folder}/${name}`]);
+    const run = await machine.run({ XDG_CACHE_HOME: `${machine.directory}/cache` });
+    assert.deepEqual(JSON.parse((run.out[0] ?? "").slice("self=".length)), [`${machine.directory}/${name}`]);
   }, name);
 });
 
 Deno.test("stub.sh unpacks each version once, into its own directory", async () => {
   await withMachine(async (machine) => {
-    const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
+    const env = { XDG_CACHE_HOME: `${machine.directory}/cache` };
     await machine.install("one");
     await machine.run(env);
-    const home = onlyDirectory(`${machine.folder}/cache/walraft`);
+    const home = onlyDirectory(`${machine.directory}/cache/walraft`);
     await Deno.writeTextFile(`${home}/walraft.js`, "kept");
     await machine.run(env);
     assert.equal(await Deno.readTextFile(`${home}/walraft.js`), "kept");
     await machine.install("two");
     await machine.run(env);
-    assert.equal(unpackedDirectories(`${machine.folder}/cache/walraft`).length, 2);
+    assert.equal(unpackedDirectories(`${machine.directory}/cache/walraft`).length, 2);
   });
 });
 
 Deno.test("stub.sh restores files missing from the unpacked directory", async () => {
   await withMachine(async (machine) => {
     await machine.install("program");
-    const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
+    const env = { XDG_CACHE_HOME: `${machine.directory}/cache` };
     await machine.run(env);
-    const home = onlyDirectory(`${machine.folder}/cache/walraft`);
+    const home = onlyDirectory(`${machine.directory}/cache/walraft`);
     const runtime = (await Deno.stat(`${home}/deno`)).ino;
     await Deno.remove(`${home}/walraft.js`);
     await machine.run(env);
@@ -192,11 +194,11 @@ Deno.test("stub.sh restores files missing from the unpacked directory", async ()
 Deno.test("stub.sh handles concurrent first runs and leaves no temporary files", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    const env = { XDG_CACHE_HOME: `${machine.folder}/cache` };
+    const env = { XDG_CACHE_HOME: `${machine.directory}/cache` };
     const runs = await Promise.all(Array.from({ length: 8 }, () => machine.run(env)));
     assert.deepEqual(runs.map((run) => run.code), runs.map(() => 7));
     for (const { error } of runs) assert.match(error, /^(walraft: Unpacking .*)?$/);
-    onlyDirectory(`${machine.folder}/cache/walraft`);
+    onlyDirectory(`${machine.directory}/cache/walraft`);
   });
 });
 
@@ -207,7 +209,7 @@ Deno.test("stub.sh rejects a corrupt or truncated file", async () => {
     corrupt[bytes.length - 40] = (corrupt[bytes.length - 40] ?? 0) ^ 1;
     for (const broken of [corrupt, bytes.slice(0, -1)]) {
       await machine.install("", broken);
-      const run = await machine.run({ XDG_CACHE_HOME: `${machine.folder}/cache` });
+      const run = await machine.run({ XDG_CACHE_HOME: `${machine.directory}/cache` });
       assert.equal(run.code, 70);
       assert.match(run.error, /^walraft: Cannot unpack .*\/walraft: it is corrupt .*; copy it again$/);
     }
@@ -218,33 +220,33 @@ Deno.test("stub.sh rejects another platform before unpacking", async () => {
   await withMachine(async (machine) => {
     const other = ownTarget() === "linux-arm64" ? "linux-x64" : "linux-arm64";
     await machine.install("", executable("program", other));
-    const run = await machine.run({ XDG_CACHE_HOME: `${machine.folder}/cache` });
+    const run = await machine.run({ XDG_CACHE_HOME: `${machine.directory}/cache` });
     assert.equal(run.code, 70);
     assert.match(
       run.error,
       new RegExp(`^walraft: Cannot run .*/walraft on \\w+/\\w+: it was built for ${other}$`),
     );
-    await assert.rejects(Deno.stat(`${machine.folder}/cache`), Deno.errors.NotFound);
+    await assert.rejects(Deno.stat(`${machine.directory}/cache`), Deno.errors.NotFound);
   });
 });
 
 Deno.test("stub.sh tries HOME, then TMPDIR", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    const folder = machine.folder;
-    await Deno.mkdir(`${folder}/home`);
-    await Deno.mkdir(`${folder}/tmp`);
-    await machine.run({ HOME: `${folder}/home`, TMPDIR: `${folder}/tmp` });
-    onlyDirectory(`${folder}/home/.cache/walraft`);
+    const directory = machine.directory;
+    await Deno.mkdir(`${directory}/home`);
+    await Deno.mkdir(`${directory}/tmp`);
+    await machine.run({ HOME: `${directory}/home`, TMPDIR: `${directory}/tmp` });
+    onlyDirectory(`${directory}/home/.cache/walraft`);
     // With a file in place of the directory, not even root can write there.
-    await Deno.writeTextFile(`${folder}/file`, "");
+    await Deno.writeTextFile(`${directory}/file`, "");
     for (
-      const env of [{ HOME: `${folder}/missing` }, {
-        HOME: `${folder}/file`,
-        XDG_CACHE_HOME: `${folder}/file`,
+      const env of [{ HOME: `${directory}/missing` }, {
+        HOME: `${directory}/file`,
+        XDG_CACHE_HOME: `${directory}/file`,
       }, {}]
     ) {
-      const run = await machine.run({ ...env, TMPDIR: `${folder}/tmp` });
+      const run = await machine.run({ ...env, TMPDIR: `${directory}/tmp` });
       assert.equal(run.code, 7, run.error);
       assert.match(run.out[1] ?? "", /\/tmp\/walraft-\d+\/[0-9a-f]{32}\/deno_dir$/);
     }
@@ -254,8 +256,8 @@ Deno.test("stub.sh tries HOME, then TMPDIR", async () => {
 Deno.test("stub.sh gives advice if no directory is writable", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    await Deno.writeTextFile(`${machine.folder}/file`, "");
-    const run = await machine.run({ TMPDIR: `${machine.folder}/file` });
+    await Deno.writeTextFile(`${machine.directory}/file`, "");
+    const run = await machine.run({ TMPDIR: `${machine.directory}/file` });
     assert.equal(run.code, 70);
     assert.match(run.error, /^walraft: Cannot unpack into .*; set XDG_CACHE_HOME to a directory/);
   });
@@ -264,13 +266,13 @@ Deno.test("stub.sh gives advice if no directory is writable", async () => {
 Deno.test("stub.sh does not follow a symlink in place of its cache directory", async () => {
   await withMachine(async (machine) => {
     await machine.install();
-    const cache = `${machine.folder}/cache`;
+    const cache = `${machine.directory}/cache`;
     await Deno.mkdir(cache);
-    await Deno.mkdir(`${machine.folder}/elsewhere`);
-    await Deno.symlink(`${machine.folder}/elsewhere`, `${cache}/walraft`);
-    const run = await machine.run({ XDG_CACHE_HOME: cache, TMPDIR: machine.folder });
+    await Deno.mkdir(`${machine.directory}/elsewhere`);
+    await Deno.symlink(`${machine.directory}/elsewhere`, `${cache}/walraft`);
+    const run = await machine.run({ XDG_CACHE_HOME: cache, TMPDIR: machine.directory });
     assert.equal(run.code, 7);
-    assert.deepEqual(unpackedDirectories(`${machine.folder}/elsewhere`), []);
+    assert.deepEqual(unpackedDirectories(`${machine.directory}/elsewhere`), []);
   });
 });
 

@@ -31,12 +31,12 @@ export async function bundleModule(path: string): Promise<BundledModule> {
   const file = await Deno.realPath(path).catch((cause) => {
     throw new Error(`Cannot read the module: ${cause.message}`, { cause });
   });
-  const folder = await Deno.makeTempDir({ prefix: "walraft-deploy-" });
-  const joined = needsDeno(file) ? `${folder}/joined.js` : undefined;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-deploy-" });
+  const joined = needsDeno(file) ? `${directory}/joined.js` : undefined;
   try {
     const esbuild = await findEsbuild(dirname(file));
     if (joined !== undefined) await joinWithDeno(file, joined, esbuild);
-    const bundle = { esbuild, file, source: joined ?? file, folder };
+    const bundle = { esbuild, file, source: joined ?? file, directory };
     const first = await link(bundle, { hasMore: false, setsGlobals: false });
     const parts = {
       hasMore: /\b(?:migrations|timers)\b/.test(first),
@@ -44,13 +44,13 @@ export async function bundleModule(path: string): Promise<BundledModule> {
     };
     const code = parts.hasMore || parts.setsGlobals ? await link(bundle, parts) : first;
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
-    const map = storedMap(await Deno.readTextFile(`${folder}/${OUTPUT}.map`), folder, file);
+    const map = storedMap(await Deno.readTextFile(`${directory}/${OUTPUT}.map`), directory, file);
     return { hash: digest.toHex(), code, map };
   } catch (error) {
     const text = joined !== undefined && existsSync(joined) ? await Deno.readTextFile(joined) : undefined;
     throw new Error(`Cannot deploy ${path}: ${explainBundling(messageOf(error), text)}`, { cause: error });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
 }
 
@@ -59,7 +59,7 @@ interface Bundle {
   readonly file: string;
   /** The file to link: either `file` or Deno's bundle of it. */
   readonly source: string;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /** Optional parts of the library. */
@@ -72,14 +72,14 @@ interface Parts {
 
 /** Bundles the module together with the procedure library. */
 async function link(
-  { esbuild, file, source, folder }: Bundle,
+  { esbuild, file, source, directory }: Bundle,
   { hasMore, setsGlobals }: Parts,
 ): Promise<string> {
   const { library, facts, globals } = libraryFiles();
-  const entry = `${folder}/entry.js`;
-  const output = `${folder}/${OUTPUT}`;
+  const entry = `${directory}/entry.js`;
+  const output = `${directory}/${OUTPUT}`;
   await Deno.writeTextFile(
-    `${folder}/set_globals.js`,
+    `${directory}/set_globals.js`,
     `import * as globals from ${JSON.stringify(globals)};
     for (const [name, value] of Object.entries(globals)) {
       Object.defineProperty(globalThis, name, { value, writable: true, configurable: true });

@@ -53,9 +53,9 @@ function binaryName(): string {
 }
 
 function placeOwn(denoDir: string): string | undefined {
-  const beside = fileURLToPath(new URL(".", import.meta.url));
-  const own = [...Deno.readDirSync(beside)].find(({ name }) => VERSION.test(name));
-  return own && place(`${beside}/${own.name}`, denoDir, own.name);
+  const adjacent = fileURLToPath(new URL(".", import.meta.url));
+  const own = [...Deno.readDirSync(adjacent)].find(({ name }) => VERSION.test(name));
+  return own && place(`${adjacent}/${own.name}`, denoDir, own.name);
 }
 
 /** Installs the binary atomically, so that other processes never find a partially written file. */

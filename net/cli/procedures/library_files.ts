@@ -15,7 +15,7 @@ export interface LibraryFiles {
  * them next to the program.
  */
 export function libraryFiles(): LibraryFiles {
-  const beside = {
+  const adjacent = {
     library: new URL("./procedures.js", import.meta.url),
     facts: new URL("./procedure_facts.js", import.meta.url),
     globals: new URL("./procedure_globals.js", import.meta.url),
@@ -25,6 +25,6 @@ export function libraryFiles(): LibraryFiles {
     facts: new URL("../../client/procedures/more_facts.ts", import.meta.url),
     globals: new URL("../../client/procedures/globals/all.ts", import.meta.url),
   };
-  const { library, facts, globals } = existsSync(fileURLToPath(beside.library)) ? beside : source;
+  const { library, facts, globals } = existsSync(fileURLToPath(adjacent.library)) ? adjacent : source;
   return { library: fileURLToPath(library), facts: fileURLToPath(facts), globals: fileURLToPath(globals) };
 }

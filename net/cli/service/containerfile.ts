@@ -37,9 +37,9 @@ function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: s
   if ("bucket" in archive) {
     return { words: " --env-file archive.env", note: `${archiveKeysNote("archive.env")}\n` };
   }
-  const { folder } = archive;
+  const { directory } = archive;
   return {
-    words: ` --volume ${shellQuote(`${folder}:${folder}`)}`,
-    note: `# That user must be able to write to ${folder}.\n`,
+    words: ` --volume ${shellQuote(`${directory}:${directory}`)}`,
+    note: `# That user must be able to write to ${directory}.\n`,
   };
 }

@@ -141,8 +141,8 @@ function readServiceOptions(
   };
   const { dataDirectory, archive: url } = SERVE.read(reader.with(chosen));
   const archive = url === undefined ? undefined : archivePlace(url);
-  const archiveDirectory = archive !== undefined && "folder" in archive
-    ? { archive: archive.folder }
+  const archiveDirectory = archive !== undefined && "directory" in archive
+    ? { archive: archive.directory }
     : undefined;
   if (isKubernetes && archiveDirectory !== undefined) {
     throw new UsageError(

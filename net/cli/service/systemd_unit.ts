@@ -16,7 +16,7 @@ export function systemdUnit(
 ): string {
   const directories = [
     resolve(dataDirectory),
-    ...(archive !== undefined && "folder" in archive ? [archive.folder] : []),
+    ...(archive !== undefined && "directory" in archive ? [archive.directory] : []),
   ];
   const needsKeys = archive !== undefined && "bucket" in archive;
   return `# Save as /etc/systemd/system/walraft.service. Then run once:

@@ -246,7 +246,7 @@ export class StatementRunner implements Disposable {
     signal: AbortSignal,
   ): Promise<StatementOutcome[]> {
     const options = { signal, ...EXACT_ROWS, foreignKeys, dryRun: this.dryRun } as const;
-    const reported = this.#lastWrite.tell(statements);
+    const reported = this.#lastWrite.rewrite(statements);
     const batch = await this.#database.batch<SqlRowArray>(reported, options).catch(
       (error) => {
         throw nameStatement(error, statements);
@@ -278,7 +278,7 @@ export class StatementRunner implements Disposable {
   }
 
   async #runAlone({ text, keyword }: StatementText, signal: AbortSignal): Promise<StatementOutcome[]> {
-    const [{ sql } = { sql: text }] = this.#lastWrite.tell([{ sql: text }]);
+    const [{ sql } = { sql: text }] = this.#lastWrite.rewrite([{ sql: text }]);
     const options = { ...EXACT_ROWS, ...this.view, dryRun: this.dryRun, signal } as const;
     try {
       const response = await this.#database.run<SqlRowArray>(sql, [], options).catch((error) => {

@@ -6,7 +6,7 @@ import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { Probes } from "./probe.ts";
-import { isHealthy, isNodeSpecific, isOfOlderNode, planRetry } from "./retry.ts";
+import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Topology } from "./topology.ts";
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
@@ -150,7 +150,7 @@ export class CallRunner {
     if (signal.aborted) throw cancelled(progress);
     const namedNewLeader = this.#learnFrom(url, error);
     const nowMs = this.runtime.nowMs();
-    const isOlder = isOfOlderNode(error);
+    const isOlder = isFromOlderNode(error);
     const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder }, {
       repeatable: call.repeat === "always",
       attempts: progress.attempts,

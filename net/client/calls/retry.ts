@@ -10,7 +10,7 @@ export interface FailedAttempt {
   readonly retry: Retry;
   /** Whether the response named a leader other than the known one. */
   readonly namedNewLeader: boolean;
-  /** Whether the node is too old to recognize the request. See `isOfOlderNode`. */
+  /** Whether the node is too old to recognize the request. See `isFromOlderNode`. */
   readonly isOlder?: boolean;
 }
 
@@ -74,7 +74,7 @@ interface NodeFailure {
  * fields, so only an older node can fail to recognize them. During an upgrade, another node may accept the
  * request.
  */
-export function isOfOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
+export function isFromOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
   if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";
   if (code === "method_not_allowed") return true;
   // Older nodes do not send `unrecognized`, so check the message.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode } from "../../../core/base/errors.ts";
-import { isOfOlderNode, lacksListRange, planRetry, type RetryState } from "./retry.ts";
+import { isFromOlderNode, lacksListRange, planRetry, type RetryState } from "./retry.ts";
 
 const STATE: RetryState = {
   repeatable: false,
@@ -70,9 +70,9 @@ Deno.test("an older node is detected by `unrecognized`, or by the message if a r
   for (const [code, message, unrecognized, expected] of cases) {
     const reworded = { code, message: "Reworded", details: { unrecognized } };
     for (const error of [reworded, { code, message, details: {} }]) {
-      assert.deepEqual([isOfOlderNode(error), lacksListRange(error)], expected);
+      assert.deepEqual([isFromOlderNode(error), lacksListRange(error)], expected);
     }
     const other = { ...reworded, details: {} };
-    assert.deepEqual([isOfOlderNode(other), lacksListRange(other)], [false, false]);
+    assert.deepEqual([isFromOlderNode(other), lacksListRange(other)], [false, false]);
   }
 });

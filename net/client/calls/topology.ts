@@ -130,13 +130,13 @@ export class Topology {
       if (this.#leader === from) this.#leader = undefined;
       return false;
     }
-    const isNews = this.#leader !== url;
+    const isChanged = this.#leader !== url;
     if (!this.#nodes.some((node) => node.url === url)) {
       if (this.#nodes.length >= NODES_MAX) return false;
       this.#nodes.push(newNode(url, false));
     }
     this.#leader = url;
-    return isNews;
+    return isChanged;
   }
 
   /**

@@ -4,8 +4,8 @@ import { archivePlace } from "./archive_place.ts";
 Deno.test("archivePlace() parses buckets and directories and ignores extra slashes", () => {
   assert.deepEqual(archivePlace("s3://backups"), { bucket: "backups", prefix: "" });
   assert.deepEqual(archivePlace("s3://backups//a/b/"), { bucket: "backups", prefix: "a/b" });
-  assert.deepEqual(archivePlace("file:///srv/a%20b/"), { folder: "/srv/a b" });
-  assert.deepEqual(archivePlace("old:new/"), { folder: `${Deno.cwd()}/old:new` });
+  assert.deepEqual(archivePlace("file:///srv/a%20b/"), { directory: "/srv/a b" });
+  assert.deepEqual(archivePlace("old:new/"), { directory: `${Deno.cwd()}/old:new` });
 });
 
 Deno.test("archivePlace() does not treat a mistyped URL as a directory", () => {

@@ -12,7 +12,7 @@ import type { StoreDeps } from "./store_deps.ts";
  */
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
   const place = archivePlace(url);
-  if ("folder" in place) return new DirectoryStore(place.folder, deps.clock);
+  if ("directory" in place) return new DirectoryStore(place.directory, deps.clock);
   try {
     return new S3Store(place.bucket, place.prefix, () => readAwsSettings(sources), deps);
   } catch (cause) {

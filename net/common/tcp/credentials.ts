@@ -40,7 +40,7 @@ export class CredentialFiles {
   readonly #options: TlsOptions;
   #lookedMs: Milliseconds;
   /** The file contents at the last check, even if they were unusable. */
-  #texts: Texts;
+  #pems: PemStrings;
   #inUse: Credentials;
   #warnedMs = -Infinity;
 
@@ -48,8 +48,8 @@ export class CredentialFiles {
   constructor(options: TlsOptions) {
     this.#options = options;
     this.#lookedMs = options.clock.nowMs();
-    this.#texts = readTexts(options.files);
-    this.#inUse = openCredentials(options, this.#texts);
+    this.#pems = readPems(options.files);
+    this.#inUse = openCredentials(options, this.#pems);
     this.#warnInTime();
   }
 
@@ -63,11 +63,11 @@ export class CredentialFiles {
     const nowMs = clock.nowMs();
     if (nowMs - this.#lookedMs < CHECK_INTERVAL_MS) return;
     this.#lookedMs = nowMs;
-    const texts = readTexts(files);
-    if (!isDeepStrictEqual(texts, this.#texts)) {
-      this.#texts = texts;
+    const pems = readPems(files);
+    if (!isDeepStrictEqual(pems, this.#pems)) {
+      this.#pems = pems;
       try {
-        this.#inUse = openCredentials(this.#options, texts);
+        this.#inUse = openCredentials(this.#options, pems);
         this.#warnedMs = -Infinity;
         events.event("certificate_changed", { file: files.certificate });
       } catch (error) {
@@ -94,7 +94,7 @@ export class CredentialFiles {
 }
 
 /** The contents of each file, or the error from reading it. */
-type Texts = { readonly [Name in keyof Required<TlsFiles>]: string | Error };
+type PemStrings = { readonly [Name in keyof Required<TlsFiles>]: string | Error };
 
 export interface Credentials {
   /**
@@ -107,7 +107,7 @@ export interface Credentials {
   readonly authority: X509Certificate | undefined;
 }
 
-function readTexts({ certificate, key, authority }: TlsFiles): Texts {
+function readPems({ certificate, key, authority }: TlsFiles): PemStrings {
   const read = (file: string): string | Error => {
     try {
       return readFileSync(file, "utf8");
@@ -126,9 +126,9 @@ function readTexts({ certificate, key, authority }: TlsFiles): Texts {
  * Validates the files and throws a NodeError if they are unusable. Without this check, `node:tls` would
  * accept such files and then fail every handshake.
  */
-function openCredentials(options: TlsOptions, texts: Texts): Credentials {
+function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
   const parse = <T>(name: keyof TlsFiles, parseText: (text: string) => T): T => {
-    const text = texts[name];
+    const text = pems[name];
     try {
       if (text instanceof Error) throw text;
       return parseText(text);
@@ -146,7 +146,7 @@ function openCredentials(options: TlsOptions, texts: Texts): Credentials {
   const authority = options.files.authority === undefined
     ? undefined
     : parse("authority", (text) => new X509Certificate(text));
-  const [cert, privateKey, ca] = [texts.certificate, texts.key, texts.authority] as string[];
+  const [cert, privateKey, ca] = [pems.certificate, pems.key, pems.authority] as string[];
   const pem = { cert, key: privateKey, ...(authority === undefined ? {} : { ca }) } as SecureContextOptions;
   return {
     pem,

@@ -6,20 +6,20 @@ import { describePointInTime } from "../frame/point_in_time.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
 import { go } from "../place.ts";
-import { hasRight, type ViewProps } from "../session.ts";
+import { hasPermission, type ViewProps } from "../session.ts";
 import { UploadDialog } from "./upload_dialog.tsx";
 
 /** A panel for downloading, uploading or dropping a database. */
 export function BackupPanel(props: ViewProps) {
-  const { client, database, moment, me, onDatabasesChanged } = props;
+  const { client, database, asOf, me, onDatabasesChanged } = props;
   const [open, setOpen] = useState<"upload" | "drop">();
   const watch = useWatch();
   const close = () => setOpen(undefined);
-  const mayChange = moment === undefined;
+  const mayChange = asOf === undefined;
   const mayUpload = mayChange && (me.role === "admin" || me.grants.some(({ right }) => right === "schema"));
   const download = async (name: string) => {
     try {
-      await downloadBackup(client, watch, name, moment);
+      await downloadBackup(client, watch, name, asOf);
     } catch (error) {
       showError(`Cannot download ${name}`, error);
     }
@@ -31,10 +31,10 @@ export function BackupPanel(props: ViewProps) {
       </header>
       <p class="quiet">
         A backup is a consistent snapshot in a plain SQLite file. Taking one does not block clients.
-        {moment === undefined ? "" : ` This one is as of ${describePointInTime(moment, new Date())}.`}
+        {asOf === undefined ? "" : ` This one is as of ${describePointInTime(asOf, new Date())}.`}
       </p>
       <div class="row">
-        {database === undefined || !hasRight(me, "read", database)
+        {database === undefined || !hasPermission(me, "read", database)
           ? null
           : (
             <button type="button" class="primary" onClick={() => download(database)}>
@@ -44,7 +44,7 @@ export function BackupPanel(props: ViewProps) {
         {mayUpload
           ? <button type="button" onClick={() => setOpen("upload")}>Upload a SQLite file…</button>
           : null}
-        {database === undefined || !mayChange || !hasRight(me, "schema", database)
+        {database === undefined || !mayChange || !hasPermission(me, "schema", database)
           ? null
           : <button type="button" onClick={() => setOpen("drop")}>Drop {database}…</button>}
       </div>
@@ -60,7 +60,7 @@ async function downloadBackup(
   client: Client,
   watch: ClusterWatch,
   name: string,
-  asOf: ViewProps["moment"],
+  asOf: ViewProps["asOf"],
 ): Promise<void> {
   const { path } = await client.database(name).backupLink(asOf === undefined ? {} : { asOf });
   const link = document.createElement("a");

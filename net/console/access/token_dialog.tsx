@@ -3,7 +3,7 @@ import type { Client, Grant } from "../../client/mod.ts";
 import { CopyButton } from "../parts/copy_button.tsx";
 import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
 import { TextField } from "../parts/text_field.tsx";
-import { type TokenForm, toTokenRequest } from "./token_wish.ts";
+import { type TokenForm, toTokenRequest } from "./token_request.ts";
 
 interface TokenDialogProps {
   readonly client: Client;

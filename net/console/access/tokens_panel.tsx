@@ -5,7 +5,7 @@ import { formatDay, formatTime } from "../parts/format.ts";
 import { messageOf, report } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { TokenDialog } from "./token_dialog.tsx";
-import { describePermissions } from "./token_wish.ts";
+import { describePermissions } from "./token_request.ts";
 
 interface TokensPanelProps {
   readonly client: Client;

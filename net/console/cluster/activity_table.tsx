@@ -3,7 +3,7 @@ import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
 import { formatDuration } from "../parts/format.ts";
 import { report, showError } from "../parts/messages.ts";
 import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
-import { hasRight, type ViewProps } from "../session.ts";
+import { hasPermission, type ViewProps } from "../session.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "was canceled",
@@ -74,7 +74,7 @@ export function ActivityTable({ client, database, me, busy }: ActivityTableProps
                   key={`${each.database} ${each.entry.id}`}
                   running={each}
                   isWide={isWide}
-                  onEnd={hasRight(me, "write", each.database) ? () => end(each) : undefined}
+                  onEnd={hasPermission(me, "write", each.database) ? () => end(each) : undefined}
                 />
               ))}
             </tbody>

@@ -8,7 +8,7 @@ import { useWatched } from "./use_watched.ts";
  */
 export function ArchiveState() {
   const archive = useWatched((watched) =>
-    watched.connection === "lost" ? undefined : watched.picture?.info.archive
+    watched.connection === "lost" ? undefined : watched.overview?.info.archive
   );
   if (archive === undefined) return null;
   const { url, everyMs, intervalMs, waitingDatabases, provenAt, problem, flaw } = archive;

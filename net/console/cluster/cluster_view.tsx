@@ -4,7 +4,7 @@ import { ArchiveState } from "./archive_state.tsx";
 import { BusyDatabases } from "./busy_databases.tsx";
 import { Headline } from "./headline.tsx";
 import { MembersTable } from "./members_table.tsx";
-import { StoryList } from "./story_list.tsx";
+import { EventList } from "./event_list.tsx";
 import { TrafficCharts } from "./traffic_charts.tsx";
 import { useTraffic } from "./use_traffic.ts";
 import "./cluster.css";
@@ -24,7 +24,7 @@ export function ClusterView(props: ViewProps) {
       <ArchiveState />
       {me.role === "client" ? null : <TrafficCharts {...response} />}
       <div class="below">
-        <StoryList />
+        <EventList />
         <BusyDatabases databases={busy} />
         <ActivityTable {...props} busy={busy.map(({ name }) => name)} />
       </div>

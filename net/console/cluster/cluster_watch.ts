@@ -1,9 +1,9 @@
 /** Polls the status of every node several times per second while the page is open. */
 import { findTrouble } from "../../client/cluster/health.ts";
 import { type ClusterInfo, isWalraftError, type Trouble, type WalraftError } from "../../client/mod.ts";
-import { Questions, waitForResponses } from "./questions.ts";
-import { type ClusterPicture, type MemberPicture, type Reply, toPicture } from "./picture.ts";
-import { EMPTY_STORY, extendStory, type Story } from "./story.ts";
+import { Poller, waitForResponses } from "./poller.ts";
+import { type ClusterOverview, type MemberOverview, type Reply, toOverview } from "./overview.ts";
+import { EMPTY_EVENT_LOG, type EventLog, extendEventLog } from "./event_log.ts";
 
 const PAUSE_MS = 400;
 /**
@@ -17,7 +17,7 @@ export const HISTORY_MS = 60_000;
 /** The state of one node at one point in time. */
 export interface Sample {
   readonly atMs: number;
-  readonly state: ClusterPicture["members"][number]["state"];
+  readonly state: ClusterOverview["members"][number]["state"];
   readonly index: number | undefined;
 }
 
@@ -25,15 +25,15 @@ export interface Watched {
   /** `refused` means that the token was rejected. `lost` means that no node responds. */
   readonly connection: "connecting" | "connected" | "refused" | "lost";
   /** The error with which the token was rejected. */
-  readonly refusal: WalraftError | undefined;
+  readonly rejection: WalraftError | undefined;
   /** Undefined until the first response arrives. */
-  readonly picture: ClusterPicture | undefined;
+  readonly overview: ClusterOverview | undefined;
   /** The ID of the node that served the page, or undefined if it has never responded. */
   readonly servedBy: number | undefined;
   readonly isServedByLost: boolean;
   /** Current problems, each with a suggested fix. */
   readonly trouble: readonly Trouble[];
-  readonly story: Story;
+  readonly eventLog: EventLog;
   readonly samples: ReadonlyMap<number, readonly Sample[]>;
 }
 
@@ -51,25 +51,25 @@ export interface ClusterWatchOptions {
 export class ClusterWatch {
   readonly #options: ClusterWatchOptions;
   readonly #listeners = new Set<() => void>();
-  readonly #infos: Questions<ClusterInfo | WalraftError>;
-  readonly #lives: Questions<boolean>;
+  readonly #infos: Poller<ClusterInfo | WalraftError>;
+  readonly #lives: Poller<boolean>;
   /** The latest response from each node that this browser has reached. */
   readonly #lastInfos = new Map<number, ClusterInfo>();
   #current: Watched = {
     connection: "connecting",
-    refusal: undefined,
-    picture: undefined,
+    rejection: undefined,
+    overview: undefined,
     servedBy: undefined,
     isServedByLost: false,
     trouble: [],
-    story: EMPTY_STORY,
+    eventLog: EMPTY_EVENT_LOG,
     samples: new Map(),
   };
 
   constructor(options: ClusterWatchOptions) {
     this.#options = options;
-    this.#infos = new Questions((url) => options.ask(url).catch((error: WalraftError) => error));
-    this.#lives = new Questions((url) => options.isAlive(url).catch(() => false));
+    this.#infos = new Poller((url) => options.ask(url).catch((error: WalraftError) => error));
+    this.#lives = new Poller((url) => options.isAlive(url).catch(() => false));
   }
 
   get current(): Watched {
@@ -84,16 +84,18 @@ export class ClusterWatch {
 
   /** If this browser cannot reach the node that `url` points to, rewrites the URL to point to a reachable node. */
   detour(url: string): string {
-    const { picture, servedBy } = this.#current;
+    const { overview, servedBy } = this.#current;
     const { origin, protocol, host } = new URL(url);
     const own = this.#options.origin;
-    const members = picture?.members ?? [];
+    const members = overview?.members ?? [];
     const asked = members.find(({ info }) =>
       origin === own ? info.id === servedBy : info.httpAddress === host
     );
-    const isReached = ({ info }: MemberPicture): boolean => this.#lastInfos.has(info.id);
-    if (asked === undefined || (asked.state !== "silent" && (origin === own || isReached(asked)))) return url;
-    const working = members.filter((member) => member.state !== "silent" && isReached(member));
+    const isReached = ({ info }: MemberOverview): boolean => this.#lastInfos.has(info.id);
+    if (asked === undefined || (asked.state !== "unreachable" && (origin === own || isReached(asked)))) {
+      return url;
+    }
+    const working = members.filter((member) => member.state !== "unreachable" && isReached(member));
     const next = working.find(({ state }) => state === "leads") ?? working[0];
     if (next === undefined) return url;
     const address = next.info.id === servedBy ? own : `${protocol}//${next.info.httpAddress}`;
@@ -114,8 +116,8 @@ export class ClusterWatch {
   /** Polls all nodes once, without waiting for the slow ones. */
   async look(signal?: AbortSignal): Promise<void> {
     const { origin, nowMs } = this.#options;
-    const { picture, servedBy } = this.#current;
-    const others = (picture?.info.members ?? []).filter(({ id }) => id !== servedBy);
+    const { overview, servedBy } = this.#current;
+    const others = (overview?.info.members ?? []).filter(({ id }) => id !== servedBy);
     const nodes = [
       { id: servedBy, url: origin },
       ...others.map(({ id, httpAddress }) => ({ id, url: `${new URL(origin).protocol}//${httpAddress}` })),
@@ -124,16 +126,16 @@ export class ClusterWatch {
     if (signal?.aborted) return;
     const replies = new Map<number, Reply>();
     for (const { id: expectedId, info, life } of nodes) {
-      const id = infoOf(info.answer)?.nodeId ?? expectedId;
+      const id = infoOf(info.response)?.nodeId ?? expectedId;
       // Skip duplicate replies. Behind a proxy, the page's own URL may lead to a node that is also polled
       // directly.
       if (id === undefined || typeof replies.get(id) === "object") continue;
-      replies.set(id, this.#toReply(id, info.answer, life.answer === true));
+      replies.set(id, this.#toReply(id, info.response, life.response === true));
     }
-    const own = nodes[0]?.info.answer;
-    const refusal = isRejection(own) ? own : undefined;
+    const own = nodes[0]?.info.response;
+    const rejection = isRejection(own) ? own : undefined;
     const id = infoOf(own)?.nodeId ?? servedBy;
-    this.#current = next(this.#current, replies, { refusal, servedBy: id, atMs: nowMs(), origin });
+    this.#current = next(this.#current, replies, { rejection, servedBy: id, atMs: nowMs(), origin });
     for (const listener of this.#listeners) listener();
   }
 
@@ -161,7 +163,7 @@ function isRejection(response: ClusterInfo | WalraftError | undefined): response
 }
 
 interface Look {
-  readonly refusal: WalraftError | undefined;
+  readonly rejection: WalraftError | undefined;
   readonly servedBy: number | undefined;
   readonly atMs: number;
   readonly origin: string;
@@ -169,22 +171,22 @@ interface Look {
 
 /** Computes the next state from one round of replies. */
 function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look): Watched {
-  const { refusal, servedBy, atMs, origin } = look;
+  const { rejection, servedBy, atMs, origin } = look;
   const isServedByLost = servedBy !== undefined && typeof replies.get(servedBy) === "string";
   const same = { ...before, servedBy, isServedByLost };
-  if (refusal !== undefined) return { ...same, refusal, connection: "refused" };
+  if (rejection !== undefined) return { ...same, rejection, connection: "refused" };
   const known = new Map([...before.samples].flatMap(([id, own]) => own.slice(-1).map((last) => [id, last])));
-  const responded = toPicture(replies, known);
-  const picture = responded ?? allUnresponsive(before.picture);
-  if (picture === undefined) return { ...same, connection: "lost" };
-  const samples = new Map(picture.members.map(({ info: { id }, state, index }) => [
+  const responded = toOverview(replies, known);
+  const overview = responded ?? allUnresponsive(before.overview);
+  if (overview === undefined) return { ...same, connection: "lost" };
+  const samples = new Map(overview.members.map(({ info: { id }, state, index }) => [
     id,
     extend(before.samples.get(id), { atMs, state, index }),
   ]));
-  const story = extendStory(before.story, before.picture, picture, new Date(atMs));
+  const eventLog = extendEventLog(before.eventLog, before.overview, overview, new Date(atMs));
   const connection = responded === undefined ? "lost" : "connected";
-  const trouble = responded === undefined ? [] : troubleOf(picture, replies, origin);
-  return { ...same, refusal, connection, picture, trouble, story, samples };
+  const trouble = responded === undefined ? [] : troubleOf(overview, replies, origin);
+  return { ...same, rejection, connection, overview, trouble, eventLog, samples };
 }
 
 /**
@@ -192,7 +194,7 @@ function next(before: Watched, replies: ReadonlyMap<number, Reply>, look: Look):
  * only when the leader cannot reach it either.
  */
 function troubleOf(
-  { info, members }: ClusterPicture,
+  { info, members }: ClusterOverview,
   replies: ReadonlyMap<number, Reply>,
   origin: string,
 ): Trouble[] {
@@ -211,8 +213,8 @@ function extend(samples: readonly Sample[] = [], sample: Sample): readonly Sampl
   return [...(oldest < 0 ? [] : samples.slice(oldest)), sample];
 }
 
-function allUnresponsive(picture: ClusterPicture | undefined): ClusterPicture | undefined {
-  if (picture === undefined) return undefined;
-  const members = picture.members.map((member): MemberPicture => ({ ...member, state: "silent" }));
-  return { ...picture, leaderId: undefined, unreachableLeaderId: undefined, members, votersWorking: 0 };
+function allUnresponsive(overview: ClusterOverview | undefined): ClusterOverview | undefined {
+  if (overview === undefined) return undefined;
+  const members = overview.members.map((member): MemberOverview => ({ ...member, state: "unreachable" }));
+  return { ...overview, leaderId: undefined, unreachableLeaderId: undefined, members, votersWorking: 0 };
 }

@@ -1,19 +1,19 @@
-import { summaryOf } from "./picture.ts";
+import { summaryOf } from "./overview.ts";
 import { useWatched } from "./use_watched.ts";
 
 /** Summarizes the cluster's health and suggests fixes for any problems. */
 export function Headline() {
-  const picture = useWatched((watched) => watched.picture);
+  const overview = useWatched((watched) => watched.overview);
   const isLost = useWatched((watched) => watched.connection === "lost");
   const trouble = useWatched((watched) => watched.trouble);
-  if (picture === undefined) return null;
+  if (overview === undefined) return null;
   const { mood, title, meaning } = isLost
     ? {
       mood: "bad",
       title: "No response from any node",
       meaning: "Check your connection and that the nodes are running. This page keeps retrying.",
     }
-    : summaryOf(picture);
+    : summaryOf(overview);
   return (
     <div class={`headline ${mood === "good" && trouble.length > 0 ? "warn" : mood}`} role="status">
       <h1>{title}</h1>

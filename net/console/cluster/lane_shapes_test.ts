@@ -6,7 +6,7 @@ const samples: readonly Sample[] = [
   { atMs: 0, state: "follows", index: 0 },
   { atMs: 1_000, state: "follows", index: 100 },
   { atMs: 2_000, state: "leads", index: 125 },
-  { atMs: 3_000, state: "silent", index: 125 },
+  { atMs: 3_000, state: "unreachable", index: 125 },
   { atMs: 4_000, state: "catches_up", index: 5_000 },
 ];
 const size = { width: 400, height: 10, nowMs: 4_000, spanMs: 4_000, top: 100 };
@@ -15,7 +15,7 @@ Deno.test("laneShapes() returns one shape per state, with bars for received entr
   deepEqual(laneShapes(samples, size), [
     { state: "follows", x: 0, width: 100, columns: "M0 10V0H100V10Z" },
     { state: "leads", x: 100, width: 100, columns: "M100 10V5H200V10Z" },
-    { state: "silent", x: 200, width: 100, columns: "" },
+    { state: "unreachable", x: 200, width: 100, columns: "" },
     { state: "catches_up", x: 300, width: 100, columns: "M300 10V0H400V10Z" },
   ]);
 });

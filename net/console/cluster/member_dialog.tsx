@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { Client, MemberChange } from "../../client/mod.ts";
 import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
-import type { MemberPicture } from "./picture.ts";
+import type { MemberOverview } from "./overview.ts";
 
 type Role = NonNullable<MemberChange["role"]>;
 
@@ -35,7 +35,7 @@ const ROLES: readonly {
 
 interface MemberDialogProps {
   readonly client: Client;
-  readonly member: MemberPicture;
+  readonly member: MemberOverview;
   readonly onClose: () => void;
 }
 

@@ -5,7 +5,7 @@ import { HISTORY_MS } from "./cluster_watch.ts";
 import { Lane, type LaneProps } from "./lane.tsx";
 import { topRate } from "./lane_shapes.ts";
 import { MemberDialog } from "./member_dialog.tsx";
-import type { MemberPicture } from "./picture.ts";
+import type { MemberOverview } from "./overview.ts";
 import { useWatched } from "./use_watched.ts";
 import "./members.css";
 
@@ -19,12 +19,12 @@ interface MembersTableProps {
 
 /** Lists the nodes on a shared time axis, which makes leadership changes easy to see. */
 export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
-  const { picture, samples, story } = useWatched((watched) => watched);
+  const { overview, samples, eventLog } = useWatched((watched) => watched);
   const [managed, setManaged] = useState<number>();
-  if (picture === undefined) return null;
+  if (overview === undefined) return null;
   const top = topRate(samples.values());
   const nowMs = [...samples.values()].reduce((latest, own) => Math.max(latest, own.at(-1)?.atMs ?? 0), 0);
-  const member = picture.members.find(({ info }) => info.id === managed);
+  const member = overview.members.find(({ info }) => info.id === managed);
   return (
     <section class="members">
       <table>
@@ -56,11 +56,11 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
           </tr>
         </thead>
         <tbody>
-          {picture.members.map((member) => (
+          {overview.members.map((member) => (
             <MemberRow
               key={member.info.id}
               member={member}
-              downSince={story.downSince.get(member.info.id)}
+              downSince={eventLog.downSince.get(member.info.id)}
               traffic={traffic?.members.find(({ id }) => id === member.info.id)}
               hasDisks={hasDisks}
               lane={{ samples: samples.get(member.info.id) ?? [], nowMs, spanMs: HISTORY_MS, top }}
@@ -81,7 +81,7 @@ export function MembersTable({ client, traffic, hasDisks }: MembersTableProps) {
 }
 
 interface MemberRowProps {
-  readonly member: MemberPicture;
+  readonly member: MemberOverview;
   readonly downSince: number | undefined;
   /** The node's traffic, or undefined while the node is unreachable. */
   readonly traffic: MemberTraffic | undefined;
@@ -144,7 +144,7 @@ function formatLag(behind: number): string {
 
 /** Returns the label for a node's state and a short explanation. */
 function describeState(
-  { state, info: { role }, isDiskFull }: MemberPicture,
+  { state, info: { role }, isDiskFull }: MemberOverview,
   downMs: number | undefined,
 ): readonly [string, string] {
   if (isDiskFull) return ["Disk full", "rejecting writes"];
@@ -158,7 +158,7 @@ function describeState(
       return ["Candidate", "requesting votes"];
     case "catches_up":
       return ["Catching up", "receiving missed writes"];
-    case "silent":
+    case "unreachable":
       return ["Unreachable", since];
     case "cut_off":
       return ["Disconnected", `from the leader ${since}`];

@@ -7,7 +7,7 @@ import { type CallOutcome, callProcedure } from "./procedure_call.ts";
 
 interface CallDialogProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   readonly module: string;
   readonly procedure: ProcedureInfo;
   readonly onClose: () => void;
@@ -17,7 +17,7 @@ interface CallDialogProps {
 const inputs = new Map<string, string>();
 
 /** Lets the user call a procedure repeatedly, and shows its result, output and errors. */
-export function CallDialog({ database, moment, module, procedure, onClose }: CallDialogProps) {
+export function CallDialog({ database, asOf, module, procedure, onClose }: CallDialogProps) {
   const { name, onlyReads } = procedure;
   const place = `${database.name} ${module}.${name}`;
   const [input, setInput] = useState(() => inputs.get(place) ?? "");
@@ -29,7 +29,7 @@ export function CallDialog({ database, moment, module, procedure, onClose }: Cal
     inputs.set(place, input);
     setIsRunning(true);
     setOutcome(undefined);
-    setOutcome(await callProcedure({ database, asOf: moment, module, procedure: name, input, isDry }));
+    setOutcome(await callProcedure({ database, asOf, module, procedure: name, input, isDry }));
     setIsRunning(false);
   };
   return (

@@ -1,7 +1,7 @@
 import { useEffect, useMemo } from "preact/hooks";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { useLive } from "../parts/use_live.ts";
-import { hasCallRight, hasRight, type ViewProps } from "../session.ts";
+import { hasCallPermission, hasPermission, type ViewProps } from "../session.ts";
 import { listReader } from "./built_in_reader.ts";
 import { JobsPanel } from "./jobs_panel.tsx";
 import { readModules } from "./module_list.ts";
@@ -14,16 +14,16 @@ export function CodeView(props: ViewProps) {
   if (database === SETTINGS_DATABASE) {
     return <p class="quiet">{database} stores the cluster's settings and cannot have procedures or jobs.</p>;
   }
-  if (hasRight(me, "read", database)) return <CodePanels {...props} />;
+  if (hasPermission(me, "read", database)) return <CodePanels {...props} />;
   return <p class="quiet">This token is not allowed to view procedures and jobs in {database}.</p>;
 }
 
-function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: ViewProps) {
+function CodePanels({ client, database: name, asOf, me, onDatabasesChanged }: ViewProps) {
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
-  const isNow = moment === undefined;
+  const isNow = asOf === undefined;
   const modules = useLive(
-    (signal) => readModules(listReader(database, moment, signal)),
-    [database, moment],
+    (signal) => readModules(listReader(database, asOf, signal)),
+    [database, asOf],
     isNow,
   );
   const isNew = name === undefined && (modules.value?.length ?? 0) > 0;
@@ -34,12 +34,12 @@ function CodePanels({ client, database: name, moment, me, onDatabasesChanged }: 
   return (
     <div class="code">
       <ModulesPanel
-        {...{ database, moment, modules }}
-        mayDeploy={isNow && hasRight(me, "schema", database.name)}
-        mayCall={(module) => isNow && hasCallRight(me, module, database.name)}
+        {...{ database, asOf, modules }}
+        mayDeploy={isNow && hasPermission(me, "schema", database.name)}
+        mayCall={(module) => isNow && hasCallPermission(me, module, database.name)}
         needsToken={me.needsToken}
       />
-      <JobsPanel {...{ database, moment }} mayChange={isNow && hasCallRight(me, "jobs", database.name)} />
+      <JobsPanel {...{ database, asOf }} mayChange={isNow && hasCallPermission(me, "jobs", database.name)} />
     </div>
   );
 }

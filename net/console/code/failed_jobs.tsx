@@ -8,7 +8,7 @@ import type { FailedJob } from "./job_list.ts";
 
 interface FailedJobsProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   readonly mayChange: boolean;
   readonly jobs: readonly FailedJob[];
   /** The number of failed jobs, including those not shown. */
@@ -20,7 +20,7 @@ interface FailedJobsProps {
 
 /** Lists jobs that failed on every allowed attempt. They remain until a user retries or removes them. */
 export function FailedJobs(props: FailedJobsProps) {
-  const { database, moment, mayChange, jobs, total, onChanged, onMore } = props;
+  const { database, asOf, mayChange, jobs, total, onChanged, onMore } = props;
   const [open, setOpen] = useState<FailedJob | "all">();
   const close = () => setOpen(undefined);
   const retry = async (which: number | { readonly names: string }) => {
@@ -68,7 +68,7 @@ export function FailedJobs(props: FailedJobsProps) {
         : null}
       {open === undefined || open === "all" ? null : (
         <JobDialog
-          {...{ database, moment }}
+          {...{ database, asOf }}
           job={open}
           onRemove={mayChange ? () => remove(open.id) : undefined}
           onClose={close}

@@ -10,7 +10,7 @@ import type { FailedJob } from "./job_list.ts";
 
 interface JobDialogProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   readonly job: FailedJob;
   /** Removes the job. Undefined if the token lacks permission to do so. */
   readonly onRemove: (() => Promise<void>) | undefined;
@@ -18,11 +18,11 @@ interface JobDialogProps {
 }
 
 /** Shows a failed job's data and full error message. */
-export function JobDialog({ database, moment, job, onRemove, onClose }: JobDialogProps) {
+export function JobDialog({ database, asOf, job, onRemove, onClose }: JobDialogProps) {
   const { id, name, error, added_ms: addedMs } = job;
   const found = useLoaded(
-    (signal) => listReader(database, moment, signal)<{ readonly data: unknown }>("jobs.list", { id }),
-    [database, moment, id],
+    (signal) => listReader(database, asOf, signal)<{ readonly data: unknown }>("jobs.list", { id }),
+    [database, asOf, id],
   );
   const [problem, setProblem] = useState<string>();
   const remove = () => onRemove?.().then(onClose, (error) => setProblem(messageOf(error)));

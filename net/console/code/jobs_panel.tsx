@@ -9,7 +9,7 @@ import { type JobCount, readJobs } from "./job_list.ts";
 
 interface JobsPanelProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   readonly mayChange: boolean;
 }
 
@@ -19,12 +19,12 @@ const FAILED_SHOWN = 20;
 /** The most jobs that one call to `jobs.list` returns. */
 const FAILED_SHOWN_MAX = 1_000;
 
-export function JobsPanel({ database, moment, mayChange }: JobsPanelProps) {
+export function JobsPanel({ database, asOf, mayChange }: JobsPanelProps) {
   const [failedMax, setFailedMax] = useState(FAILED_SHOWN);
   const { value: jobs, error, reload } = useLive(
-    (signal) => readJobs(listReader(database, moment, signal), failedMax),
-    [database, moment, failedMax],
-    moment === undefined,
+    (signal) => readJobs(listReader(database, asOf, signal), failedMax),
+    [database, asOf, failedMax],
+    asOf === undefined,
   );
   return (
     <section class="jobs">
@@ -34,7 +34,7 @@ export function JobsPanel({ database, moment, mayChange }: JobsPanelProps) {
         <>
           <JobCounts counts={jobs.counts} />
           <FailedJobs
-            {...{ database, moment, mayChange }}
+            {...{ database, asOf, mayChange }}
             jobs={jobs.failed}
             total={jobs.failedTotal}
             onChanged={reload}

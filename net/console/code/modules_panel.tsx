@@ -11,7 +11,7 @@ import type { ModuleInfo, ProcedureInfo } from "./module_list.ts";
 
 interface ModulesPanelProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   /** Whether the token can deploy and remove modules. */
   readonly mayDeploy: boolean;
   /** Whether the token can call the module's write procedures. Read-only procedures need only read permission. */
@@ -25,7 +25,7 @@ type Open =
   | { readonly kind: "remove"; readonly module: string };
 
 export function ModulesPanel(props: ModulesPanelProps) {
-  const { database, moment, mayDeploy, mayCall, needsToken, modules } = props;
+  const { database, asOf, mayDeploy, mayCall, needsToken, modules } = props;
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
   return (
@@ -46,7 +46,7 @@ export function ModulesPanel(props: ModulesPanelProps) {
           onRemove={mayDeploy ? () => setOpen({ kind: "remove", module: module.name }) : undefined}
         />
       ))}
-      {open?.kind === "call" ? <CallDialog {...open} {...{ database, moment }} onClose={close} /> : null}
+      {open?.kind === "call" ? <CallDialog {...open} {...{ database, asOf }} onClose={close} /> : null}
       {open?.kind === "remove"
         ? <RemoveDialog {...open} database={database} onRemoved={modules.reload} onClose={close} />
         : null}
@@ -105,12 +105,12 @@ function TimerNote({ timer }: Pick<ProcedureInfo, "timer">) {
   if (timer === undefined) return null;
   const now = new Date();
   const { everyMs, last, next, error } = timer;
-  const word = (time: Date) => describePointInTime(time.toISOString(), now);
+  const describe = (time: Date) => describePointInTime(time.toISOString(), now);
   return (
     <>
       <p class="quiet">
         Runs every {formatDuration(everyMs).replace(".0 ", " ")}
-        {last === undefined ? "" : `, last at ${word(last)}`}, next at {word(next)}
+        {last === undefined ? "" : `, last at ${describe(last)}`}, next at {describe(next)}
       </p>
       {error === undefined ? null : (
         <p class="failure">

@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { messageOf } from "../parts/messages.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { go, usePlace } from "../place.ts";
-import { hasRight, type ViewProps } from "../session.ts";
+import { hasPermission, type ViewProps } from "../session.ts";
 import { DatabaseOverview } from "./database_overview.tsx";
 import { TableList } from "./table_list.tsx";
 import { fromTablePlace, type TablePlace, toTablePlace } from "./table_place.ts";
@@ -10,20 +10,18 @@ import { readerOf, readTable, readTableNames } from "./table_reader.ts";
 import { TableView } from "./table_view.tsx";
 import "./data.css";
 
-export function DataView({ client, database: name, moment, me }: ViewProps) {
+export function DataView({ client, database: name, asOf, me }: ViewProps) {
   const place = toTablePlace(usePlace().rest);
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
   const names = useLoaded(
-    (signal) => name === undefined ? Promise.resolve([]) : readTableNames(readerOf(database, moment, signal)),
+    (signal) => name === undefined ? Promise.resolve([]) : readTableNames(readerOf(database, asOf, signal)),
     // Reload when another table is selected, since tables may have been created or dropped.
-    [database, moment, place.table],
+    [database, asOf, place.table],
   );
   const table = useLoaded(
     async (signal) =>
-      place.table === undefined
-        ? undefined
-        : await readTable(readerOf(database, moment, signal), place.table),
-    [database, moment, place.table],
+      place.table === undefined ? undefined : await readTable(readerOf(database, asOf, signal), place.table),
+    [database, asOf, place.table],
   );
   const show = (next: Partial<TablePlace>) =>
     go({ view: "data", database: name, rest: fromTablePlace({ ...place, ...next }) });
@@ -34,7 +32,7 @@ export function DataView({ client, database: name, moment, me }: ViewProps) {
         client={client}
         database={name}
         tables={names}
-        mayCreate={moment === undefined && hasRight(me, "schema", database.name)}
+        mayCreate={asOf === undefined && hasPermission(me, "schema", database.name)}
       />
     );
   }
@@ -47,9 +45,9 @@ export function DataView({ client, database: name, moment, me }: ViewProps) {
           <TableView
             key={table.value.name}
             database={database}
-            moment={moment}
-            mayWrite={hasRight(me, "write", database.name)}
-            mayCreate={hasRight(me, "schema", database.name)}
+            asOf={asOf}
+            mayWrite={hasPermission(me, "write", database.name)}
+            mayCreate={hasPermission(me, "schema", database.name)}
             table={table.value}
             place={place}
             onPlace={show}

@@ -13,7 +13,7 @@ import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
 
 interface RowCellBoxProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   readonly table: Table;
   readonly row: Row;
   readonly column: TableColumn;
@@ -27,14 +27,14 @@ interface RowCellBoxProps {
 
 /** Displays or edits the full value of a table cell. */
 export function RowCellBox(props: RowCellBoxProps) {
-  const { database, moment, table, row, column, anchor, onRow, onClose } = props;
+  const { database, asOf, table, row, column, anchor, onRow, onClose } = props;
   const reason = props.readOnlyReason ??
     (column.isGenerated ? "Read-only: this is a generated column" : undefined);
   const seen = useRef(row);
   const load = async (): Promise<SqlValue> => {
     const cell = row.cells[table.columns.indexOf(column)] ?? null;
     if (!(cell instanceof CutValue)) return cell;
-    const [found] = await readerOf(database, moment)(selectValue(table, row, column.name));
+    const [found] = await readerOf(database, asOf)(selectValue(table, row, column.name));
     if (found === undefined) throw new Error("another client deleted the row");
     return found[0] ?? null;
   };

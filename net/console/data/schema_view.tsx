@@ -6,10 +6,10 @@ import { readerOf } from "./table_reader.ts";
 import type { Table } from "./table_schema.ts";
 import type { TableViewProps } from "./table_view.tsx";
 
-export function SchemaView({ database, moment, table }: TableViewProps) {
-  const parts = useLoaded((signal) => readTableParts(readerOf(database, moment, signal), table.name), [
+export function SchemaView({ database, asOf, table }: TableViewProps) {
+  const parts = useLoaded((signal) => readTableParts(readerOf(database, asOf, signal), table.name), [
     database,
-    moment,
+    asOf,
     table,
   ]);
   const linkTo = (name: string) => (

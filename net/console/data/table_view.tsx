@@ -10,7 +10,7 @@ import { readOnlyReason, type Table } from "./table_schema.ts";
 
 export interface TableViewProps {
   readonly database: Database;
-  readonly moment: AsOf | undefined;
+  readonly asOf: AsOf | undefined;
   /** Whether the token has write permission. */
   readonly mayWrite: boolean;
   readonly mayCreate: boolean;
@@ -61,7 +61,7 @@ interface FileButtonsProps extends TableViewProps {
 
 /** The Import and Export buttons with their dialogs. */
 function FileButtons(
-  { database, moment, table, place, mayImport, onImported }: FileButtonsProps,
+  { database, asOf, table, place, mayImport, onImported }: FileButtonsProps,
 ) {
   const [dialog, setDialog] = useState<"export" | "import">();
   const onClose = () => setDialog(undefined);
@@ -74,7 +74,7 @@ function FileButtons(
       {dialog !== "export" ? null : (
         <ExportDialog
           database={database}
-          asOf={moment}
+          asOf={asOf}
           name={table.name}
           subjects={place.filters.length === 0 ? [all] : [fitting, all]}
           onClose={onClose}
@@ -88,7 +88,7 @@ function FileButtons(
 }
 
 /** Explains why rows cannot be edited. Returns undefined if they can. */
-function reasonOf({ moment, mayWrite, table }: TableViewProps): string | undefined {
-  if (moment !== undefined) return "Historical data is read-only";
+function reasonOf({ asOf, mayWrite, table }: TableViewProps): string | undefined {
+  if (asOf !== undefined) return "Historical data is read-only";
   return mayWrite ? readOnlyReason(table) : "Read-only: this token lacks write permission";
 }

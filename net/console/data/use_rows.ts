@@ -9,23 +9,23 @@ export const PAGE_ROWS = 100;
 const COUNT_MS_MAX = 10_000;
 
 /** Loads the current page of rows and overlays the edits made since it was loaded. */
-export function useRows({ database, moment, table, place }: TableViewProps) {
+export function useRows({ database, asOf, table, place }: TableViewProps) {
   const choice = JSON.stringify([place.sort, place.filters]);
   const [turned, setTurned] = useState({ choice, position: FIRST_PAGE });
   // Changing the sort order or filters returns to the first page.
   const position = turned.choice === choice ? turned.position : FIRST_PAGE;
   const [edited, setEdited] = useState<ReadonlyMap<Row, Row>>(new Map());
   const page = useLoaded(
-    (signal) => readPage(readerOf(database, moment, signal), table, place, position, PAGE_ROWS),
-    [database, moment, table, choice, position],
+    (signal) => readPage(readerOf(database, asOf, signal), table, place, position, PAGE_ROWS),
+    [database, asOf, table, choice, position],
   );
   const filters = JSON.stringify(place.filters);
   const count = useLoaded(
     async (signal) => {
-      const read = readerOf(database, moment, AbortSignal.any([signal, AbortSignal.timeout(COUNT_MS_MAX)]));
+      const read = readerOf(database, asOf, AbortSignal.any([signal, AbortSignal.timeout(COUNT_MS_MAX)]));
       return { filters, found: await countRows(read, table, place.filters) };
     },
-    [database, moment, table, filters],
+    [database, asOf, table, filters],
   );
   useEffect(() => setEdited(new Map()), [page.value]);
   return {

@@ -4,8 +4,8 @@ import { useWatched } from "../cluster/use_watched.ts";
 export function ConnectionNote() {
   const connection = useWatched((watched) => watched.connection);
   const lost = useWatched(({ isServedByLost, servedBy }) => isServedByLost ? servedBy : undefined);
-  const next = useWatched(({ picture }) =>
-    picture?.members.find(({ state, info }) => state !== "silent" && info.id !== lost)?.info
+  const next = useWatched(({ overview }) =>
+    overview?.members.find(({ state, info }) => state !== "unreachable" && info.id !== lost)?.info
   );
   const text = connection === "lost"
     ? "This page got no response from any node. It keeps retrying."

@@ -32,11 +32,11 @@ export function secondAfter(time: Date): Date {
 export function readPointInTime(
   input: string,
   now: Date,
-): { readonly moment: string } | { readonly problem: string } {
+): { readonly asOf: string } | { readonly problem: string } {
   const time = new Date(input);
   if (input === "" || Number.isNaN(time.getTime())) return { problem: "Enter a date and time." };
   if (time > now) return { problem: "This time is in the future. Choose an earlier one." };
-  return { moment: time.toISOString() };
+  return { asOf: time.toISOString() };
 }
 
 /** Omits the date if it is today. */

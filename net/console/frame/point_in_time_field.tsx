@@ -25,20 +25,20 @@ const AGO = [
 interface PointInTimeFieldProps {
   readonly client: Client;
   readonly database: string;
-  readonly moment: string | number | undefined;
-  readonly onChange: (moment: string | undefined) => void;
+  readonly asOf: string | number | undefined;
+  readonly onChange: (asOf: string | undefined) => void;
 }
 
 /** Switches between the present and an earlier point in time. */
-export function PointInTimeField({ client, database, moment, onChange }: PointInTimeFieldProps) {
+export function PointInTimeField({ client, database, asOf, onChange }: PointInTimeFieldProps) {
   return (
     <Popover
-      class="moment"
+      class="as-of"
       name="Point in time"
       label={
         <>
           <span class="quiet">As of</span>
-          <span>{moment === undefined ? "now" : describePointInTime(moment, new Date())}</span>
+          <span>{asOf === undefined ? "now" : describePointInTime(asOf, new Date())}</span>
         </>
       }
     >
@@ -46,7 +46,7 @@ export function PointInTimeField({ client, database, moment, onChange }: PointIn
         <PointInTimeForm
           client={client}
           database={database}
-          moment={moment}
+          asOf={asOf}
           onChange={(next) => {
             onChange(next);
             close();
@@ -57,7 +57,7 @@ export function PointInTimeField({ client, database, moment, onChange }: PointIn
   );
 }
 
-function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFieldProps) {
+function PointInTimeForm({ client, database, asOf, onChange }: PointInTimeFieldProps) {
   const [chosen, setInput] = useState<string>();
   const [problem, setProblem] = useState<string>();
   const [isBusy, setIsBusy] = useState(false);
@@ -68,7 +68,7 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
   const oldest = info?.historyTime;
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
-  const input = chosen ?? proposePointInTime(moment, oldest, new Date());
+  const input = chosen ?? proposePointInTime(asOf, oldest, new Date());
   const show = async (event: Event) => {
     event.preventDefault();
     const read = readPointInTime(input, new Date());
@@ -76,10 +76,10 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
     setIsBusy(true);
     try {
       await client.database(database).query("SELECT 1", [], {
-        asOf: read.moment,
+        asOf: read.asOf,
         signal: end.current.signal,
       });
-      onChange(read.moment);
+      onChange(read.asOf);
     } catch (error) {
       if (end.current.signal.aborted) return;
       setProblem(
@@ -115,7 +115,7 @@ function PointInTimeForm({ client, database, moment, onChange }: PointInTimeFiel
       )}
       {problem === undefined ? null : <p role="alert">{problem}</p>}
       <div class="buttons">
-        {moment === undefined
+        {asOf === undefined
           ? null
           : <button type="button" onClick={() => onChange(undefined)}>Back to now</button>}
         <button type="submit" class="primary" disabled={isBusy}>Apply</button>

@@ -5,7 +5,7 @@ const now = new Date(2026, 10, 21, 12, 30, 5);
 
 Deno.test("readPointInTime() accepts only past times and returns them in UTC", () => {
   const past = new Date(2026, 10, 20, 8, 0, 1);
-  deepEqual(readPointInTime(toLocalInput(past), now), { moment: past.toISOString() });
+  deepEqual(readPointInTime(toLocalInput(past), now), { asOf: past.toISOString() });
   for (const input of ["", "yesterday", toLocalInput(new Date(2026, 10, 22))]) {
     equal("problem" in readPointInTime(input, now), true, input);
   }

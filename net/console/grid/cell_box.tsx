@@ -211,14 +211,14 @@ function ValueField({ name, placeholder, text, setText, saveText, isReadOnly }: 
 }
 
 /** Previewing a larger image would freeze the page. */
-const PICTURE_BYTES_MAX = 4 * 1024 * 1024;
+const IMAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Previews a value that is too large to edit. */
 function Beginning({ value, name }: { readonly value: SqlValue; readonly name: string }) {
   if (!(value instanceof Uint8Array)) {
     return <pre tabIndex={0}>{String(value).slice(0, FIELD_CHARACTERS_MAX)}</pre>;
   }
-  const type = value.length > PICTURE_BYTES_MAX ? undefined : imageType(value);
+  const type = value.length > IMAGE_BYTES_MAX ? undefined : imageType(value);
   if (type === undefined) return <pre tabIndex={0} class="hex">{hexDump(value)}</pre>;
   return <img src={`data:${type};base64,${toBase64(value)}`} alt={name} />;
 }

@@ -101,7 +101,7 @@ async function runAlone(
   { database, asOf, signal, lastWrite, confirm }: ScriptOptions,
 ): Promise<StatementOutcome> {
   const options = { ...EXACT, signal, ...(asOf === undefined ? {} : { asOf }) };
-  const [{ sql: text } = { sql: statement.text }] = lastWrite.tell([{ sql: statement.text }]);
+  const [{ sql: text } = { sql: statement.text }] = lastWrite.rewrite([{ sql: statement.text }]);
   const capped = cappedQuery({ ...statement, text });
   if (capped !== undefined) {
     try {
@@ -146,7 +146,7 @@ async function* commit(
     yield noted(last, "Nothing to commit");
     return;
   }
-  const texts = lastWrite.tell(statements.map((statement): SqlStatement => ({ sql: statement.text })));
+  const texts = lastWrite.rewrite(statements.map((statement): SqlStatement => ({ sql: statement.text })));
   const batch = await sendConfirmed(
     statements,
     (checks) => database.batch<SqlRowArray>(texts, { ...EXACT, ...checks, signal, foreignKeys }),

@@ -25,12 +25,12 @@ export function SqlView(props: ViewProps) {
 }
 
 function SqlWorkspace(
-  { client, database: name = "main", moment, place }: ViewProps & { readonly place: string },
+  { client, database: name = "main", asOf, place }: ViewProps & { readonly place: string },
 ) {
   const database = useMemo(() => client.database(name), [client, name]);
   const { text, setText, history, remember, clearHistory } = useSavedScripts(place);
-  const names = useLoaded((signal) => readNames(readerOf(database, moment, signal)), [database, moment]);
-  const run = useScriptRun(database, moment);
+  const names = useLoaded((signal) => readNames(readerOf(database, asOf, signal)), [database, asOf]);
+  const run = useScriptRun(database, asOf);
   const editor = useRef<EditorView>(null);
 
   const start = (what: RunWhat) => {
@@ -74,7 +74,7 @@ function SqlWorkspace(
         : <DestructiveDialog key={run.pending.statements[0]?.start} {...run.pending} />}
       <div class="results">
         {run.outcomes.map((outcome, i) => (
-          <ResultView key={`${run.id} ${i}`} {...{ outcome, database, asOf: moment }} />
+          <ResultView key={`${run.id} ${i}`} {...{ outcome, database, asOf }} />
         ))}
         {run.others === 0 ? null : <p class="quiet">{formatNumberOf(run.others, "more statement")} done</p>}
       </div>

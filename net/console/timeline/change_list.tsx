@@ -10,22 +10,22 @@ interface ChangeListProps {
   readonly entries: readonly TimelineEntry[];
   readonly progress: SummaryProgress;
   /** The selected change, or undefined for the present. */
-  readonly moment: PointInTime | undefined;
+  readonly pointInTime: PointInTime | undefined;
   /** True while nothing is selected yet. */
   readonly isSearching: boolean;
   readonly exists: boolean;
-  readonly onChoose: (moment: PointInTime | undefined) => void;
+  readonly onChoose: (pointInTime: PointInTime | undefined) => void;
   /** Reloads the list. Undefined if the list already has the newest changes. */
   readonly onNewest: (() => void) | undefined;
 }
 
 /** Lists changes, newest first. Entries that did not modify any rows are hidden. */
 export function ChangeList(
-  { entries, progress, moment, isSearching, exists, onChoose, onNewest }: ChangeListProps,
+  { entries, progress, pointInTime, isSearching, exists, onChoose, onNewest }: ChangeListProps,
 ) {
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
-  const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, moment);
+  const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, pointInTime);
   // While summaries are being computed, end the list before the first entry that has no summary yet. The list
   // then grows only at its end, so entries do not move under the pointer.
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
@@ -35,12 +35,12 @@ export function ChangeList(
   const days = Map.groupBy(shown, ({ change }) => formatDay(change.time));
   return (
     <>
-      <div class="moments">
+      <div class="change-list">
         {!exists ? null : (
           <button
             type="button"
             class="stop"
-            aria-pressed={moment === undefined && !isSearching}
+            aria-pressed={pointInTime === undefined && !isSearching}
             onClick={() => onChoose(undefined)}
           >
             Now
@@ -142,7 +142,7 @@ export function UntilForm({ onChoose }: { readonly onChoose: (time: string) => v
     event.preventDefault();
     const read = readPointInTime(input, new Date());
     setProblem("problem" in read ? read.problem : undefined);
-    if ("moment" in read) onChoose(read.moment);
+    if ("asOf" in read) onChoose(read.asOf);
   };
   return (
     <form class="until" onSubmit={submit}>

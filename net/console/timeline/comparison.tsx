@@ -20,7 +20,7 @@ interface ComparisonProps {
   /** The database's details, or undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
   /** The selected change, or undefined for the present. */
-  readonly moment: PointInTime | undefined;
+  readonly pointInTime: PointInTime | undefined;
   readonly before: PastChange | undefined;
 }
 
@@ -32,11 +32,11 @@ interface Sides {
 
 /** Compares the selected state with the previous state, the current state or another database. */
 export function Comparison(props: ComparisonProps) {
-  const { database, info, moment, before } = props;
+  const { database, info, pointInTime, before } = props;
   const [selectedWay, setSelectedWay] = useState<Way>("then");
   const [other, setOther] = useState<string>();
   const [asked, setAsked] = useState<string>();
-  const isPossible = { then: before, since: moment && info, other: moment ?? info };
+  const isPossible = { then: before, since: pointInTime && info, other: pointInTime ?? info };
   const ways = (Object.keys(TITLES) as Way[]).filter((way) => isPossible[way] !== undefined);
   const way = ways.includes(selectedWay) ? selectedWay : ways[0];
   const sides = sidesOf(way, props, other);
@@ -87,28 +87,28 @@ export function Comparison(props: ComparisonProps) {
 
 function sidesOf(
   way: Way | undefined,
-  { database, moment, before }: ComparisonProps,
+  { database, pointInTime, before }: ComparisonProps,
   other: string | undefined,
 ): Sides | undefined {
-  const word = (each: PointInTime | undefined) =>
+  const describe = (each: PointInTime | undefined) =>
     each === undefined ? "now" : describePointInTime(each.time.toISOString(), new Date());
-  const asOf = moment && toAsOf(moment);
+  const asOf = pointInTime && toAsOf(pointInTime);
   if (way === "then") {
     return {
       options: { fromAsOf: before && toAsOf(before), asOf },
-      words: `From ${word(before)} to ${word(moment)}`,
+      words: `From ${describe(before)} to ${describe(pointInTime)}`,
     };
   }
   if (way === "since") {
     return {
       options: { fromAsOf: asOf },
-      words: `From ${word(moment)} to now: the changes that a rollback would undo`,
+      words: `From ${describe(pointInTime)} to now: the changes that a rollback would undo`,
     };
   }
   if (way === undefined || other === undefined) return undefined;
   return {
     options: { from: other, asOf },
-    words: `From ${other} now to ${database.name} ${moment ? "at " : ""}${word(moment)}`,
+    words: `From ${other} now to ${database.name} ${pointInTime ? "at " : ""}${describe(pointInTime)}`,
   };
 }
 

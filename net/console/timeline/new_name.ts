@@ -1,6 +1,6 @@
 import type { Me } from "../../client/mod.ts";
 import { formatTime } from "../parts/format.ts";
-import { hasRight } from "../session.ts";
+import { hasPermission } from "../session.ts";
 
 /** The maximum length of a database name. */
 const LENGTH_MAX = 64;
@@ -16,6 +16,6 @@ export function proposeName(me: Me, database: string, word: string, time: Date):
   const fitted = me.grants.map(({ database: pattern }) => pattern).filter((pattern) => pattern.includes("*"))
     .map((pattern) => pattern.replace("*", nameWithin(LENGTH_MAX - pattern.length)).replaceAll("*", ""));
   return [nameWithin(LENGTH_MAX), ...fitted].find((name) =>
-    name.length <= LENGTH_MAX && hasRight(me, "schema", name)
+    name.length <= LENGTH_MAX && hasPermission(me, "schema", name)
   );
 }

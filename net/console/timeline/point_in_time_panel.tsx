@@ -3,7 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { Database, DatabaseInfo, PastChange } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
 import { go, toHash } from "../place.ts";
-import { hasRight, type ViewProps } from "../session.ts";
+import { hasPermission, type ViewProps } from "../session.ts";
 import { type DialogWording, RestoreDialog, RollbackDialog } from "./back_dialogs.tsx";
 import { BranchDialog } from "./branch_dialog.tsx";
 import { type PointInTime, toAsOf } from "./selected_time.ts";
@@ -17,7 +17,7 @@ interface PointInTimePanelProps
   /** The database's details, or undefined if the database was dropped. */
   readonly info: DatabaseInfo | undefined;
   /** The selected change, or undefined for the present. */
-  readonly moment: PointInTime | undefined;
+  readonly pointInTime: PointInTime | undefined;
   readonly before: PastChange | undefined;
   /** True until the view has chosen which change to select initially. */
   readonly isSearching: boolean;
@@ -35,22 +35,22 @@ const formatChangeTime = ({ time }: PointInTime): string =>
   describePointInTime(time.toISOString(), new Date());
 
 export function PointInTimePanel(props: PointInTimePanelProps) {
-  const { database, info, moment, before, me, onDatabasesChanged, onReplaced } = props;
+  const { database, info, pointInTime, before, me, onDatabasesChanged, onReplaced } = props;
   const [open, setOpen] = useState<Open>();
   const [keptAs, setKeptAs] = useState<string>();
   const onClose = () => setOpen(undefined);
   const { name } = database;
-  const when = moment && formatChangeTime(moment);
-  const asOf = moment && toAsOf(moment);
-  const branchName = proposeName(me, name, "branch", moment?.time ?? new Date());
+  const when = pointInTime && formatChangeTime(pointInTime);
+  const asOf = pointInTime && toAsOf(pointInTime);
+  const branchName = proposeName(me, name, "branch", pointInTime?.time ?? new Date());
   const keepAs = info && proposeName(me, name, "undone", new Date());
   const onRolledBack = (kept: string) => {
     setKeptAs(kept);
     onReplaced();
   };
-  const target = open === "before" ? before : open === "after" ? moment : undefined;
+  const target = open === "before" ? before : open === "after" ? pointInTime : undefined;
   return (
-    <section class="moment-panel" aria-label="Selected point in time">
+    <section class="point-in-time-panel" aria-label="Selected point in time">
       {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
       {props.isSearching ? <p class="quiet">Looking for the latest change…</p> : (
         <>
@@ -65,7 +65,7 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
           {info === undefined
             ? <p class="quiet">This database was dropped. Its history is in the archive.</p>
             : null}
-          <Comparison {...{ database, info, moment, before }} />
+          <Comparison {...{ database, info, pointInTime, before }} />
         </>
       )}
       {open === "branch" && branchName !== undefined
@@ -77,8 +77,12 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
           />
         )
         : null}
-      {target !== undefined && moment !== undefined
-        ? <ReturnDialog {...{ database, info, moment, target, keepAs, onRolledBack, onReplaced, onClose }} />
+      {target !== undefined && pointInTime !== undefined
+        ? (
+          <ReturnDialog
+            {...{ database, info, pointInTime, target, keepAs, onRolledBack, onReplaced, onClose }}
+          />
+        )
         : null}
       {open === "kept" && keptAs !== undefined && keepAs !== undefined
         ? (
@@ -96,8 +100,8 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
 
 interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "info" | "onReplaced"> {
   /** The selected change. */
-  readonly moment: PointInTime;
-  /** The state to return to: `moment` itself, or the state before it. */
+  readonly pointInTime: PointInTime;
+  /** The state to return to: `pointInTime` itself, or the state before it. */
   readonly target: PointInTime;
   /**
    * The name of the database in which a rollback will keep the current state. If the state cannot be kept,
@@ -109,15 +113,15 @@ interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "in
 }
 
 function ReturnDialog(
-  { database, info, moment, target, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
+  { database, info, pointInTime, target, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
 ) {
-  const isUndo = target !== moment;
-  const change = `the change at ${formatChangeTime(moment)}`;
+  const isUndo = target !== pointInTime;
+  const change = `the change at ${formatChangeTime(pointInTime)}`;
   const wording: DialogWording = info === undefined ? {} : {
     ...(isUndo
       ? { title: `Undo ${change}?`, action: "Undo change" }
       : { title: `Keep ${change} and undo later ones?` }),
-    children: <RollbackEffects {...{ database, info, moment, isUndo }} />,
+    children: <RollbackEffects {...{ database, info, pointInTime, isUndo }} />,
   };
   const asOf = toAsOf(target);
   const when = `${formatChangeTime(target)}, ${isUndo ? "before" : "after"} the selected change`;
@@ -156,14 +160,15 @@ interface ActionsProps extends PointInTimePanelProps {
 }
 
 function Actions(
-  { database: { name }, info, moment, before, me, mayBranch, onOpen, onPointInTimeChanged }: ActionsProps,
+  { database: { name }, info, pointInTime, before, me, mayBranch, onOpen, onPointInTimeChanged }:
+    ActionsProps,
 ) {
-  const index = moment?.index;
-  const isPresent = info !== undefined && (moment === undefined || (index ?? 0) >= info.index);
+  const index = pointInTime?.index;
+  const isPresent = info !== undefined && (pointInTime === undefined || (index ?? 0) >= info.index);
   // Point-in-time queries can read from the Raft log, but not from the archive.
   const isInLog = index !== undefined && index >= (info?.historyIndex ?? Infinity);
-  const isOfUser = name !== SETTINGS_DATABASE;
-  const mayReturn = isOfUser && moment !== undefined && hasRight(me, "schema", name);
+  const isUserDatabase = name !== SETTINGS_DATABASE;
+  const mayReturn = isUserDatabase && pointInTime !== undefined && hasPermission(me, "schema", name);
   const browse = () => {
     onPointInTimeChanged(isPresent ? undefined : index);
     go({ view: "data", database: name, rest: [] });
@@ -171,7 +176,7 @@ function Actions(
   return (
     <div class="buttons">
       {isPresent || isInLog ? <button type="button" onClick={browse}>Browse rows</button> : null}
-      {isOfUser && mayBranch && (moment ?? info) !== undefined
+      {isUserDatabase && mayBranch && (pointInTime ?? info) !== undefined
         ? <button type="button" onClick={() => onOpen("branch")}>Branch…</button>
         : null}
       {mayReturn && !isPresent

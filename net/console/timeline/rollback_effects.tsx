@@ -7,7 +7,7 @@ import { type PointInTime, toAsOf } from "./selected_time.ts";
 interface RollbackEffectsProps {
   readonly database: Database;
   readonly info: DatabaseInfo;
-  readonly moment: PointInTime;
+  readonly pointInTime: PointInTime;
   /** True if the selected change is undone along with the later ones. */
   readonly isUndo: boolean;
 }
@@ -16,12 +16,12 @@ interface RollbackEffectsProps {
  * Shows the later changes that a rollback would undo. It compares the target state with the current state,
  * because the timeline's list of changes may be out of date.
  */
-export function RollbackEffects({ database, info, moment, isUndo }: RollbackEffectsProps) {
+export function RollbackEffects({ database, info, pointInTime, isUndo }: RollbackEffectsProps) {
   const { value: later, error, isLoading } = useLoaded(
     async (signal) =>
       info.bytes > AUTOMATIC_BYTES_MAX
         ? null
-        : summarize(await database.diff({ fromAsOf: toAsOf(moment), limit: 0, signal })),
+        : summarize(await database.diff({ fromAsOf: toAsOf(pointInTime), limit: 0, signal })),
     [database],
   );
   const undoes = `This ${isUndo ? "also " : ""}undoes all later changes`;

@@ -4,7 +4,7 @@ import { messageOf } from "../parts/messages.ts";
 import { useLive } from "../parts/use_live.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { go, usePlace } from "../place.ts";
-import { hasRight, type ViewProps } from "../session.ts";
+import { hasPermission, type ViewProps } from "../session.ts";
 import { ChangeList, UntilForm } from "./change_list.tsx";
 import { isPending, openingChange, toEntries } from "./change_summary.ts";
 import { changeBefore, fromRest, type PointInTime, toRest } from "./selected_time.ts";
@@ -16,7 +16,7 @@ import "./timeline.css";
 export function TimelineView(props: ViewProps) {
   const { database, me } = props;
   if (database === undefined) return <p class="quiet">No databases yet.</p>;
-  if (hasRight(me, "read", database)) return <Timeline {...props} name={database} />;
+  if (hasPermission(me, "read", database)) return <Timeline {...props} name={database} />;
   return <p class="quiet">This token is not allowed to view the history of {database}.</p>;
 }
 
@@ -39,7 +39,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
   const { rest } = usePlace();
   // A dropped database has no current state, so select its last change initially.
   const opening = openingChange(entries, progress.summaries) ?? (seen === null ? changes.at(-1) : undefined);
-  const moment = fromRest(rest, opening);
+  const pointInTime = fromRest(rest, opening);
   const isFound = entries.some((entry) => entry.change === opening && !isPending(entry, progress.summaries));
   const isSearching = rest.length === 0 && (history.isLoading || (progress.isComparing && !isFound));
   const show = (rest: readonly string[]) => go({ view: "timeline", database: name, rest });
@@ -58,7 +58,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
         {history.error === undefined ? null : <p role="alert">{messageOf(history.error)}</p>}
         {!isKnown ? null : (
           <ChangeList
-            {...{ entries, progress, moment, isSearching }}
+            {...{ entries, progress, pointInTime, isSearching }}
             exists={info.value !== null}
             onChoose={choose}
             onNewest={isOutdated && !history.isLoading ? () => lookBefore(undefined) : undefined}
@@ -68,9 +68,9 @@ function Timeline(props: ViewProps & { readonly name: string }) {
       {!isKnown ? null : (
         <PointInTimePanel
           {...props}
-          {...{ database, moment, isSearching }}
+          {...{ database, pointInTime, isSearching }}
           info={info.value ?? undefined}
-          before={moment && changeBefore(changes, moment)}
+          before={pointInTime && changeBefore(changes, pointInTime)}
           onReplaced={() => {
             props.onDatabasesChanged();
             props.onPointInTimeChanged(undefined);

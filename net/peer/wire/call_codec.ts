@@ -28,7 +28,7 @@ export interface CallRequest {
   readonly body: Uint8Array;
 }
 
-export type CallAnswer =
+export type CallOutcome =
   | { readonly id: number; readonly kind: "response"; readonly body: Uint8Array }
   | { readonly id: number; readonly kind: "failure"; readonly error: ErrorRecord };
 
@@ -75,7 +75,7 @@ export function encodeFailure(id: number, error: ErrorRecord): EncodedFrame {
 }
 
 /** @throws WireError */
-export function decodeResponse(frame: Frame): CallAnswer {
+export function decodeResponse(frame: Frame): CallOutcome {
   if (frame.kind === FrameKind.response) {
     const reader = new ControlReader(frame.control, "response");
     const id = reader.unsigned("id");

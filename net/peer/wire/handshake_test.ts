@@ -204,9 +204,9 @@ Deno.test("DiallerHandshake rejects a listener that skips the proof", () => {
   one.start();
   const honest = new ListenerHandshake(listener);
   const talker = new DiallerHandshake(dialler);
-  honest.onFrame(receive(mustSend(talker.start().send)));
+  honest.onFrame(receive(assertSent(talker.start().send)));
   // Send an accept immediately after the hello.
-  const accept = mustSend(
+  const accept = assertSent(
     honest.onFrame(receive(encodeFrame(FrameKind.proof, new Uint8Array([0x91, 0xc4, 0])))).send,
   );
   throws(() => one.onFrame(receive(accept)), /Cannot read challenge/);
@@ -215,8 +215,8 @@ Deno.test("DiallerHandshake rejects a listener that skips the proof", () => {
 Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const two = new ListenerHandshake(withSecret);
-  const challenge = mustSend(two.onFrame(receive(mustSend(one.start().send))).send);
-  const proof = receive(mustSend(one.onFrame(receive(challenge)).send));
+  const challenge = assertSent(two.onFrame(receive(assertSent(one.start().send))).send);
+  const proof = receive(assertSent(one.onFrame(receive(challenge)).send));
   // Forge an accept with the correct IDs and the proof that the dialer just sent.
   const head = [0x93, 0xa4, ...new TextEncoder().encode("blue"), 2];
   const forged = encodeFrame(FrameKind.accept, new Uint8Array([...head, ...proof.control.subarray(1)]));
@@ -227,12 +227,12 @@ Deno.test("ListenerHandshake rejects a replayed proof", () => {
   const recorded: EncodedFrame[] = [];
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const two = new ListenerHandshake(withSecret);
-  recorded.push(mustSend(one.start().send));
-  const challenge = mustSend(two.onFrame(receive(mustSend(recorded[0]))).send);
-  recorded.push(mustSend(one.onFrame(receive(challenge)).send));
+  recorded.push(assertSent(one.start().send));
+  const challenge = assertSent(two.onFrame(receive(assertSent(recorded[0]))).send);
+  recorded.push(assertSent(one.onFrame(receive(challenge)).send));
   const again = new ListenerHandshake(withSecret);
-  again.onFrame(receive(mustSend(recorded[0])));
-  throws(() => again.onFrame(receive(mustSend(recorded[1]))), /Cannot verify the proof/);
+  again.onFrame(receive(assertSent(recorded[0])));
+  throws(() => again.onFrame(receive(assertSent(recorded[1]))), /Cannot verify the proof/);
 });
 
 Deno.test("Handshake never sends the secret", () => {
@@ -257,8 +257,8 @@ Deno.test("Handshake never sends the secret", () => {
 Deno.test("Handshake reveals no IDs to an unauthenticated peer", () => {
   const two = new ListenerHandshake({ ...withSecret, identity: { clusterId: "hidden-name", nodeId: 2 } });
   const stranger = new DiallerHandshake({ ...dialler, secret: "guess" });
-  const challenge = mustSend(two.onFrame(receive(mustSend(stranger.start().send))).send);
-  const proof = mustSend(stranger.onFrame(receive(challenge)).send);
+  const challenge = assertSent(two.onFrame(receive(assertSent(stranger.start().send))).send);
+  const proof = assertSent(stranger.onFrame(receive(challenge)).send);
   let refusal: unknown;
   try {
     two.onFrame(receive(proof));
@@ -290,7 +290,7 @@ Deno.test("Handshake responds to any frame with a step or a rejection", () => {
   );
 });
 
-function mustSend(frame: EncodedFrame | undefined): EncodedFrame {
+function assertSent(frame: EncodedFrame | undefined): EncodedFrame {
   ok(frame !== undefined);
   return frame;
 }

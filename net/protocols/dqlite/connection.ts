@@ -58,7 +58,7 @@ export class DqliteConnection extends ServedMessages<Frame> {
   protected override async serve(frame: Frame, signal: CancelSignal): Promise<boolean> {
     this.requireFreeSpace();
     this.#dispatcher ??= await this.#open(this.#version!);
-    const found = this.#dispatcher.answer(decodeRequest(frame), signal);
+    const found = this.#dispatcher.handle(decodeRequest(frame), signal);
     return await this.#respond(found instanceof Promise ? await found : found, signal);
   }
 

@@ -38,7 +38,7 @@ export class Dispatcher {
    * @param signal aborts when the client sends Interrupt or disconnects
    * @throws any error that `failureOf` can convert to a Failure
    */
-  answer(request: Request, signal: CancelSignal): Result | Promise<Result> {
+  handle(request: Request, signal: CancelSignal): Result | Promise<Result> {
     switch (request.kind) {
       case "leader":
         return this.#cluster.leader(this.#version);

@@ -66,7 +66,7 @@ export class Client {
   requireMount(lease: string): Mount {
     const mount = this.#mounts.get(lease);
     if (mount === undefined) throw leaseLost();
-    mount.mustBeKept();
+    mount.requireRetained();
     return mount;
   }
 

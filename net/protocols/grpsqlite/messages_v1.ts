@@ -13,7 +13,7 @@ const NOTHING = {} as const;
 export const CALLS_V1 = {
   GetCapabilities: {
     request: { clientToken: [1, "string"], readonly: [2, "bool"] },
-    answer: {
+    response: {
       context: [1, "string"],
       atomicBatch: [2, "bool"],
       pointInTimeReads: [3, "bool"],
@@ -23,10 +23,10 @@ export const CALLS_V1 = {
   },
   AcquireLease: {
     request: { context: [1, "string"], database: [2, "string"] },
-    answer: { leaseId: [1, "string"] },
+    response: { leaseId: [1, "string"] },
   },
-  HeartbeatLease: { request: CLIENT, answer: NOTHING },
-  Close: { request: { ...CLIENT, fileName: [3, "string"] }, answer: NOTHING },
+  HeartbeatLease: { request: CLIENT, response: NOTHING },
+  Close: { request: { ...CLIENT, fileName: [3, "string"] }, response: NOTHING },
   Read: {
     request: {
       ...FILE,
@@ -35,23 +35,23 @@ export const CALLS_V1 = {
       timeMillis: [7, "int"],
       checksum: [8, "uint64"],
     },
-    answer: { data: [1, "bytes"], timeMillis: [2, "int"] },
+    response: { data: [1, "bytes"], timeMillis: [2, "int"] },
   },
-  Write: { request: { ...FILE, offset: [5, "int"], data: [6, "bytes"] }, answer: NOTHING },
+  Write: { request: { ...FILE, offset: [5, "int"], data: [6, "bytes"] }, response: NOTHING },
   AtomicWriteBatch: {
     request: { ...FILE, writes: [5, [{ offset: [3, "int"], data: [4, "bytes"], checksum: [5, "uint64"] }]] },
-    answer: NOTHING,
+    response: NOTHING,
   },
-  GetFileSize: { request: FILE, answer: { size: [1, "int"] } },
-  Truncate: { request: { ...FILE, size: [5, "int"] }, answer: NOTHING },
-  Delete: { request: FILE, answer: NOTHING },
+  GetFileSize: { request: FILE, response: { size: [1, "int"] } },
+  Truncate: { request: { ...FILE, size: [5, "int"] }, response: NOTHING },
+  Delete: { request: FILE, response: NOTHING },
   Pragma: {
     request: { ...FILE, pragmaName: [5, "string"], pragmaValue: [6, "string"] },
-    answer: { response: [1, "string"] },
+    response: { response: [1, "string"] },
   },
 } as const;
 
 export type RequestV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["request"]>;
-export type ResponseV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["answer"]>;
+export type ResponseV1<C extends keyof typeof CALLS_V1> = MessageOf<(typeof CALLS_V1)[C]["response"]>;
 /** Identifies a client's file. */
 export type FileV1 = MessageOf<typeof FILE>;

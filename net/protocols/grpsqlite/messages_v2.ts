@@ -11,7 +11,7 @@ const FILE = { file: [1, LEASE] } as const;
 export const CALLS_V2 = {
   Open: {
     request: { clientToken: [1, "string"], database: [2, "string"], readonly: [3, "bool"] },
-    answer: {
+    response: {
       session: [1, "string"],
       lease: [2, "string"],
       atomicCommit: [3, "bool"],
@@ -21,8 +21,8 @@ export const CALLS_V2 = {
       leaseTtlMillis: [7, "int"],
     },
   },
-  Close: { request: LEASE, answer: NOTHING },
-  Heartbeat: { request: LEASE, answer: NOTHING },
+  Close: { request: LEASE, response: NOTHING },
+  Heartbeat: { request: LEASE, response: NOTHING },
   Read: {
     request: {
       ...FILE,
@@ -31,19 +31,19 @@ export const CALLS_V2 = {
       version: [4, "bytes"],
       checksum: [5, "uint64"],
     },
-    answer: { data: [1, "bytes"], version: [2, "bytes"], checksumMatched: [3, "bool"] },
+    response: { data: [1, "bytes"], version: [2, "bytes"], checksumMatched: [3, "bool"] },
   },
   Commit: {
     request: { ...FILE, writes: [2, [{ offset: [1, "int"], data: [2, "bytes"], checksum: [3, "uint64"] }]] },
-    answer: { version: [1, "bytes"] },
+    response: { version: [1, "bytes"] },
   },
   GetFileSize: {
     request: { ...FILE, version: [2, "bytes"] },
-    answer: { size: [1, "int"], version: [2, "bytes"] },
+    response: { size: [1, "int"], version: [2, "bytes"] },
   },
-  Pragma: { request: { ...FILE, name: [2, "string"], value: [3, "string"] }, answer: NOTHING },
+  Pragma: { request: { ...FILE, name: [2, "string"], value: [3, "string"] }, response: NOTHING },
 } as const;
 
 export type RequestV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["request"]>;
-export type ResponseV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["answer"]>;
+export type ResponseV2<C extends keyof typeof CALLS_V2> = MessageOf<(typeof CALLS_V2)[C]["response"]>;
 export type LeaseV2 = MessageOf<typeof LEASE>;

@@ -69,7 +69,7 @@ export class Mount {
    */
   async settledIndex(): Promise<LogIndex> {
     await this.#committing;
-    this.mustBeKept();
+    this.requireRetained();
     return this.#index;
   }
 
@@ -102,7 +102,7 @@ export class Mount {
 
   async #commit(base: LogIndex, writes: readonly FileWrite[]): Promise<void> {
     for (let attempt = 1;; attempt++) {
-      this.mustBeKept();
+      this.requireRetained();
       const { member, id } = this.#writer;
       let logged: WriterResponse | undefined;
       try {
@@ -122,7 +122,7 @@ export class Mount {
   /** Extends the mount by `pagesHoldMs`. Once the mount expires, other clients can write. */
   renew(): Promise<void> {
     return this.#inTurn(async () => {
-      this.mustBeKept();
+      this.requireRetained();
       const { member, id } = this.#writer;
       try {
         await this.#ask(member, "renew", { id }, LIMITS.pagesHoldMs);
@@ -132,7 +132,7 @@ export class Mount {
     });
   }
 
-  mustBeKept(): void {
+  requireRetained(): void {
     if (this.#isLost) throw leaseLost();
   }
 
@@ -159,7 +159,7 @@ export class Mount {
    * @returns `logged` if the commit survived the leader change
    */
   async #recover(logged?: WriterResponse): Promise<WriterResponse | undefined> {
-    this.mustBeKept();
+    this.requireRetained();
     this.#writer = await this.#ask("leader", "open", { ...this.#request, id: this.#writer.id });
     const { index, term } = this.#writer;
     if (index === logged?.index && term === logged.term) return logged;
@@ -183,7 +183,7 @@ export class Mount {
     } catch (error) {
       const code = error instanceof NodeError ? error.code : undefined;
       this.#isLost ||= code === "cancelled" || code === "database_not_found";
-      this.mustBeKept();
+      this.requireRetained();
       throw error;
     }
   }

@@ -28,7 +28,7 @@ export type MessageOf<F extends Fields> = {
 
 /** Maps the methods of a service to their request and response types. */
 export interface CallTable {
-  readonly [name: string]: { readonly request: Fields; readonly answer: Fields };
+  readonly [name: string]: { readonly request: Fields; readonly response: Fields };
 }
 
 /** Thrown when bytes do not decode as the expected message. */

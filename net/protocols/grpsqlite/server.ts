@@ -36,7 +36,7 @@ export class PagesServer {
     const service = this.#service = new Service(node, access, clock);
     const response: CallHandler = async (path, message, caller) => {
       try {
-        return await service.answer(path, message, caller);
+        return await service.handle(path, message, caller);
       } catch (error) {
         const isDefect = toGrpcError(error).status === GrpcStatus.internal;
         if (isDefect) events.event("pages_request_failed", { error: stackOf(error) });

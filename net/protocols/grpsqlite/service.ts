@@ -16,7 +16,7 @@ export type Calls<T extends CallTable> = {
   [C in keyof T]: (
     request: MessageOf<T[C]["request"]>,
     caller: Caller,
-  ) => Promise<Partial<MessageOf<T[C]["answer"]>>>;
+  ) => Promise<Partial<MessageOf<T[C]["response"]>>>;
 };
 
 /** Dispatches calls for both protocol versions. */
@@ -30,7 +30,7 @@ export class Service {
     this.#v2 = new CallsV2(deps, access);
   }
 
-  async answer(path: string, message: Uint8Array, caller: Caller): Promise<Uint8Array> {
+  async handle(path: string, message: Uint8Array, caller: Caller): Promise<Uint8Array> {
     if (path.startsWith(SERVICE_V1)) {
       return await handleCall(CALLS_V1, this.#v1, path.slice(SERVICE_V1.length), message, caller);
     }
@@ -57,9 +57,9 @@ async function handleCall<T extends CallTable>(
   caller: Caller,
 ): Promise<Uint8Array> {
   if (!Object.hasOwn(table, name)) throw unknownMethod(name);
-  const { request, answer } = table[name as keyof T]!;
+  const { request, response } = table[name as keyof T]!;
   return encodeMessage(
-    answer,
+    response,
     await calls[name as keyof T](decodeMessage(request, message) as never, caller),
   );
 }

@@ -13,11 +13,11 @@ const LINE_END = 10;
  * and identifies the stream with a baton, as an HTTP client would.
  */
 export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "close"> {
-  readonly #service: Pick<HranaService, "answer">;
+  readonly #service: Pick<HranaService, "handle">;
   readonly #client: { readonly database: string; readonly principal: Principal };
   #baton: string | undefined;
 
-  constructor(service: Pick<HranaService, "answer">, database: string, principal: Principal) {
+  constructor(service: Pick<HranaService, "handle">, database: string, principal: Principal) {
     this.#service = service;
     this.#client = { database, principal };
   }
@@ -41,7 +41,7 @@ export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "clo
   }
 
   async #ask(message: HranaMessage, signal: CancelSignal): Promise<Uint8Array> {
-    const response = joinJson(await this.#service.answer(message, signal));
+    const response = joinJson(await this.#service.handle(message, signal));
     this.#baton = batonOf(response);
     return response;
   }

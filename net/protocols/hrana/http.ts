@@ -116,7 +116,7 @@ export class HranaHttp implements HttpExtension {
       const body = decode === undefined
         ? await readValue(request, LIMITS.requestBodyBytesMax, space, VALUES)
         : await readProtobuf(request, space, decode);
-      const response = await this.#service.answer(
+      const response = await this.#service.handle(
         { database, principal, ...toMessage(endpoint, body) },
         request.signal,
       );

@@ -10,7 +10,7 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
   let isInside = isInTransaction;
   for (const request of requests) {
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
-    for (const { sql, sql_id: id } of textsOf(request)) {
+    for (const { sql, sql_id: id } of sqlOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
       // Unknown text is SQL that the client stored earlier, on the node that holds the stream. Assume that it
       // is a write, which commits unless a transaction is open. Stored SQL cannot end an open transaction, as
@@ -33,7 +33,7 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
  * necessary.
  */
 export function onlyReads(requests: readonly StreamRequest[]): boolean {
-  const texts = requests.flatMap(textsOf);
+  const texts = requests.flatMap(sqlOf);
   if (statementsOf(texts[0]?.sql ?? "").next().value?.kind === "begin_read_only") return true;
   const isForAny = (each: StatementText) => isQuery(each) || each.kind === "call";
   return texts.every(({ sql }) => sql !== undefined && statementsOf(sql).every(isForAny)) &&
@@ -55,7 +55,7 @@ interface TextOrId {
   readonly sql_id?: number | undefined;
 }
 
-export function textsOf(request: StreamRequest): readonly TextOrId[] {
+export function sqlOf(request: StreamRequest): readonly TextOrId[] {
   switch (request.type) {
     case "execute":
       return [request.stmt];

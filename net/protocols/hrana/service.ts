@@ -81,7 +81,7 @@ export class HranaService {
   }
 
   /** @throws NodeError if the protocol requires a status other than 200 */
-  async answer(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+  async handle(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const baton = "baton" in message.request ? message.request.baton : undefined;
     const held = baton === undefined ? undefined : readBaton(baton);
     if (held === undefined || held.member === this.#node.nodeId) {
@@ -157,7 +157,7 @@ export class HranaService {
   async #closeForwarded(message: HranaMessage, response: Uint8Array): Promise<void> {
     const baton = batonOf(response);
     if (baton === undefined) return;
-    await this.answer(
+    await this.handle(
       { ...message, kind: "pipeline", request: { baton, requests: [{ type: "close" }] } },
       NEVER,
     );
@@ -174,7 +174,7 @@ export class HranaService {
           const results: (string | Uint8Array)[] = [];
           for (const request of requests) {
             if (results.length > 0) results.push(",");
-            for (const result of await stream.answer(request, signal)) results.push(result);
+            for (const result of await stream.handle(request, signal)) results.push(result);
           }
           return ["{", ...await tail(), ',"results":[', ...results, "]}"];
         });

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
-import { mustHave } from "../../../core/base/assert.ts";
+import { assertDefined } from "../../../core/base/assert.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -16,13 +16,13 @@ import { joinJson } from "./stream.ts";
 
 Deno.test("HranaService rejects a new stream before running anything if too many are open", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   let principal: Principal = ADMIN;
   const ask = async (...requests: object[]): Promise<string> => {
     const request = PipelineRequest.parse({ requests });
-    const result = service.answer(
+    const result = service.handle(
       { database: "main", kind: "pipeline", request, principal },
       new AbortController().signal,
     );
@@ -59,7 +59,7 @@ Deno.test("HranaService serves a read-only transaction on any node, even after t
     const steps = texts.map((sql) => ({ stmt: { sql } }));
     const request = PipelineRequest.parse({ baton, requests: [{ type: "batch", batch: { steps } }] });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    const result = await cluster.finish(service.handle(message, new AbortController().signal));
     const text = new TextDecoder().decode(joinJson(result));
     baton = JSON.parse(text).baton;
     return text;
@@ -93,7 +93,7 @@ class TestClient {
   async ask(requests: object[]): Promise<string> {
     const request = PipelineRequest.parse({ baton: this.#baton, requests });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const result = await this.cluster.finish(this.service.answer(message, new AbortController().signal));
+    const result = await this.cluster.finish(this.service.handle(message, new AbortController().signal));
     const text = new TextDecoder().decode(joinJson(result));
     this.#baton = JSON.parse(text).baton;
     // Strip the leading baton and log index.
@@ -136,7 +136,7 @@ Deno.test("HranaService returns the same results on a follower, with at most one
   ];
   const plainly = (service: HranaService, texts: string[]) => {
     const request = StatementsRequest.parse({ statements: texts });
-    const result = service.answer(
+    const result = service.handle(
       { database: "main", kind: "statements", request },
       new AbortController().signal,
     );
@@ -215,7 +215,7 @@ Deno.test("HranaService rolls back the transaction of a client that disconnects 
     const steps = [{ stmt: { sql: "BEGIN IMMEDIATE" } }, insert];
     const request = PipelineRequest.parse({ requests: [{ type: "batch", batch: { steps } }] });
     const client = new AbortController();
-    const result = service.answer({ database: "main", kind: "pipeline", request }, client.signal);
+    const result = service.handle({ database: "main", kind: "pipeline", request }, client.signal);
     client.abort();
     await cluster.finish(result.then(() => {}, () => {}));
     const sinceMs = clock.nowMs();
@@ -229,7 +229,7 @@ Deno.test("HranaService rolls back the transaction of a client that disconnects 
 
 Deno.test("HranaService limits the total result size of a request across its statements", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   const large = { sql: `SELECT hex(zeroblob(${LIMITS.resultBytesMax / 4}))` };
@@ -238,7 +238,7 @@ Deno.test("HranaService limits the total result size of a request across its sta
   const ask = async (requests: object[]): Promise<string> => {
     const request = PipelineRequest.parse({ requests: [...requests, { type: "close" }] });
     const message = { database: "main", kind: "pipeline", request } as const;
-    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    const result = await cluster.finish(service.handle(message, new AbortController().signal));
     return new TextDecoder().decode(joinJson(result));
   };
   for (const requests of [execute, [{ type: "batch", batch: { steps } }]]) {
@@ -267,13 +267,13 @@ Deno.test("HranaService limits the total result size of a request across its sta
 
 Deno.test("HranaService does not store SQL after the stream is closed", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   const store = { type: "store_sql", sql_id: 1, sql: "SELECT 1" };
   const request = PipelineRequest.parse({ requests: [store, { type: "close" }, store] });
   const message = { database: "main", kind: "pipeline", request } as const;
-  const result = await cluster.finish(service.answer(message, new AbortController().signal));
+  const result = await cluster.finish(service.handle(message, new AbortController().signal));
   deepStrictEqual(new TextDecoder().decode(joinJson(result)).match(/"type":"(?:ok|error)"/g), [
     '"type":"ok"',
     '"type":"ok"',
@@ -292,7 +292,7 @@ Deno.test("HranaHttp reports an undecodable path as a client error, not an inter
 
 Deno.test("HranaService rejects another client's baton without invalidating it", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   const ask = async (database: string, sql: string, baton: string | null): Promise<string> => {
@@ -300,7 +300,7 @@ Deno.test("HranaService rejects another client's baton without invalidating it",
     const principal = { id: undefined, role: "client", grants } as const;
     const request = PipelineRequest.parse({ baton, requests: [{ type: "execute", stmt: { sql } }] });
     const message = { database, principal, kind: "pipeline", request } as const;
-    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    const result = await cluster.finish(service.handle(message, new AbortController().signal));
     return new TextDecoder().decode(joinJson(result));
   };
   const { baton } = JSON.parse(await ask("shop", "BEGIN", null));
@@ -312,14 +312,14 @@ Deno.test("HranaService rejects another client's baton without invalidating it",
 
 Deno.test("HranaService does not create a missing database until the first write", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   const ask = async (database: string, texts: string[], principal = ADMIN): Promise<string> => {
     const requests = [...texts.map((sql) => ({ type: "execute", stmt: { sql } })), { type: "close" }];
     const request = PipelineRequest.parse({ requests });
     const message = { database, principal, kind: "pipeline", request } as const;
-    const result = await cluster.finish(service.answer(message, new AbortController().signal));
+    const result = await cluster.finish(service.handle(message, new AbortController().signal));
     return new TextDecoder().decode(joinJson(result));
   };
   const names = async () => (await cluster.finish(node.listDatabases())).map(({ name }) => name);

@@ -4,7 +4,7 @@ import { type ClientMemory, Kept } from "../../server/service/client_memory.ts";
 
 /** SQL strings that a client has stored and refers to by ID. */
 export class StoredSql {
-  readonly #texts = new Map<number, string>();
+  readonly #sqlById = new Map<number, string>();
   readonly #kept: Kept;
   #isClosed = false;
 
@@ -15,10 +15,10 @@ export class StoredSql {
   /** @throws NodeError */
   add(id: number, sql: string): void {
     if (this.#isClosed) throw new NodeError("bad_request", "Cannot store the SQL: its stream is closed");
-    if (this.#texts.has(id)) {
+    if (this.#sqlById.has(id)) {
       throw new NodeError("bad_request", `Cannot store the SQL: ID ${id} is already in use`);
     }
-    if (this.#texts.size >= LIMITS.hranaStoredTextsMax) {
+    if (this.#sqlById.size >= LIMITS.hranaStoredTextsMax) {
       const limit = { name: "hranaStoredTextsMax", value: LIMITS.hranaStoredTextsMax };
       throw new NodeError(
         "queue_full",
@@ -27,26 +27,26 @@ export class StoredSql {
       );
     }
     this.#kept.take(sql.length);
-    this.#texts.set(id, sql);
+    this.#sqlById.set(id, sql);
   }
 
   get isEmpty(): boolean {
-    return this.#texts.size === 0;
+    return this.#sqlById.size === 0;
   }
 
   get(id: number): string | undefined {
-    return this.#texts.get(id);
+    return this.#sqlById.get(id);
   }
 
   remove(id: number): void {
-    this.#kept.give(this.#texts.get(id)?.length ?? 0);
-    this.#texts.delete(id);
+    this.#kept.give(this.#sqlById.get(id)?.length ?? 0);
+    this.#sqlById.delete(id);
   }
 
   /** Releases all stored SQL. After this, `add` fails, because newly added SQL would never be released. */
   close(): void {
     this.#isClosed = true;
     this.#kept.clear();
-    this.#texts.clear();
+    this.#sqlById.clear();
   }
 }

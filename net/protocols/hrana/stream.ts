@@ -20,7 +20,7 @@ export class Stream {
   readonly #session: Session;
   readonly #uniqueCode: () => Promise<string | undefined>;
   readonly #pending: PendingResponses;
-  readonly #texts: StoredSql;
+  readonly #storedSql: StoredSql;
   /** IDs of the stored SQL strings that end a transaction. */
   readonly #endings = new Set<number>();
   isClosed = false;
@@ -39,7 +39,7 @@ export class Stream {
     this.#uniqueCode = uniqueCode;
     this.#session = session;
     this.#pending = memory.responses;
-    this.#texts = new StoredSql(memory);
+    this.#storedSql = new StoredSql(memory);
   }
 
   /** See `Session.committedIndex`. */
@@ -54,14 +54,14 @@ export class Stream {
 
   /** Whether the stream has no state, so that a new stream could replace it. */
   get isUnused(): boolean {
-    return this.#session.isUnused && this.#texts.isEmpty;
+    return this.#session.isUnused && this.#storedSql.isEmpty;
   }
 
   /**
    * The returned promise never rejects. A failed request produces an error result, and the next request still
    * runs.
    */
-  async answer(request: StreamRequest, signal: CancelSignal): Promise<Json> {
+  async handle(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const before = this.responseBytes;
     const reply = await this.respond(request, signal).then(
       (response) => ['{"type":"ok","response":', ...response, "}"],
@@ -87,11 +87,11 @@ export class Stream {
       case "describe":
         return [JSON.stringify({ type, result: await this.#describe(this.#textOf(request), signal) })];
       case "store_sql":
-        this.#texts.add(request.sql_id, request.sql);
+        this.#storedSql.add(request.sql_id, request.sql);
         if (endsTransaction(request.sql)) this.#endings.add(request.sql_id);
         break;
       case "close_sql":
-        this.#texts.remove(request.sql_id);
+        this.#storedSql.remove(request.sql_id);
         this.#endings.delete(request.sql_id);
         break;
       case "get_autocommit":
@@ -145,8 +145,8 @@ export class Stream {
 
   /** Runs the statements of a `POST /` request as one transaction. @throws NodeError */
   async statements(list: readonly Stmt[], signal: CancelSignal): Promise<Json> {
-    const texts = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
-    if (texts.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {
+    const storedSql = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
+    if (storedSql.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {
       throw badRequest(
         "its statements already run as one transaction; use a client that supports streams to control transactions",
       );
@@ -155,7 +155,7 @@ export class Stream {
     // A single statement runs in autocommit mode, because VACUUM and some PRAGMAs cannot run in a
     // transaction.
     const isTransaction = list.length > 1;
-    const begin = texts.every(isQuery) ? "BEGIN TRANSACTION READONLY" : "BEGIN IMMEDIATE";
+    const begin = storedSql.every(isQuery) ? "BEGIN TRANSACTION READONLY" : "BEGIN IMMEDIATE";
     if (isTransaction) await this.#session.run(onlyStatement(begin), [], signal);
     const responses: (string | Uint8Array)[] = [];
     for (const stmt of list) {
@@ -232,7 +232,7 @@ export class Stream {
   async close(): Promise<void> {
     this.isClosed = true;
     this.onClose();
-    this.#texts.close();
+    this.#storedSql.close();
     await this.#session.close();
   }
 
@@ -253,7 +253,7 @@ export class Stream {
   #textOf(
     { sql, sql_id: id }: { readonly sql?: string | undefined; readonly sql_id?: number | undefined },
   ): string {
-    const found = sql ?? (id === undefined ? undefined : this.#texts.get(id));
+    const found = sql ?? (id === undefined ? undefined : this.#storedSql.get(id));
     if (found !== undefined && (sql === undefined || id === undefined)) return found;
     throw badRequest(
       found === undefined && id !== undefined

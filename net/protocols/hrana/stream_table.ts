@@ -79,7 +79,7 @@ export class StreamTable {
       owner,
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
     });
-    this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#sweep());
+    this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
     const { isInTransaction } = stream;
     return this.#signer.sign({ member: this.#member, stream: id, sequence, isInTransaction }, owner);
   }
@@ -113,7 +113,7 @@ export class StreamTable {
     await Promise.all(streams);
   }
 
-  #sweep(): void {
+  #tick(): void {
     this.#cancelTick = undefined;
     const nowMs = this.#clock.nowMs();
     for (const [id, { stream, expiresMs }] of this.#waiting) {
@@ -121,7 +121,7 @@ export class StreamTable {
       this.#waiting.delete(id);
       stream.close().catch(() => {});
     }
-    if (this.#waiting.size > 0) this.#cancelTick = this.#clock.after(TICK_MS, () => this.#sweep());
+    if (this.#waiting.size > 0) this.#cancelTick = this.#clock.after(TICK_MS, () => this.#tick());
   }
 }
 

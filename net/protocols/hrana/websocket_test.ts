@@ -1,7 +1,7 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { setImmediate } from "node:timers/promises";
-import { mustHave } from "../../../core/base/assert.ts";
+import { assertDefined } from "../../../core/base/assert.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -118,7 +118,7 @@ Deno.test("a client receives the close reason for a rejected message while it is
 
 Deno.test("a client that disconnects before authentication completes leaks no memory", async () => {
   const cluster = await NodeCluster.start(1);
-  const { node } = mustHave(cluster.leader, "leader");
+  const { node } = assertDefined(cluster.leader, "leader");
   const { clock } = cluster.network;
   const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
   const socket = Object.assign(new EventEmitter(), {
@@ -157,7 +157,7 @@ Deno.test("a WebSocket on a follower runs transactions and rolls back an open on
   const services = cluster.members.map(({ node }) =>
     new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1))
   );
-  const service = mustHave(services[cluster.node(1).leads() ? 1 : 0], "service of the follower");
+  const service = assertDefined(services[cluster.node(1).leads() ? 1 : 0], "service of the follower");
   const heard: string[] = [];
   const socket = Object.assign(new EventEmitter(), {
     protocol: "hrana3",

@@ -81,7 +81,7 @@ export class HranaConnection {
   /** Set when the hello message arrives. The promise rejects if the token is missing or invalid. */
   #client: Promise<Principal> | undefined;
   readonly #streams = new Map<number, OpenStream>();
-  readonly #texts: StoredSql;
+  readonly #storedSql: StoredSql;
   readonly #cursors = new Map<number, OpenCursor>();
   readonly #gone = new AbortController();
   #waiting = 0;
@@ -97,7 +97,7 @@ export class HranaConnection {
     this.#isProtobuf = socket.protocol === PROTOBUF_PROTOCOL;
     this.#received = received;
     this.#service = service;
-    this.#texts = new StoredSql(service.memory);
+    this.#storedSql = new StoredSql(service.memory);
     this.#database = database;
     this.#admit = admit;
     socket.on("message", (data) => this.#onMessage(data as Uint8Array));
@@ -180,10 +180,10 @@ export class HranaConnection {
         await this.#close(request.stream_id);
         break;
       case "store_sql":
-        this.#texts.add(request.sql_id, request.sql);
+        this.#storedSql.add(request.sql_id, request.sql);
         break;
       case "close_sql":
-        this.#texts.remove(request.sql_id);
+        this.#storedSql.remove(request.sql_id);
         break;
       case "open_cursor":
         requireFreeSpace(this.#cursors, LIMITS.hranaRequestsWaitingMax, "cursors");
@@ -269,7 +269,7 @@ export class HranaConnection {
 
   #onClose(): void {
     this.#gone.abort();
-    this.#texts.close();
+    this.#storedSql.close();
     for (const id of [...this.#cursors.keys()]) this.#closeCursor(id);
     for (const id of [...this.#streams.keys()]) this.#close(id).catch(() => {});
   }
@@ -294,7 +294,7 @@ export class HranaConnection {
     holder: T,
   ): T {
     if (holder.sql_id === undefined) return holder;
-    const sql = this.#texts.get(holder.sql_id);
+    const sql = this.#storedSql.get(holder.sql_id);
     if (sql === undefined) throw badRequest(`there is no stored SQL ${holder.sql_id}`);
     return { ...holder, sql, sql_id: undefined };
   }

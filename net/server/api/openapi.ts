@@ -92,10 +92,10 @@ const INDEX_HEADER = {
 } as const;
 
 function hasIndexHeader(route: Route): boolean {
-  if (route.answer === "application/vnd.sqlite3") return true;
-  return Object.hasOwn(RESPONSE_SCHEMAS, route.answer) &&
+  if (route.response === "application/vnd.sqlite3") return true;
+  return Object.hasOwn(RESPONSE_SCHEMAS, route.response) &&
     Object.hasOwn(
-      (RESPONSE_SCHEMAS as Record<string, { shape?: object }>)[route.answer]?.shape ?? {},
+      (RESPONSE_SCHEMAS as Record<string, { shape?: object }>)[route.response]?.shape ?? {},
       "index",
     );
 }
@@ -155,9 +155,9 @@ function requestBodyOf(route: Route): { readonly requestBody?: Json } {
 }
 
 function responseContent(route: Route): Json {
-  if (route.answer.includes("/")) return { [route.answer]: {} };
-  if (route.answer === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
-  return bothTypes(route.answer);
+  if (route.response.includes("/")) return { [route.response]: {} };
+  if (route.response === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
+  return bothTypes(route.response);
 }
 
 function bothTypes(schemaName: string): Json {

@@ -77,7 +77,7 @@ export interface Route {
   readonly mayQueue?: true;
   readonly status: 200 | 201;
   /** The name of the response schema, or the media type if the response is neither JSON nor msgpack. */
-  readonly answer: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
+  readonly response: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";
   /** The error codes in addition to `COMMON_ERRORS`. */
   readonly errors: readonly ErrorCode[];
 }

@@ -21,7 +21,7 @@ export const ROUTES: readonly Route[] = [
     needs: "token",
     summary: "Get the server version and the path of the OpenAPI document",
     status: 200,
-    answer: "Pointer",
+    response: "Pointer",
     errors: [],
   },
   {
@@ -31,7 +31,7 @@ export const ROUTES: readonly Route[] = [
     needs: "nothing",
     summary: "Liveness check: returns 200 while the process is serving HTTP",
     status: 200,
-    answer: "text/plain",
+    response: "text/plain",
     errors: [],
   },
   {
@@ -41,7 +41,7 @@ export const ROUTES: readonly Route[] = [
     needs: "nothing",
     summary: "Readiness check: returns 200 if the node can serve requests, otherwise 503",
     status: 200,
-    answer: "text/plain",
+    response: "text/plain",
     errors: [],
   },
   {
@@ -51,7 +51,7 @@ export const ROUTES: readonly Route[] = [
     needs: "monitor",
     summary: "Get this node's metrics in Prometheus text format",
     status: 200,
-    answer: "text/plain",
+    response: "text/plain",
     errors: [],
   },
   {
@@ -61,7 +61,7 @@ export const ROUTES: readonly Route[] = [
     needs: "token",
     summary: "Get the OpenAPI document for this API",
     status: 200,
-    answer: "object",
+    response: "object",
     errors: [],
   },
   {
@@ -73,7 +73,7 @@ export const ROUTES: readonly Route[] = [
       "With `level=stale`, the node responds from its own state and needs no leader",
     query: "ListQuery",
     status: 200,
-    answer: "DatabaseList",
+    response: "DatabaseList",
     errors: LEADER,
   },
   {
@@ -86,7 +86,7 @@ export const ROUTES: readonly Route[] = [
     request: "CreateDatabaseRequest",
     idempotencyKey: true,
     status: 201,
-    answer: "CreateDatabaseAnswer",
+    response: "CreateDatabaseAnswer",
     errors: [...BODY, ...CHANGE, "database_exists", "idempotency_mismatch"],
   },
   {
@@ -96,7 +96,7 @@ export const ROUTES: readonly Route[] = [
     needs: "call",
     summary: "Describe a database",
     status: 200,
-    answer: "Database",
+    response: "Database",
     errors: [...LEADER, "database_not_found"],
   },
   {
@@ -108,7 +108,7 @@ export const ROUTES: readonly Route[] = [
     query: "TimeoutQuery",
     idempotencyKey: true,
     status: 200,
-    answer: "DropDatabaseAnswer",
+    response: "DropDatabaseAnswer",
     errors: [...CHANGE, "database_not_found", "idempotency_mismatch"],
   },
   {
@@ -123,7 +123,7 @@ export const ROUTES: readonly Route[] = [
     query: "RestoreQuery",
     idempotencyKey: true,
     status: 200,
-    answer: "RestoreAnswer",
+    response: "RestoreAnswer",
     errors: [
       ...BODY,
       ...CHANGE,
@@ -146,7 +146,7 @@ export const ROUTES: readonly Route[] = [
     request: "RestoreAsOfRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "RestoreAsOfAnswer",
+    response: "RestoreAsOfAnswer",
     errors: [
       ...BODY,
       ...new Set([...CHANGE, ...PAST]),
@@ -168,7 +168,7 @@ export const ROUTES: readonly Route[] = [
     request: "BranchRequest",
     idempotencyKey: true,
     status: 201,
-    answer: "RestoreAsOfAnswer",
+    response: "RestoreAsOfAnswer",
     errors: [
       ...BODY,
       ...new Set([...CHANGE, ...PAST]),
@@ -188,7 +188,7 @@ export const ROUTES: readonly Route[] = [
     request: "RollbackRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "RollbackAnswer",
+    response: "RollbackAnswer",
     errors: [
       ...BODY,
       ...new Set([...CHANGE, ...PAST]),
@@ -208,7 +208,7 @@ export const ROUTES: readonly Route[] = [
       "Recent changes are listed individually and older ones are grouped. `until` limits the list to earlier changes",
     query: "HistoryQuery",
     status: 200,
-    answer: "History",
+    response: "History",
     errors: ["not_leader", "archive_failed", "database_not_found"],
   },
   {
@@ -218,7 +218,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Compare the schema and rows of a database with another database or point in time. " +
       "Requires `read` permission on both databases",
     request: "DiffRequest",
-    answer: "Diff",
+    response: "Diff",
   },
   {
     ...DIFF,
@@ -227,7 +227,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Stream a complete diff as newline-delimited JSON: first a `Diff` without rows, " +
       "then all differing rows in lines with `table` and `rows`",
     request: "DiffAllRequest",
-    answer: "application/x-ndjson",
+    response: "application/x-ndjson",
   },
   {
     id: "backup",
@@ -238,7 +238,7 @@ export const ROUTES: readonly Route[] = [
       "With `level=stale`, the node sends its own copy and needs no leader",
     query: "BackupQuery",
     status: 200,
-    answer: "application/vnd.sqlite3",
+    response: "application/vnd.sqlite3",
     errors: [...LEADER, ...PAST],
   },
   {
@@ -249,7 +249,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Create a single-use backup download link that expires in one minute and needs no token",
     query: "BackupQuery",
     status: 201,
-    answer: "Link",
+    response: "Link",
     errors: [...LEADER, ...PAST],
   },
   {
@@ -259,7 +259,7 @@ export const ROUTES: readonly Route[] = [
     needs: "link",
     summary: "Download a backup through a single-use link. A HEAD request does not consume the link",
     status: 200,
-    answer: "application/vnd.sqlite3",
+    response: "application/vnd.sqlite3",
     errors: [...LEADER, ...PAST],
   },
   {
@@ -270,7 +270,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Checkpoint the database: copy committed changes into its .db file on this node",
     query: "CheckpointQuery",
     status: 200,
-    answer: "CheckpointAnswer",
+    response: "CheckpointAnswer",
     errors: [...LEADER, "database_not_found"],
   },
   {
@@ -281,7 +281,7 @@ export const ROUTES: readonly Route[] = [
     summary:
       "List the database's running and waiting statements and transactions on all nodes, and what blocks them",
     status: 200,
-    answer: "Activity",
+    response: "Activity",
     errors: ["database_not_found"],
   },
   {
@@ -291,7 +291,7 @@ export const ROUTES: readonly Route[] = [
     needs: "write",
     summary: "Cancel a running or waiting statement, or roll back a transaction, on any node",
     status: 200,
-    answer: "CancelAnswer",
+    response: "CancelAnswer",
     errors: ["timeout"],
   },
   {
@@ -303,7 +303,7 @@ export const ROUTES: readonly Route[] = [
     takes: "body",
     request: "QueryRequest",
     status: 200,
-    answer: "QueryAnswer",
+    response: "QueryAnswer",
     errors: READ,
   },
   {
@@ -317,7 +317,7 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     mayQueue: true,
     status: 200,
-    answer: "ExecuteAnswer",
+    response: "ExecuteAnswer",
     errors: WRITE,
   },
   {
@@ -331,7 +331,7 @@ export const ROUTES: readonly Route[] = [
     idempotencyKey: true,
     mayQueue: true,
     status: 200,
-    answer: "BatchAnswer",
+    response: "BatchAnswer",
     errors: WRITE,
   },
   {
@@ -346,7 +346,7 @@ export const ROUTES: readonly Route[] = [
     query: "CallQuery",
     idempotencyKey: true,
     status: 200,
-    answer: "CallAnswer",
+    response: "CallAnswer",
     errors: [...new Set([...READ, ...WRITE])],
   },
   {
@@ -359,7 +359,7 @@ export const ROUTES: readonly Route[] = [
     query: "TimeoutQuery",
     idempotencyKey: "asks",
     status: 200,
-    answer: "OutcomeAnswer",
+    response: "OutcomeAnswer",
     errors: LEADER,
   },
   {
@@ -369,7 +369,7 @@ export const ROUTES: readonly Route[] = [
     needs: "token",
     summary: "Get the status of the cluster and its nodes",
     status: 200,
-    answer: "Cluster",
+    response: "Cluster",
     errors: [],
   },
   {
@@ -381,7 +381,7 @@ export const ROUTES: readonly Route[] = [
       "Get request rates and latencies per node for the last 15 minutes, and current rates per database. " +
       "Client tokens see only their own databases",
     status: 200,
-    answer: "Traffic",
+    response: "Traffic",
     errors: [],
   },
   {
@@ -394,7 +394,7 @@ export const ROUTES: readonly Route[] = [
     request: "AddMemberRequest",
     idempotencyKey: true,
     status: 201,
-    answer: "MemberId",
+    response: "MemberId",
     errors: [...BODY, ...CHANGE, "membership_change_refused", "idempotency_mismatch"],
   },
   {
@@ -407,7 +407,7 @@ export const ROUTES: readonly Route[] = [
     request: "ChangeMemberRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "MemberId",
+    response: "MemberId",
     errors: [...BODY, ...CHANGE, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
@@ -419,7 +419,7 @@ export const ROUTES: readonly Route[] = [
     query: "TimeoutQuery",
     idempotencyKey: true,
     status: 200,
-    answer: "MemberId",
+    response: "MemberId",
     errors: [...CHANGE, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
@@ -432,7 +432,7 @@ export const ROUTES: readonly Route[] = [
     request: "TransferRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "TransferAnswer",
+    response: "TransferAnswer",
     errors: [...BODY, ...LEADER, "membership_change_refused", "member_not_found", "idempotency_mismatch"],
   },
   {
@@ -446,7 +446,7 @@ export const ROUTES: readonly Route[] = [
     takes: "body",
     request: "TakeoverRequest",
     status: 200,
-    answer: "TakeoverAnswer",
+    response: "TakeoverAnswer",
     errors: [...BODY, "archive_failed"],
   },
   {
@@ -456,7 +456,7 @@ export const ROUTES: readonly Route[] = [
     needs: "token",
     summary: "Get the role and permissions of the request's token",
     status: 200,
-    answer: "Me",
+    response: "Me",
     errors: [],
   },
   {
@@ -469,7 +469,7 @@ export const ROUTES: readonly Route[] = [
     request: "CreateTokenRequest",
     idempotencyKey: true,
     status: 201,
-    answer: "CreateTokenAnswer",
+    response: "CreateTokenAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
   {
@@ -479,7 +479,7 @@ export const ROUTES: readonly Route[] = [
     needs: "admin",
     summary: "List access tokens, without their secrets",
     status: 200,
-    answer: "TokenList",
+    response: "TokenList",
     errors: LEADER,
   },
   {
@@ -491,7 +491,7 @@ export const ROUTES: readonly Route[] = [
     query: "TimeoutQuery",
     idempotencyKey: true,
     status: 200,
-    answer: "TokenId",
+    response: "TokenId",
     errors: [...CHANGE, "idempotency_mismatch"],
   },
   {
@@ -502,7 +502,7 @@ export const ROUTES: readonly Route[] = [
     summary: "List database quotas. `*` is the default for databases that have no quota of their own",
     query: "TimeoutQuery",
     status: 200,
-    answer: "QuotaList",
+    response: "QuotaList",
     errors: LEADER,
   },
   {
@@ -515,7 +515,7 @@ export const ROUTES: readonly Route[] = [
     request: "SetQuotaRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "SetQuotaAnswer",
+    response: "SetQuotaAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
   {
@@ -527,7 +527,7 @@ export const ROUTES: readonly Route[] = [
       "List the settings for compatibility with earlier releases. `*` is the default for all databases",
     query: "TimeoutQuery",
     status: 200,
-    answer: "CompatibilityList",
+    response: "CompatibilityList",
     errors: LEADER,
   },
   {
@@ -540,7 +540,7 @@ export const ROUTES: readonly Route[] = [
     request: "SetCompatibilityRequest",
     idempotencyKey: true,
     status: 200,
-    answer: "SetCompatibilityAnswer",
+    response: "SetCompatibilityAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
   },
 ];

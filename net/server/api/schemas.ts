@@ -304,7 +304,7 @@ export const ListQuery = LevelQuery.extend({
   limit: z.int().min(1).optional(),
 });
 /** The query parameters that stay strings even if they consist only of digits. */
-export const QUERY_TEXTS: ReadonlySet<string> = new Set(["prefix", "after"]);
+export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after"]);
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
 /** A call's options go in the query string, because the whole body is the procedure's input. */

@@ -17,7 +17,7 @@ import {
   BatchRequestBody,
   DatabasePath,
   IDEMPOTENCY_KEY,
-  QUERY_TEXTS,
+  STRING_QUERY_PARAMETERS,
   TimeoutQuery,
 } from "../api/schemas.ts";
 import { type Output, type Schema, validate } from "../api/validate.ts";
@@ -175,7 +175,7 @@ export class Exchange {
     for (const [name, text] of new URLSearchParams(query)) {
       if (Object.hasOwn(values, name)) throw badQuery(name, "is given more than once");
       if (!Object.hasOwn(schema.shape, name)) throw unknownQuery(name);
-      values[name] = /^[0-9]{1,15}$/.test(text) && !QUERY_TEXTS.has(name) ? Number(text) : text;
+      values[name] = /^[0-9]{1,15}$/.test(text) && !STRING_QUERY_PARAMETERS.has(name) ? Number(text) : text;
     }
     return validate(schema, values);
   }
@@ -241,7 +241,7 @@ export class Exchange {
     return Math.round((this.deps.clock.nowMs() - this.#startMs) * 1000) / 1000;
   }
 
-  answer(status: number, body: object, index?: LogIndex): HttpResponse {
+  respond(status: number, body: object, index?: LogIndex): HttpResponse {
     return { status, headers: this.headers(index), body: [encodeBody(body, this.format)] };
   }
 
@@ -254,7 +254,7 @@ export class Exchange {
     list: readonly T[],
     toBody: (item: T) => object,
   ): Promise<HttpResponse> {
-    if (this.format !== "json") return this.answer(200, { [field]: list.map(toBody) });
+    if (this.format !== "json") return this.respond(200, { [field]: list.map(toBody) });
     const body: (Uint8Array | string)[] = [`{"${field}":[`];
     for (let at = 0; at < list.length; at += LIMITS.databasesListedPerTurn) {
       if (at > 0) {

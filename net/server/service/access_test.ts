@@ -1,7 +1,7 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
-import { mustHave } from "../../../core/base/assert.ts";
+import { assertDefined } from "../../../core/base/assert.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
@@ -68,7 +68,7 @@ Deno.test("a token works on every node immediately and stops working on all of t
   await cluster.advance(500);
   for (const [at, access] of accesses.entries()) {
     // Already authenticated connections are rejected too.
-    await rejects(cluster.finish(count(mustHave(nodes[at], "node"))), { code: "unauthorized" });
+    await rejects(cluster.finish(count(assertDefined(nodes[at], "node"))), { code: "unauthorized" });
     await rejects(cluster.finish(admit(access, token)), { code: "unauthorized" });
   }
   await cluster.close();
@@ -104,7 +104,7 @@ Deno.test("a token expires, and its stored digest cannot be used to authenticate
   const expiresMs = clock.wallMs() + 10_000;
   const { id, token } = await cluster.finish(access.tokens.create({ ...TOKEN_REQUEST, expiresMs }));
   await cluster.finish(admit(access, token));
-  const kept = mustHave(await cluster.finish(access.passwordOf(id)), "password");
+  const kept = assertDefined(await cluster.finish(access.passwordOf(id)), "password");
   for (const stolen of [kept.digest.toHex(), kept.digest.toBase64(), `wr_${id}_${"A".repeat(43)}`]) {
     await rejects(cluster.finish(admit(access, stolen)), { code: "unauthorized" });
   }
@@ -418,7 +418,7 @@ Deno.test("writers cannot change the schema and readers cannot write, even in tr
   const session = new Session(reader, "shop", { format: "json", ...new ClientMemory() });
   const query = "SELECT changes(), last_insert_rowid(), random() IS NULL, 'changes (', 'random (' FROM t";
   for (const sql of [query, "BEGIN", query, "SAVEPOINT s", query, "RELEASE s", "COMMIT"]) {
-    await cluster.finish(session.run(mustHave(statementsOf(sql).next().value, "statement"), []));
+    await cluster.finish(session.run(assertDefined(statementsOf(sql).next().value, "statement"), []));
   }
 
   // Even a read can create a missing database if it runs inside a write transaction. Read permission must not

@@ -15,7 +15,7 @@ export interface Download {
   readonly query: string;
 }
 
-interface Question {
+interface LinkRequest {
   readonly secret: string;
   /** Whether to look up the link without consuming it. */
   readonly isHead: boolean;
@@ -80,7 +80,7 @@ export class DownloadLinks {
   async take(id: string, isHead: boolean): Promise<Download> {
     const [, member, secret = ""] = ID.exec(id) ?? [];
     if (member === undefined) throw unknownLink();
-    const body = new TextEncoder().encode(JSON.stringify({ secret, isHead } satisfies Question));
+    const body = new TextEncoder().encode(JSON.stringify({ secret, isHead } satisfies LinkRequest));
     const message = { protocol: PROTOCOL, body };
     const response = await this.#node.forward(Number(member) as NodeId, message, ASK_MS_MAX).catch(
       (cause) => {
@@ -91,7 +91,7 @@ export class DownloadLinks {
   }
 
   async #respond(body: Uint8Array): Promise<Uint8Array> {
-    const { secret, isHead } = JSON.parse(new TextDecoder().decode(body)) as Question;
+    const { secret, isHead } = JSON.parse(new TextDecoder().decode(body)) as LinkRequest;
     this.#forgetOld();
     const found = this.#downloads.get(secret);
     if (found === undefined) throw unknownLink();

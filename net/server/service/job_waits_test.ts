@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { QueryAnswer } from "../../../core/service/sql.ts";
+import type { QueryResponse } from "../../../core/service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { type JobNode, JobWaits } from "./job_waits.ts";
 
@@ -23,7 +23,7 @@ class Bench {
       const { count } = JSON.parse(input) as { count: number };
       const result = JSON.stringify({ ready: Math.min(this.ready, count), next_ms: this.nextMs });
       const bytes = new TextEncoder().encode(`"rows":${JSON.stringify([[result, null]])}`);
-      return { fields: { bytes } } as unknown as QueryAnswer;
+      return { fields: { bytes } } as unknown as QueryResponse;
     },
   };
 

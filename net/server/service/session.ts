@@ -4,8 +4,8 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type {
-  QueryAnswer,
   QueryRequest,
+  QueryResponse,
   Sql,
   Transaction,
   TransactionAccess,
@@ -323,7 +323,7 @@ export class Session {
     return response instanceof Promise ? response.then(this.#fieldsOf) : this.#fieldsOf(response);
   }
 
-  readonly #fieldsOf = ({ fields, index }: Pick<QueryAnswer, "fields" | "index">): EncodedFields => {
+  readonly #fieldsOf = ({ fields, index }: Pick<QueryResponse, "fields" | "index">): EncodedFields => {
     this.#observeIndex(index);
     return fields;
   };

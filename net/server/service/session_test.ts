@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
-import { mustHave } from "../../../core/base/assert.ts";
+import { assertDefined } from "../../../core/base/assert.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -201,12 +201,12 @@ Deno.test("Session: strings, comments and column names are not mistaken for func
   }));
 
 function only(sql: string): StatementText {
-  return mustHave(statementsOf(sql).next().value, "statement");
+  return assertDefined(statementsOf(sql).next().value, "statement");
 }
 
 Deno.test("Session: a statement waiting for the write lock can be canceled from any node", async () => {
   const cluster = await NodeCluster.start(3);
-  const { node, id } = mustHave(cluster.leader, "leader");
+  const { node, id } = assertDefined(cluster.leader, "leader");
   const follower = cluster.node(id === 1 ? 2 : 1);
   await cluster.finish(cluster.write(id, "CREATE TABLE t (a)"));
   const holder = await cluster.finish(node.beginTransaction("main", { access: "write", timeoutMs: 5_000 }));

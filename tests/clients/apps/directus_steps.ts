@@ -95,7 +95,7 @@ async function useDirectus(directus: NodeProgram): Promise<void> {
 }
 
 async function evening(): Promise<void> {
-  const folder = appDirectory("directus");
+  const directory = appDirectory("directus");
   await using cluster = await ProcessCluster.serving("mysql");
   await using proxy = await startProxy(cluster);
   const database = await connectMysql(cluster.nodes[0]!);
@@ -105,11 +105,11 @@ async function evening(): Promise<void> {
   const url = `http://127.0.0.1:${port}`;
   const env = settings(url, port, proxy.mysqlPort);
   const program = "node_modules/directus/cli.js";
-  const bootstrap = new Deno.Command("node", { args: [program, "bootstrap"], cwd: folder, env });
+  const bootstrap = new Deno.Command("node", { args: [program, "bootstrap"], cwd: directory, env });
   const { success, stdout, stderr } = await bootstrap.output();
   ok(success, new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr));
   await using directus = await NodeProgram.start({
-    folder,
+    directory,
     args: [program, "start"],
     url,
     path: "/server/ping",

@@ -38,11 +38,11 @@ function settings(url: string, port: number, mysqlPort: number): Record<string, 
   };
 }
 
-async function start(folder: string, mysqlPort: number): Promise<NodeProgram> {
+async function start(directory: string, mysqlPort: number): Promise<NodeProgram> {
   const port = freePorts(1);
   const url = `http://127.0.0.1:${port}`;
   const ghost = await NodeProgram.start({
-    folder,
+    directory,
     args: ["index.js"],
     url,
     path: "/ghost/api/admin/site/",
@@ -82,19 +82,19 @@ Deno.test({
   name: "Ghost installs, writes, and survives a failover and a restart",
   ignore: !await hasNode(),
   fn: async () => {
-    const folder = await installOnce("ghost", INSTALL);
+    const directory = await installOnce("ghost", INSTALL);
     await using cluster = await ProcessCluster.serving("mysql");
     await using proxy = await startProxy(cluster);
     let acknowledged: string[];
     {
-      await using ghost = await start(folder, proxy.mysqlPort);
+      await using ghost = await start(directory, proxy.mysqlPort);
       await useGhost(ghost);
       acknowledged = await writeWhileTheLeaderDies(
         cluster,
         (title) => ghost.call("POST", "/ghost/api/admin/posts/", { posts: [{ title, status: "published" }] }),
       );
     }
-    await using ghost = await start(folder, proxy.mysqlPort);
+    await using ghost = await start(directory, proxy.mysqlPort);
     await ghost.call("POST", "/ghost/api/admin/session/", {
       username: ADMIN.email,
       password: ADMIN.password,

@@ -22,21 +22,21 @@ export function appDirectory(name: string): string {
  * @returns the directory, which later runs reuse
  */
 export async function installOnce(name: string, script: string): Promise<string> {
-  const folder = appDirectory(name);
+  const directory = appDirectory(name);
   try {
-    await Deno.stat(`${folder}/installed`);
-    return folder;
+    await Deno.stat(`${directory}/installed`);
+    return directory;
   } catch {
     // The application is not installed, or its installation was interrupted.
   }
-  await Deno.remove(folder, { recursive: true }).catch(() => {});
-  await Deno.mkdir(folder, { recursive: true });
-  console.error(`Installing ${name} in ${folder}; this takes a few minutes`);
-  const { success } = await new Deno.Command("sh", { args: ["-ec", script], cwd: folder, stdout: "null" })
+  await Deno.remove(directory, { recursive: true }).catch(() => {});
+  await Deno.mkdir(directory, { recursive: true });
+  console.error(`Installing ${name} in ${directory}; this takes a few minutes`);
+  const { success } = await new Deno.Command("sh", { args: ["-ec", script], cwd: directory, stdout: "null" })
     .output();
   if (!success) fail(`${name} could not be installed`);
-  await Deno.writeTextFile(`${folder}/installed`, "");
-  return folder;
+  await Deno.writeTextFile(`${directory}/installed`, "");
+  return directory;
 }
 
 /** A running application, with a minimal HTTP client that handles cookies and JSON. */
@@ -55,10 +55,10 @@ export class NodeProgram implements AsyncDisposable {
 
   /** Starts the program and waits until a request for `path` succeeds. */
   static async start(
-    options: { folder: string; args: string[]; url: string; path: string; env: Record<string, string> },
+    options: { directory: string; args: string[]; url: string; path: string; env: Record<string, string> },
   ): Promise<NodeProgram> {
-    const { folder, args, url, path, env } = options;
-    const child = new Deno.Command("node", { args, cwd: folder, env, stdout: "piped", stderr: "piped" })
+    const { directory, args, url, path, env } = options;
+    const child = new Deno.Command("node", { args, cwd: directory, env, stdout: "piped", stderr: "piped" })
       .spawn();
     const program = new NodeProgram(url, child);
     let hasEnded = false;

@@ -35,10 +35,10 @@ export function parseFacts(module: string, text: string): ModuleFacts {
 
 function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts): string | undefined {
   if (contract !== CONTRACT) return "it was not built by walraft deploy";
-  if (!isTexts(procedures) || procedures.length === 0) {
+  if (!isStringArray(procedures) || procedures.length === 0) {
     return "it has no procedures; export default procedures({ … })";
   }
-  if (!isTexts(reads)) return "its list of read-only procedures is not a list of strings";
+  if (!isStringArray(reads)) return "its list of read-only procedures is not a list of strings";
   const areValid = Array.isArray(migrations) && migrations.every(isMigration);
   return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
@@ -49,7 +49,7 @@ function unknownNameIn({ procedures, timers }: Facts, optionNames: unknown): str
     const name = names.find((each) => !known.includes(each))?.slice(0, FIELD_LENGTH_MAX);
     return name === undefined ? undefined : `${kind} ${JSON.stringify(name)}; ${suggestName(name, known)}`;
   };
-  return problem("unknown option", isTexts(optionNames) ? optionNames : [], ["migrations", "timers"]) ??
+  return problem("unknown option", isStringArray(optionNames) ? optionNames : [], ["migrations", "timers"]) ??
     problem(
       "a timer names the unknown procedure",
       Object.keys(timers ?? {}),
@@ -78,10 +78,14 @@ export interface StoredFacts {
 
 export function parseStoredFacts(text: string): StoredFacts {
   const { procedures, reads, ...others } = parseObject(text);
-  return { ...others, procedures: isTexts(procedures) ? procedures : [], reads: isTexts(reads) ? reads : [] };
+  return {
+    ...others,
+    procedures: isStringArray(procedures) ? procedures : [],
+    reads: isStringArray(reads) ? reads : [],
+  };
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((each) => typeof each === "string");
 }
 

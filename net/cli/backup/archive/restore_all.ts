@@ -201,7 +201,7 @@ class DatabasesRun {
     if (!DATABASE_NAME_PATTERN.test(name)) return await this.#skipNonDatabase(name);
     const onBytes = (count: number) => this.#bar.update(this.#bytes += count);
     try {
-      const database = { folder: name, name, onBytes };
+      const database = { directory: name, name, onBytes };
       const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);
       this.#counts.restored++;
       if (loss === undefined) return summary;

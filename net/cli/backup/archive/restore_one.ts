@@ -39,7 +39,7 @@ export interface OneDatabase {
    * The database's directory in the archive. It may differ from `name`, which is the database's name in the
    * cluster.
    */
-  readonly folder: string;
+  readonly directory: string;
   readonly name: string;
   /** Receives the size of each chunk that is downloaded or uploaded. */
   readonly onBytes: (count: number) => void;
@@ -50,7 +50,7 @@ export interface OneDatabase {
 /** @throws NoState, DatabaseExists */
 export async function restoreOne(
   source: ArchiveSource,
-  { folder, name, onBytes, prepare }: OneDatabase,
+  { directory, name, onBytes, prepare }: OneDatabase,
   { asOf, replace, timeoutMs }: RestoreOptions,
   context: ClientContext,
 ): Promise<RestoredState> {
@@ -58,12 +58,12 @@ export async function restoreOne(
   const { bytes: old, index } = await findContent(client, name, { timeoutMs, signal });
   if (old !== undefined && !replace) {
     // If the archive shows that the database was dropped, report that error rather than the name conflict.
-    await source.checkHasState(folder, asOf);
+    await source.checkHasState(directory, asOf);
     throw new DatabaseExists(
       `Cannot restore ${name}: it already exists (${formatBytes(old)}); use --replace to overwrite it`,
     );
   }
-  using file = await source.fetch(folder, asOf, onBytes);
+  using file = await source.fetch(directory, asOf, onBytes);
   await prepare?.(file);
   const open = () => {
     let before = 0;
@@ -75,7 +75,7 @@ export async function restoreOne(
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
   // The archive records whether a database is a copy that a rollback kept. Preserve that mark only if the
   // name is unchanged. Under another name, the copy becomes an ordinary database, like a branch.
-  const isUndone = file.isUndone === true && name === folder;
+  const isUndone = file.isUndone === true && name === directory;
   await uploadWithMark(
     name,
     isUndone,
@@ -101,7 +101,7 @@ export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | un
  */
 export async function runRestoreOne(
   source: ArchiveSource,
-  folder: string,
+  directory: string,
   name: string,
   options: RestoreOptions,
   context: ClientContext,
@@ -111,7 +111,7 @@ export async function runRestoreOne(
   let bytes = 0;
   const onBytes = (count: number) => bar.update(bytes += count);
   const prepare = ({ path }: FetchedDatabase) => copyCodeOf(source, sharedCodeOf(path), context);
-  const { summary, loss } = await restoreOne(source, { folder, name, onBytes, prepare }, options, context);
+  const { summary, loss } = await restoreOne(source, { directory, name, onBytes, prepare }, options, context);
   bar.end();
   output.stdout(`${name}: ${summary}\n`);
   if (loss === undefined) return EXIT.ok;

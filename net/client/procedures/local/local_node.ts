@@ -91,7 +91,7 @@ export class LocalNode {
         return { result: JSON.parse(rows[0]![0] as string), printed: null };
       }
       case "v3":
-        return await this.#pipeline.answer(JSON.parse(text) as PipelineRequest);
+        return await this.#pipeline.handle(JSON.parse(text) as PipelineRequest);
       default:
         throw new NodeError(
           "not_found",

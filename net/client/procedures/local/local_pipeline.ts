@@ -39,7 +39,7 @@ export class LocalPipeline {
     while (this.#open !== undefined) await this.#open.ended;
   }
 
-  async answer({ baton, requests }: PipelineRequest): Promise<object> {
+  async handle({ baton, requests }: PipelineRequest): Promise<object> {
     if (baton === undefined) {
       await this.ended();
       let end = () => {};

@@ -5,8 +5,8 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS } from "../../../../core/base/settings.ts";
 import type {
   CancelOutcome,
-  QueryAnswer,
   QueryRequest,
+  QueryResponse,
   Sql,
   Transaction,
   TransactionOptions,
@@ -70,7 +70,7 @@ export class DatabaseLock implements SessionNode {
     await this.#held.rollback();
   }
 
-  async query(request: QueryRequest): Promise<QueryAnswer> {
+  async query(request: QueryRequest): Promise<QueryResponse> {
     const { sql, parameters, format, rowShape, timeoutMs, signal, isDescribed } = request;
     // These statements may turn out to write. The node then rejects them, and the session calls `write`.
     if (this.isExclusive && (isCall(sql) || keywordOf(sql) === "PRAGMA")) {

@@ -4,7 +4,7 @@ import type { HttpResponse } from "../http_message.ts";
 
 /** `GET /v1/databases/{database}/activity` */
 export async function activity(exchange: Exchange): Promise<HttpResponse> {
-  const { activities, silent } = await exchange.node.activity(exchange.database);
+  const { activities, unreachable } = await exchange.node.activity(exchange.database);
   const body = activities.map(({ id, kind, state, waitsFor, tokenId, ms, stateMs, sql }) => ({
     id,
     kind,
@@ -15,14 +15,14 @@ export async function activity(exchange: Exchange): Promise<HttpResponse> {
     state_ms: Math.round(stateMs),
     sql,
   }));
-  return exchange.answer(
+  return exchange.respond(
     200,
-    { activity: body, silent_members: [...silent] } satisfies ResponseBody<"Activity">,
+    { activity: body, silent_members: [...unreachable] } satisfies ResponseBody<"Activity">,
   );
 }
 
 /** `DELETE /v1/databases/{database}/activity/{id}` */
 export async function cancel(exchange: Exchange): Promise<HttpResponse> {
   const outcome = await exchange.node.cancel(exchange.database, exchange.statement);
-  return exchange.answer(200, { outcome } satisfies ResponseBody<"CancelAnswer">);
+  return exchange.respond(200, { outcome } satisfies ResponseBody<"CancelAnswer">);
 }

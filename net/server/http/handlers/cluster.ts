@@ -22,14 +22,14 @@ type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
-  return exchange.answer(200, toClusterBody(await exchange.node.cluster()));
+  return exchange.respond(200, toClusterBody(await exchange.node.cluster()));
 }
 
 /** `GET /v1/cluster/traffic` */
 export async function traffic(exchange: Exchange): Promise<HttpResponse> {
-  const { stepMs, members, databases, silent } = await exchange.node.traffic();
+  const { stepMs, members, databases, unreachable } = await exchange.node.traffic();
   const nowMs = exchange.deps.clock.wallMs();
-  return exchange.answer(
+  return exchange.respond(
     200,
     {
       step_ms: stepMs,
@@ -39,7 +39,7 @@ export async function traffic(exchange: Exchange): Promise<HttpResponse> {
         reads: toRate(reads),
         writes: toRate(writes),
       })),
-      silent_members: [...silent],
+      silent_members: [...unreachable],
     } satisfies ResponseBody<"Traffic">,
   );
 }
@@ -54,7 +54,7 @@ export async function addMember(exchange: Exchange): Promise<HttpResponse> {
     body.timeout_ms,
     () => exchange.node.addMember(member, body.timeout_ms),
   );
-  return exchange.answer(201, { id } satisfies ResponseBody<"MemberId">);
+  return exchange.respond(201, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `POST /v1/cluster/members/{member}` */
@@ -66,7 +66,7 @@ export async function changeMember(exchange: Exchange): Promise<HttpResponse> {
     await exchange.node.changeMember(id, change, body.timeout_ms);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies ResponseBody<"MemberId">);
+  return exchange.respond(200, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `DELETE /v1/cluster/members/{member}` */
@@ -76,7 +76,7 @@ export async function removeMember(exchange: Exchange): Promise<HttpResponse> {
     await exchange.node.removeMember(id, timeoutMs);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies ResponseBody<"MemberId">);
+  return exchange.respond(200, { id } satisfies ResponseBody<"MemberId">);
 }
 
 /** `POST /v1/cluster/transfer` */
@@ -87,14 +87,14 @@ export async function transfer(exchange: Exchange): Promise<HttpResponse> {
     body.timeout_ms,
     () => exchange.node.transferLeadership(body.to, body.timeout_ms),
   );
-  return exchange.answer(200, { leader_id: leaderId } satisfies ResponseBody<"TransferAnswer">);
+  return exchange.respond(200, { leader_id: leaderId } satisfies ResponseBody<"TransferAnswer">);
 }
 
 /** `POST /v1/cluster/archive/takeover` */
 export async function takeOverArchive(exchange: Exchange): Promise<HttpResponse> {
   const { fingerprint } = await exchange.body(TakeoverRequestBody);
   const { archive = null, isContinued } = await exchange.node.takeOverArchive(fingerprint);
-  return exchange.answer(200, { archive, continued: isContinued } satisfies ResponseBody<"TakeoverAnswer">);
+  return exchange.respond(200, { archive, continued: isContinued } satisfies ResponseBody<"TakeoverAnswer">);
 }
 
 function toMemberChange(

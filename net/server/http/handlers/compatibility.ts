@@ -17,7 +17,7 @@ export async function listCompatibility(exchange: Exchange): Promise<HttpRespons
     mysql_sql_mode: row.mysqlSqlMode,
     libsql_unique_code: row.libsqlUniqueCode,
   }));
-  return exchange.answer(200, { settings } satisfies ResponseBody<"CompatibilityList">);
+  return exchange.respond(200, { settings } satisfies ResponseBody<"CompatibilityList">);
 }
 
 /** `POST /v1/compatibility` */
@@ -41,5 +41,5 @@ export async function setCompatibility(exchange: Exchange): Promise<HttpResponse
       });
     return { index };
   });
-  return exchange.answer(200, { index } satisfies ResponseBody<"SetCompatibilityAnswer">, index);
+  return exchange.respond(200, { index } satisfies ResponseBody<"SetCompatibilityAnswer">, index);
 }

@@ -34,20 +34,20 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
 export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { name, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
   const { index } = await exchange.node.createDatabase(name, true, timeoutMs, exchange.idempotencyKey);
-  return exchange.answer(201, { name, index } satisfies ResponseBody<"CreateDatabaseAnswer">, index);
+  return exchange.respond(201, { name, index } satisfies ResponseBody<"CreateDatabaseAnswer">, index);
 }
 
 /** `GET /v1/databases/{database}` */
 export async function describeDatabase(exchange: Exchange): Promise<HttpResponse> {
   const description = await exchange.node.describeDatabase(exchange.database);
-  return exchange.answer(200, toDatabaseBody(description), description.index);
+  return exchange.respond(200, toDatabaseBody(description), description.index);
 }
 
 /** `DELETE /v1/databases/{database}` */
 export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
   const { node, database, timeoutMs, idempotencyKey } = exchange;
   const { index } = await node.dropDatabase(database, timeoutMs, idempotencyKey);
-  return exchange.answer(200, { index } satisfies ResponseBody<"DropDatabaseAnswer">, index);
+  return exchange.respond(200, { index } satisfies ResponseBody<"DropDatabaseAnswer">, index);
 }
 
 /** `GET /v1/databases/{database}/backup` */
@@ -83,7 +83,7 @@ export async function linkBackup(exchange: Exchange): Promise<HttpResponse> {
   if (isStream(body)) await body.chunks.return?.();
   const path = `/v1/links/${links.make({ principal, database, query })}`;
   const expires = new Date(clock.wallMs() + LIMITS.downloadLinkMsMax).toISOString();
-  return exchange.answer(201, { path, expires } satisfies ResponseBody<"Link">);
+  return exchange.respond(201, { path, expires } satisfies ResponseBody<"Link">);
 }
 
 /** `GET /v1/links/{link}` */
@@ -110,7 +110,7 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
   const name = exchange.database;
   const { mode, timeout_ms: timeoutMs } = exchange.query(CheckpointQuery);
   const { index, complete } = await exchange.node.checkpoint(name, mode, timeoutMs);
-  return exchange.answer(
+  return exchange.respond(
     200,
     { checkpoint_index: index, complete } satisfies ResponseBody<"CheckpointAnswer">,
   );
@@ -136,7 +136,7 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     idempotencyKey,
     undone === "true",
   );
-  return exchange.answer(
+  return exchange.respond(
     200,
     { index, pages, page_size: pageSize } satisfies ResponseBody<"RestoreAnswer">,
     index,

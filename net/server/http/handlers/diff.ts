@@ -1,6 +1,6 @@
 /** Handlers that compare two databases, or one database at two points in time. */
 import { Buffer } from "node:buffer";
-import type { DiffOptions, DiffResponse, PastMoment } from "../../../../core/service/databases.ts";
+import type { DiffOptions, DiffResponse, PointInTimeInfo } from "../../../../core/service/databases.ts";
 import { DiffAllRequestBody, DiffRequestBody, toAsOf } from "../../api/schemas.ts";
 import type { Output } from "../../api/validate.ts";
 import { type ResponseFacts, spliceFields } from "../response_encoding.ts";
@@ -59,7 +59,7 @@ function compare(
 }
 
 function sidesOf({ from, to }: DiffResponse): ResponseFacts {
-  const describe = (side: PastMoment) => ({ ...describePointInTime(side), damaged_files: side.damaged });
+  const describe = (side: PointInTimeInfo) => ({ ...describePointInTime(side), damaged_files: side.damaged });
   return { from: describe(from), to: describe(to) };
 }
 

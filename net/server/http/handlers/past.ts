@@ -1,7 +1,7 @@
 /** Handlers for point-in-time operations: restore, branch, rollback and history. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { undoneName } from "../../../../core/base/undone_name.ts";
-import type { PastMoment, RestoreAsOfAnswer } from "../../../../core/service/databases.ts";
+import type { PointInTimeInfo, RestoreAsOfResponse } from "../../../../core/service/databases.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import {
   BranchRequestBody,
@@ -36,7 +36,7 @@ export async function branch(exchange: Exchange): Promise<HttpResponse> {
   return restoredResponse(exchange, 201, await exchange.node.branch(exchange.database, options));
 }
 
-function restoredResponse(exchange: Exchange, status: 200 | 201, made: RestoreAsOfAnswer): HttpResponse {
+function restoredResponse(exchange: Exchange, status: 200 | 201, made: RestoreAsOfResponse): HttpResponse {
   const { index, pages, pageSize, shows } = made;
   const response: ResponseBody<"RestoreAsOfAnswer"> = {
     index,
@@ -45,11 +45,11 @@ function restoredResponse(exchange: Exchange, status: 200 | 201, made: RestoreAs
     shows: describePointInTime(shows),
     damaged_files: [...shows.damaged],
   };
-  return exchange.answer(status, response, index);
+  return exchange.respond(status, response, index);
 }
 
 export function describePointInTime(
-  { wallMs, index, source }: PastMoment,
+  { wallMs, index, source }: PointInTimeInfo,
 ): ResponseBody<"RestoreAsOfAnswer">["shows"] {
   return { time: wallMs === undefined ? null : new Date(wallMs).toISOString(), index: index || null, source };
 }
@@ -83,7 +83,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
         shows: shows === undefined ? null : describePointInTime(shows),
         damaged_files: [...shows?.damaged ?? []],
       };
-      return exchange.answer(200, response, index);
+      return exchange.respond(200, response, index);
     } catch (error) {
       const isTaken = error instanceof NodeError && error.code === "database_exists";
       if (!isTaken || chosen !== undefined || count === SAME_SECOND_MAX) throw error;
@@ -104,5 +104,5 @@ export async function history(exchange: Exchange): Promise<HttpResponse> {
       source,
     })),
   };
-  return exchange.answer(200, response);
+  return exchange.respond(200, response);
 }

@@ -1,4 +1,4 @@
-import type { QueryAnswer, QueryRequest } from "../../../../core/service/sql.ts";
+import type { QueryRequest, QueryResponse } from "../../../../core/service/sql.ts";
 import { QueryRequestBody } from "../../api/schemas.ts";
 import { acceptsCsv } from "../response_encoding.ts";
 import type { Exchange } from "../exchange.ts";
@@ -28,7 +28,7 @@ export async function query(exchange: Exchange): Promise<HttpResponse> {
 }
 
 export async function handleQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
-  let response: QueryAnswer;
+  let response: QueryResponse;
   try {
     response = await exchange.node.query({ ...request, signal: exchange.request.signal });
   } catch (error) {

@@ -22,7 +22,7 @@ export async function listQuotas(exchange: Exchange): Promise<HttpResponse> {
       executor_percent,
     }),
   );
-  return exchange.answer(200, { quotas } satisfies ResponseBody<"QuotaList">);
+  return exchange.respond(200, { quotas } satisfies ResponseBody<"QuotaList">);
 }
 
 async function readQuotas({ node, timeoutMs }: Exchange): Promise<QuotaRow[]> {
@@ -65,5 +65,5 @@ export async function setQuota(exchange: Exchange): Promise<HttpResponse> {
       });
     return { index };
   });
-  return exchange.answer(200, { index } satisfies ResponseBody<"SetQuotaAnswer">, index);
+  return exchange.respond(200, { index } satisfies ResponseBody<"SetQuotaAnswer">, index);
 }

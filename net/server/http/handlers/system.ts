@@ -6,7 +6,7 @@ const utf8 = new TextEncoder();
 
 /** `GET /` */
 export function root(exchange: Exchange): HttpResponse {
-  return exchange.answer(200, {
+  return exchange.respond(200, {
     name: "walraft",
     version: exchange.deps.version,
     openapi: "/v1/openapi.json",

@@ -9,7 +9,7 @@ import type { HttpResponse } from "../http_message.ts";
 /** `GET /v1/me` */
 export function me(exchange: Exchange): HttpResponse {
   const { id, role, grants, expiresMs } = exchange.principal;
-  return exchange.answer(
+  return exchange.respond(
     200,
     {
       needs_token: !exchange.deps.access.isOpen,
@@ -35,7 +35,7 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
     await (keyed === undefined
       ? tokens.create(tokenRequest)
       : tokens.createOnce(tokenRequest, keys, keyed, secret));
-  return exchange.answer(201, { id, token } satisfies ResponseBody<"CreateTokenAnswer">);
+  return exchange.respond(201, { id, token } satisfies ResponseBody<"CreateTokenAnswer">);
 }
 
 /** `GET /v1/tokens` */
@@ -48,7 +48,7 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
     created: toIsoTime(createdMs),
     expires: toExpires(expiresMs),
   }));
-  return exchange.answer(200, { tokens: body } satisfies ResponseBody<"TokenList">);
+  return exchange.respond(200, { tokens: body } satisfies ResponseBody<"TokenList">);
 }
 
 /** `DELETE /v1/tokens/{token}` */
@@ -59,7 +59,7 @@ export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
     await exchange.deps.access.tokens.revoke(id);
     return { id };
   });
-  return exchange.answer(200, { id } satisfies ResponseBody<"TokenId">);
+  return exchange.respond(200, { id } satisfies ResponseBody<"TokenId">);
 }
 
 function toExpires(wallMs: number | undefined): string | null {

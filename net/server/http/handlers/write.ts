@@ -80,7 +80,7 @@ export async function write(exchange: Exchange, request: WriteRequest): Promise<
       idempotency_key: idempotencyKey,
       time_ms: exchange.elapsedMs,
     };
-    return exchange.answer(202, body);
+    return exchange.respond(202, body);
   }
   if (response.committedMs !== undefined) exchange.deps.metrics.writeParseMs += parseMs;
   const facts = {
@@ -113,5 +113,5 @@ export async function outcome(exchange: Exchange): Promise<HttpResponse> {
     return exchange.spliced(fields, { outcome: state, index, time_ms: exchange.elapsedMs }, index);
   }
   const error = state === "failed" ? toErrorBody(fromErrorRecord(found.error)) : {};
-  return exchange.answer(200, { outcome: state, ...error, time_ms: exchange.elapsedMs });
+  return exchange.respond(200, { outcome: state, ...error, time_ms: exchange.elapsedMs });
 }

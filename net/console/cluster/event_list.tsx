@@ -2,10 +2,10 @@ import { formatClock } from "../parts/format.ts";
 import { useWatched } from "./use_watched.ts";
 
 /** Lists the events since the page was opened, newest first. */
-export function StoryList() {
-  const lines = useWatched((watched) => watched.story.lines);
+export function EventList() {
+  const lines = useWatched((watched) => watched.eventLog.lines);
   return (
-    <section class="story">
+    <section class="event-list">
       <h2>Events</h2>
       {lines.length === 0
         ? (

@@ -1,16 +1,16 @@
 /** Builds the list of cluster events observed while the page is open. */
 import { formatDuration, formatNumberOf } from "../parts/format.ts";
-import type { ClusterPicture, MemberPicture } from "./picture.ts";
+import type { ClusterOverview, MemberOverview } from "./overview.ts";
 
-export interface StoryLine {
+export interface ClusterEvent {
   readonly id: number;
   readonly at: Date;
   readonly mood: "good" | "warn" | "bad" | "plain";
   readonly text: string;
 }
 
-export interface Story {
-  readonly lines: readonly StoryLine[];
+export interface EventLog {
+  readonly lines: readonly ClusterEvent[];
   /** The leader of the newest term seen so far. */
   readonly leader: { readonly id: number; readonly term: number } | undefined;
   /**
@@ -24,7 +24,7 @@ export interface Story {
   readonly returned: ReadonlyMap<number, number>;
 }
 
-export const EMPTY_STORY: Story = {
+export const EMPTY_EVENT_LOG: EventLog = {
   lines: [],
   leader: undefined,
   leaderlessSince: undefined,
@@ -34,42 +34,42 @@ export const EMPTY_STORY: Story = {
 
 const LINES_MAX = 50;
 
-type Say = (mood: StoryLine["mood"], text: string) => void;
+type AddEvent = (mood: ClusterEvent["mood"], text: string) => void;
 
 /**
- * @param before the previous picture, or undefined for the first one
+ * @param before the previous overview, or undefined for the first one
  * @param at the wall-clock time
  */
-export function extendStory(
-  story: Story,
-  before: ClusterPicture | undefined,
-  now: ClusterPicture,
+export function extendEventLog(
+  eventLog: EventLog,
+  before: ClusterOverview | undefined,
+  now: ClusterOverview,
   at: Date,
-): Story {
+): EventLog {
   const down = now.members.filter(isDown).map(({ info: { id } }) => id);
-  const downSince = new Map(down.map((id) => [id, story.downSince.get(id) ?? at.getTime()]));
+  const downSince = new Map(down.map((id) => [id, eventLog.downSince.get(id) ?? at.getTime()]));
   const id = now.leaderId ?? now.unreachableLeaderId;
   const { term } = now.info;
-  const leader = id !== undefined && term > (story.leader?.term ?? -1) ? { id, term } : story.leader;
+  const leader = id !== undefined && term > (eventLog.leader?.term ?? -1) ? { id, term } : eventLog.leader;
   // Record a new leader only once it is reachable, so that its first response triggers the announcement of
   // its election.
-  const known = now.leaderId === undefined ? story.leader ?? leader : leader;
-  if (before === undefined) return { ...story, leader: known, downSince };
-  const lines = [...story.lines];
-  const say: Say = (mood, text) => {
+  const known = now.leaderId === undefined ? eventLog.leader ?? leader : leader;
+  if (before === undefined) return { ...eventLog, leader: known, downSince };
+  const lines = [...eventLog.lines];
+  const addEvent: AddEvent = (mood, text) => {
     lines.push({ id: (lines.at(-1)?.id ?? 0) + 1, at, mood, text });
   };
-  const returned = new Map(story.returned);
+  const returned = new Map(eventLog.returned);
   const past = new Map(before.members.map((member) => [member.info.id, member]));
   for (const member of now.members) {
-    describeMember(past.get(member.info.id), member, say, returned, at.getTime());
+    describeMember(past.get(member.info.id), member, addEvent, returned, at.getTime());
     past.delete(member.info.id);
   }
-  for (const id of past.keys()) say("plain", `Node ${id} was removed from the cluster`);
-  const leaderlessSince = describeLeader(story, now, say, at.getTime());
-  const isSame = lines.length === story.lines.length;
+  for (const id of past.keys()) addEvent("plain", `Node ${id} was removed from the cluster`);
+  const leaderlessSince = describeLeader(eventLog, now, addEvent, at.getTime());
+  const isSame = lines.length === eventLog.lines.length;
   return {
-    lines: isSame ? story.lines : lines.slice(-LINES_MAX),
+    lines: isSame ? eventLog.lines : lines.slice(-LINES_MAX),
     leader: known,
     leaderlessSince,
     downSince,
@@ -77,24 +77,25 @@ export function extendStory(
   };
 }
 
-const isDown = (member: MemberPicture): boolean => member.state === "silent" || member.state === "cut_off";
+const isDown = (member: MemberOverview): boolean =>
+  member.state === "unreachable" || member.state === "cut_off";
 
 function describeMember(
-  past: MemberPicture | undefined,
-  now: MemberPicture,
-  say: Say,
+  past: MemberOverview | undefined,
+  now: MemberOverview,
+  addEvent: AddEvent,
   returned: Map<number, number>,
   atMs: number,
 ): void {
   const { id } = now.info;
   if (past === undefined) {
-    say("plain", `Node ${id} joined the cluster`);
+    addEvent("plain", `Node ${id} joined the cluster`);
     return;
   }
   if (!isDown(past) && isDown(now)) {
     returned.delete(id);
     const isLeader = past.state === "leads";
-    say(
+    addEvent(
       "bad",
       now.state === "cut_off"
         ? `Node ${id}${isLeader ? ", the leader," : ""} is disconnected from the leader`
@@ -105,7 +106,7 @@ function describeMember(
     // A leader never needs to catch up.
     if (now.state !== "leads") returned.set(id, atMs);
     const { behind = 0 } = now;
-    say(
+    addEvent(
       "plain",
       `Node ${id} is reachable again${
         behind === 0 ? "" : `, ${formatNumberOf(behind, "entry", "entries")} behind`
@@ -115,17 +116,17 @@ function describeMember(
   const since = returned.get(id);
   if (since !== undefined && !isDown(now) && now.behind !== undefined && now.state !== "catches_up") {
     returned.delete(id);
-    say(
+    addEvent(
       "good",
       `Node ${id} caught up${atMs > since ? ` in ${formatDuration(atMs - since)}` : ""}`,
     );
   }
   if (past.info.role !== now.info.role && ![past, now].some(({ info }) => info.role === "leader")) {
-    say("plain", `Node ${id} ${ROLE_EVENTS[now.info.role]}`);
+    addEvent("plain", `Node ${id} ${ROLE_EVENTS[now.info.role]}`);
   }
 }
 
-const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
+const ROLE_EVENTS: Readonly<Record<MemberOverview["info"]["role"], string>> = {
   leader: "is now the leader",
   voter: "is now a voter",
   learner: "is catching up to become a voter",
@@ -139,9 +140,9 @@ const ROLE_EVENTS: Readonly<Record<MemberPicture["info"]["role"], string>> = {
  * @returns the time since which this page has seen no leader
  */
 function describeLeader(
-  { leader, leaderlessSince: since }: Story,
-  { leaderId, info: { term } }: ClusterPicture,
-  say: Say,
+  { leader, leaderlessSince: since }: EventLog,
+  { leaderId, info: { term } }: ClusterOverview,
+  addEvent: AddEvent,
   atMs: number,
 ): number | undefined {
   if (leaderId === undefined) return since ?? atMs;
@@ -149,14 +150,14 @@ function describeLeader(
   if (leader !== undefined && term < leader.term) return since;
   const gap = since === undefined ? undefined : formatDuration(atMs - since);
   if (leader === undefined || term > leader.term) {
-    say(
+    addEvent(
       "good",
       `Node ${leaderId} was elected leader in term ${term}${
         gap === undefined ? "" : `; this page saw no leader for ${gap}`
       }`,
     );
   } else if (gap !== undefined) {
-    say(
+    addEvent(
       "plain",
       `No election took place: node ${leaderId} is still the leader, but this page got no response for ${gap}`,
     );

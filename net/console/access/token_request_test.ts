@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { describePermissions, type TokenForm, toTokenRequest } from "./token_wish.ts";
+import { describePermissions, type TokenForm, toTokenRequest } from "./token_request.ts";
 
 const form: TokenForm = {
   role: "client",

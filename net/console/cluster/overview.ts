@@ -22,11 +22,11 @@ export type MemberState =
   | "stands"
   /** The node is running, but its log is behind the leader's. */
   | "catches_up"
-  | "silent"
+  | "unreachable"
   /** The node responds to this page, but the leader cannot reach it. */
   | "cut_off";
 
-export interface MemberPicture {
+export interface MemberOverview {
   readonly info: MemberInfo;
   readonly state: MemberState;
   /** The index of the node's last log entry, or undefined if unknown. */
@@ -35,7 +35,7 @@ export interface MemberPicture {
   readonly isDiskFull: boolean;
 }
 
-export interface ClusterPicture {
+export interface ClusterOverview {
   /** The status reported by the most up-to-date node. */
   readonly info: ClusterInfo;
   readonly leaderId: number | undefined;
@@ -44,7 +44,7 @@ export interface ClusterPicture {
    * In all other cases, this field is undefined.
    */
   readonly unreachableLeaderId: number | undefined;
-  readonly members: readonly MemberPicture[];
+  readonly members: readonly MemberOverview[];
   readonly voters: number;
   readonly votersWorking: number;
   /** The number of voters that form a quorum. */
@@ -52,7 +52,7 @@ export interface ClusterPicture {
 }
 
 /** A node's state in the previous polling round. */
-export type Known = Pick<MemberPicture, "state" | "index">;
+export type Known = Pick<MemberOverview, "state" | "index">;
 
 /** A node is unresponsive after this long without contact. Heartbeats are sent ten times per second. */
 const UNRESPONSIVE_MS = 900;
@@ -65,10 +65,10 @@ const BEHIND_MAX = 500;
  * are down or lagging.
  * @returns undefined if no node responded
  */
-export function toPicture(
+export function toOverview(
   replies: Replies,
   before: ReadonlyMap<number, Known>,
-): ClusterPicture | undefined {
+): ClusterOverview | undefined {
   const newest = newestOf(responsesOf(replies));
   if (newest === undefined) return undefined;
   const leaderId = leaderOf(newest, replies);
@@ -84,7 +84,7 @@ export function toPicture(
     unreachableLeaderId: leaderId === undefined ? newest.leaderId : undefined,
     members,
     voters: voters.length,
-    votersWorking: voters.filter(({ state }) => state !== "silent" && state !== "cut_off").length,
+    votersWorking: voters.filter(({ state }) => state !== "unreachable" && state !== "cut_off").length,
     majority: Math.floor(voters.length / 2) + 1,
   };
 }
@@ -117,19 +117,19 @@ function toMember(
   reply: Reply | undefined,
   { leaderId }: ClusterInfo,
   { tip, before }: { readonly tip: number; readonly before: Known | undefined },
-): MemberPicture {
+): MemberOverview {
   const response = typeof reply === "object" ? reply : undefined;
-  const unheardMs = leaderId === undefined ? undefined : member.lastContactMs;
-  const isUnheard = (unheardMs ?? 0) > UNRESPONSIVE_MS && member.id !== leaderId;
+  const lastContactMs = leaderId === undefined ? undefined : member.lastContactMs;
+  const isUnreachable = (lastContactMs ?? 0) > UNRESPONSIVE_MS && member.id !== leaderId;
   const index = member.role === "spare" ? undefined : response?.tip ?? (member.matchIndex || before?.index);
   const behind = index === undefined ? undefined : Math.max(0, tip - index);
   const state = ((): MemberState => {
     if (response === undefined) {
-      const isReachable = leaderId !== undefined && !isUnheard;
-      if (reply === "gone" || !isReachable || (reply === "late" && before?.state === "silent")) {
-        return "silent";
+      const isReachable = leaderId !== undefined && !isUnreachable;
+      if (reply === "gone" || !isReachable || (reply === "late" && before?.state === "unreachable")) {
+        return "unreachable";
       }
-    } else if (isUnheard) return "cut_off";
+    } else if (isUnreachable) return "cut_off";
     if (member.id === leaderId) return "leads";
     if (response?.role === "candidate") return "stands";
     return (behind ?? 0) > BEHIND_MAX || member.role === "learner" ? "catches_up" : "follows";
@@ -151,8 +151,8 @@ export interface Summary {
 }
 
 /** Returns the headline for the Cluster view. */
-export function summaryOf(picture: ClusterPicture): Summary {
-  const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = picture;
+export function summaryOf(overview: ClusterOverview): Summary {
+  const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = overview;
   if (unreachableLeaderId !== undefined) {
     return {
       mood: "warn",
@@ -167,7 +167,7 @@ export function summaryOf(picture: ClusterPicture): Summary {
       mood: "bad",
       title: `${votersWorking} of ${voters} nodes online`,
       meaning: `Writes need a majority of ${majority} and are paused until ${
-        describeMissingNodes(picture)
+        describeMissingNodes(overview)
       } back. No acknowledged write is lost.`,
     };
   }
@@ -202,21 +202,23 @@ export function summaryOf(picture: ClusterPicture): Summary {
   return {
     mood: "warn",
     title: `${votersWorking} of ${voters} nodes online`,
-    meaning: `Reads and writes continue. Until ${describeDownNodes(picture)} back, ${more} without downtime.`,
+    meaning: `Reads and writes continue. Until ${
+      describeDownNodes(overview)
+    } back, ${more} without downtime.`,
   };
 }
 
-const downIds = ({ members }: ClusterPicture): number[] =>
-  members.filter(({ state }) => state === "silent" || state === "cut_off").map(({ info }) => info.id);
+const downIds = ({ members }: ClusterOverview): number[] =>
+  members.filter(({ state }) => state === "unreachable" || state === "cut_off").map(({ info }) => info.id);
 
-function describeDownNodes(picture: ClusterPicture): string {
-  const down = downIds(picture);
+function describeDownNodes(overview: ClusterOverview): string {
+  const down = downIds(overview);
   return down.length === 1 ? `node ${down[0]} is` : "the others are";
 }
 
 /** Lists the nodes that must come back online to restore a quorum. */
-function describeMissingNodes(picture: ClusterPicture): string {
-  const missing = picture.majority - picture.votersWorking;
-  const down = downIds(picture).join(", ").replace(/, (\d+)$/, " or $1");
+function describeMissingNodes(overview: ClusterOverview): string {
+  const missing = overview.majority - overview.votersWorking;
+  const down = downIds(overview).join(", ").replace(/, (\d+)$/, " or $1");
   return missing === 1 ? `node ${down} is` : `${missing} of nodes ${down} are`;
 }

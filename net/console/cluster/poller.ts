@@ -1,30 +1,30 @@
 /** A pending or completed request. */
-export interface Question<T> {
+export interface PollRequest<T> {
   /** The response, or undefined while the request is pending. */
-  answer: T | undefined;
+  response: T | undefined;
   /** Whether the caller has stopped waiting for the response. */
   isLate: boolean;
   readonly settled: Promise<void>;
 }
 
 /** Sends the same request to many URLs, with at most one request in flight per URL. */
-export class Questions<T> {
+export class Poller<T> {
   readonly #ask: (url: string) => Promise<T>;
   /** The latest request to each URL. */
-  readonly #last = new Map<string, Question<T>>();
+  readonly #last = new Map<string, PollRequest<T>>();
 
   /** @param ask must never reject */
   constructor(ask: (url: string) => Promise<T>) {
     this.#ask = ask;
   }
 
-  ask(url: string): Question<T> {
+  ask(url: string): PollRequest<T> {
     const last = this.#last.get(url);
-    if (last !== undefined && last.answer === undefined) return last;
-    const settled = this.#ask(url).then((response) => void (question.answer = response));
-    const question: Question<T> = { answer: undefined, isLate: false, settled };
-    this.#last.set(url, question);
-    return question;
+    if (last !== undefined && last.response === undefined) return last;
+    const settled = this.#ask(url).then((response) => void (request.response = response));
+    const request: PollRequest<T> = { response: undefined, isLate: false, settled };
+    this.#last.set(url, request);
+    return request;
   }
 }
 
@@ -32,11 +32,11 @@ export class Questions<T> {
  * Waits up to `ms` for all responses. It does not wait for requests that already missed the deadline of an
  * earlier call.
  */
-export async function waitForResponses(questions: readonly Question<unknown>[], ms: number): Promise<void> {
+export async function waitForResponses(requests: readonly PollRequest<unknown>[], ms: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);
-  const awaited = questions.filter(({ isLate }) => !isLate).map(({ settled }) => settled);
+  const awaited = requests.filter(({ isLate }) => !isLate).map(({ settled }) => settled);
   await Promise.race([promise, Promise.all(awaited)]);
   clearTimeout(timer);
-  for (const question of questions) question.isLate = question.answer === undefined;
+  for (const request of requests) request.isLate = request.response === undefined;
 }

@@ -1,9 +1,9 @@
 /** A node's view of the cluster, for console tests. */
 import { toClusterInfo } from "../../net/client/cluster/cluster_types.ts";
 import type { ClusterInfo } from "../../net/client/mod.ts";
-import { type ClusterPicture, type Reply, toPicture } from "../../net/console/cluster/picture.ts";
+import { type ClusterOverview, type Reply, toOverview } from "../../net/console/cluster/overview.ts";
 
-interface Said {
+interface ReportedStatus {
   readonly leader: number | undefined;
   readonly tip?: number;
   readonly term?: number;
@@ -13,7 +13,10 @@ interface Said {
 }
 
 /** Returns the status that node `id` reports for a cluster of nodes 1 to `size`. */
-export function said(id: number, { leader, tip = 100, term = 2, silence = {}, size = 3 }: Said): ClusterInfo {
+export function statusFrom(
+  id: number,
+  { leader, tip = 100, term = 2, silence = {}, size = 3 }: ReportedStatus,
+): ClusterInfo {
   return toClusterInfo({
     node_id: id,
     role: id === leader ? "leader" : "follower",
@@ -31,11 +34,11 @@ export function said(id: number, { leader, tip = 100, term = 2, silence = {}, si
 }
 
 /** Combines the replies of nodes 1, 2 and so on. Node 3 was last seen at index 90. */
-export function pictureOf(...replies: readonly Reply[]): ClusterPicture {
-  const picture = toPicture(
+export function overviewOf(...replies: readonly Reply[]): ClusterOverview {
+  const overview = toOverview(
     new Map(replies.map((reply, i) => [i + 1, reply])),
     new Map([[3, { state: "follows", index: 90 }]]),
   );
-  if (picture === undefined) throw new Error("The test needs at least one node that replies");
-  return picture;
+  if (overview === undefined) throw new Error("The test needs at least one node that replies");
+  return overview;
 }

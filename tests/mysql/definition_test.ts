@@ -28,7 +28,7 @@ const TRIGGERS: readonly Case[] = [
   `CREATE TABLE item (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20) NOT NULL UNIQUE, price DECIMAL(8,2),
     tax DECIMAL(8,2), version INT DEFAULT 0, at DATETIME ON UPDATE CURRENT_TIMESTAMP)`,
   "CREATE TABLE log (note VARCHAR(40))",
-  trigger("audit AFTER UPDATE ON item: INSERT INTO log VALUES (CONCAT('was ', OLD.price))"),
+  trigger("audit AFTER UPDATE ON item: INSERT INTO main.log VALUES (CONCAT('was ', OLD.price))"),
   trigger(`fill BEFORE INSERT ON item: BEGIN
     SET NEW.name = LOWER(NEW.name), NEW.price = NEW.price * 2;
     IF NEW.price < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'It''s négative';

@@ -80,7 +80,8 @@ const CREATE_TABLE = (named: Named): string =>
             iif(DATA_TYPE = 'timestamp', ' NULL', '') || ' DEFAULT NULL')
         WHEN COLUMN_DEFAULT LIKE 'CURRENT!_TIMESTAMP%' ESCAPE '!' THEN ' DEFAULT ' || COLUMN_DEFAULT
         WHEN EXTRA LIKE 'DEFAULT!_GENERATED%' ESCAPE '!' THEN ' DEFAULT (' || COLUMN_DEFAULT || ')'
-        WHEN COLUMN_DEFAULT LIKE '0x%' AND (DATA_TYPE LIKE '%binary' OR DATA_TYPE LIKE '%blob') THEN ' DEFAULT ' || COLUMN_DEFAULT
+        WHEN DATA_TYPE = 'bit' AND json_valid(COLUMN_DEFAULT)
+          OR COLUMN_DEFAULT LIKE '0x%' AND (DATA_TYPE LIKE '%binary' OR DATA_TYPE LIKE '%blob') THEN ' DEFAULT ' || COLUMN_DEFAULT
         ELSE ' DEFAULT ' || ${escaped("quote(COLUMN_DEFAULT)")} END
       || iif(EXTRA = 'auto_increment', ' AUTO_INCREMENT', '')
       || iif(EXTRA LIKE '%on update%', ' ON UPDATE ' || substr(EXTRA, instr(EXTRA, 'on update ') + 10), '') AS line

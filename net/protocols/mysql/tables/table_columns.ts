@@ -116,9 +116,10 @@ function inView(column: Column, recorded: ViewColumn | undefined): Column {
     collation === "insensitive" || collation === "sensitive" ? collation : "sqlite",
   );
   const facts = { ...column, isMarked: stored?.isMarked !== false, isIndexed: stored?.isIndexed === true };
-  // SQLite reports the current type of a table's column, which ALTER TABLE may have changed, except for strings.
-  const isRecorded = stored === undefined ||
-    (/^(?:text|binary)$/.test(type.kind) && type.kind === typeOfDeclared(column.declared, "sqlite").kind);
+  // SQLite reports a table column's current type, which ALTER TABLE may have changed. Only its generic types hide more.
+  const current = typeOfDeclared(column.declared, "sqlite");
+  const isGeneric = current.kind === "text" || current.kind === "binary" || column.declared === "integer";
+  const isRecorded = stored === undefined || (isGeneric && type.kind === current.kind);
   return isRecorded ? { ...facts, declared, type } : facts;
 }
 

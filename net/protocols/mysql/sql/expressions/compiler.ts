@@ -80,7 +80,7 @@ function column(writer: SqlWriter, path: Tokens): Value {
     return result;
   }
   const found = scope.column(table, name);
-  const sql = columnNearLateral(scope, table, name) ?? found?.sql ??
+  const sql = columnNearLateral(scope, table, name) ??
     (path.length === 3 ? writer.qualifiedColumn(path) : path.map(columnName).join("."));
   return found?.column === undefined
     ? { sql, type: found?.type ?? UNKNOWN }

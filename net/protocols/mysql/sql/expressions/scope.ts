@@ -51,7 +51,7 @@ export class Scope {
   }
 
   /** Finds a column in this scope or an enclosing one. Returns undefined if its type cannot be determined. */
-  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column" | "sql"> | undefined {
+  column(table: string | undefined, name: string): Pick<SourceColumn, "type" | "column"> | undefined {
     const found = this.ownColumn(table, name) ?? (table === undefined ? this.results.get(name) : undefined);
     const mayBeHere = this.sources.some((source) =>
       table === undefined ? source.columns === undefined : source.name === table

@@ -72,7 +72,9 @@ export function columnNearLateral(start: Scope, table: string | undefined, name:
   let isHidden = false;
   for (let scope: Scope | undefined = start; scope !== undefined; scope = scope.outer) {
     isHidden ||= scope.hasLateral && table === undefined && HIDING.test(name);
-    const sources = scope.sources.filter((source) => table === undefined || source.name === table);
+    const sources = scope.sources.filter((source) =>
+      table === undefined ? !source.isQualified : source.name === table
+    );
     const [owner, other] = sources.filter(({ columns, merged }) =>
       columns?.has(name) && (table !== undefined || !merged?.has(name))
     );

@@ -225,7 +225,7 @@ function writeSteps(trigger: Trigger, steps: readonly Step[], guards: readonly s
         statements.push(`UPDATE ${asName(table.text)} SET ${inBackticks(name)} = ${value.sql} WHERE ${row}`);
       }
       statements.push(RESUME);
-    } else statements.push(guarded(trigger.translate(step.tokens).trim(), guards.join(" AND ")));
+    } else statements.push(guarded(unqualified(trigger.translate(step.tokens)), guards.join(" AND ")));
   }
 }
 
@@ -248,6 +248,11 @@ function writeIf(trigger: Trigger, branches: readonly Branch[], guards: readonly
     writeSteps(trigger, steps, [...guards, `${isStored ? `(SELECT branch ${row})` : choice} = ${at}`]);
   }
   if (isStored) statements.push(`DELETE ${row}`);
+}
+
+/** SQLite allows no database name before the table that a trigger's statement changes. */
+function unqualified(sql: string): string {
+  return sql.trim().replace(/^((?:INSERT|REPLACE|UPDATE|DELETE)[A-Z ]* )main\./, "$1");
 }
 
 const INSERT_SOURCES: ReadonlySet<string> = new Set(["VALUES", "SELECT", "WITH"]);

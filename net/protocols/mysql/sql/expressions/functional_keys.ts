@@ -164,7 +164,7 @@ function nodesOf(node: Expression): readonly Expression[] | undefined {
   for (const each of nodes) {
     const children = childrenOf(each);
     if (children === undefined || nodes.length + children.length > NODES_MAX) return undefined;
-    nodes.push(...children);
+    for (const child of children) nodes.push(child);
   }
   return nodes;
 }
@@ -175,7 +175,7 @@ function matchingKey(writer: SqlWriter, node: Expression): Key | undefined {
   const column = values[0]?.column;
   const sources = new Set(values.map((value, at) => `${value.column?.table} ${paths[at]!.at(-2)?.text}`));
   if (node.kind === "column" || !column?.tableKeys?.length || sources.size > 1) return undefined;
-  let bare = node;
+  let bare: Expression = node;
   while (bare.kind === "collate") bare = bare.value;
   const forms = [portable(writer, bare)?.sql ?? "", ...[0, 1, 2].map((style) => spelled(writer, bare, style))]
     .map(normalForm);

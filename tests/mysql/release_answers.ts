@@ -1,6 +1,6 @@
 /**
- * Records what a release returns for `release_program.sql`. Run it against an empty node of that release:
- * `deno run -A tests/mysql/release_answers.ts PORT > tests/mysql/releases/COMMIT.json`
+ * Records what version 0.2 returns for `release_program.sql`. Run it against an empty node of that version:
+ * `deno run -A tests/mysql/release_answers.ts PORT > tests/mysql/releases/59d569d.json`
  */
 import { PacketClient } from "./packet_client.ts";
 

@@ -1,5 +1,7 @@
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { type Functions, type Given, lenient, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
+import { MysqlFailure } from "../failure.ts";
+import { roundedDateTime } from "../values/temporals.ts";
+import { type Functions, type Given, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
 import { DAYS, formatted, MONTHS, parsed } from "./date_time_formats.ts";
 import {
   dateOfDay,
@@ -11,6 +13,8 @@ import {
   DAY_SECONDS,
   dayNumber,
   daysIn,
+  fullYear,
+  inUtc,
   lengthText,
   MICROS,
   realDateTime,
@@ -25,18 +29,29 @@ const DAYS_TO_1970 = 719_528;
 const OFFSET = /^([+-])(\d{1,2}):(\d\d)$/;
 
 /** The length of each interval unit, in microseconds or months. */
-const UNITS: Readonly<Record<string, { readonly micros: number } | { readonly months: number }>> = {
-  MICROSECOND: { micros: 1 },
-  SECOND: { micros: MICROS },
-  MINUTE: { micros: 60 * MICROS },
-  HOUR: { micros: 3_600 * MICROS },
-  DAY: { micros: DAY_SECONDS * MICROS },
-  WEEK: { micros: 7 * DAY_SECONDS * MICROS },
-  MONTH: { months: 1 },
-  QUARTER: { months: 3 },
-  YEAR: { months: 12 },
-};
+export const UNITS = new Map<string, { readonly micros: number } | { readonly months: number }>([
+  ["MICROSECOND", { micros: 1 }],
+  ["SECOND", { micros: MICROS }],
+  ["MINUTE", { micros: 60 * MICROS }],
+  ["HOUR", { micros: 3_600 * MICROS }],
+  ["DAY", { micros: DAY_SECONDS * MICROS }],
+  ["WEEK", { micros: 7 * DAY_SECONDS * MICROS }],
+  ["MONTH", { months: 1 }],
+  ["QUARTER", { months: 3 }],
+  ["YEAR", { months: 12 }],
+]);
 const PARTS = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND"];
+
+/** Returns the parts of a unit, such as DAY, HOUR and MINUTE for `DAY_MINUTE`. An unknown unit has no parts. */
+export function partsOfUnit(unit: string): readonly string[] {
+  if (UNITS.has(unit)) return [unit];
+  if (!/^(?:YEAR_MONTH|(?:DAY|HOUR|MINUTE|SECOND)_[A-Z]+)$/.test(unit)) return [];
+  const [first, last] = unit.split("_").map((name) => PARTS.indexOf(name));
+  return last! > first! ? PARTS.slice(first, last! + 1) : [];
+}
+
+/** The first Unix time beyond MySQL's range, which ends on January 18, 3001. */
+export const UNIX_SECONDS_END = 32_536_771_200;
 
 /** The first day beyond MySQL's date range. */
 const BEYOND = dayNumber({ year: 10_000, month: 1, day: 1 });
@@ -49,16 +64,19 @@ export const DATE_FUNCTIONS: Functions = {
   addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
   subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
   convert_tz: strict(3, ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to))),
-  date_add: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), 1)),
-  date_sub: strict(3, ([value, amount, unit]) => added(value!, amount!, textOf(unit).toUpperCase(), -1)),
+  date_add: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), 1)),
+  date_sub: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), -1)),
   date_format: strict([2, 3], ([value, format]) => {
     const dateTime = dateTimeOf(value);
     return dateTime === undefined ? null : formatted(dateTime, textOf(format));
   }),
   time_format: strict(2, ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
   str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
-  dayname: named((dateTime) => DAYS[weekdayOf(dateTime)]!),
-  monthname: named(({ month }) => MONTHS[month - 1]!),
+  dayname: strict(1, ([value]) => {
+    const dateTime = realDateTime(value);
+    return dateTime === undefined ? null : DAYS[weekdayOf(dateTime)]!;
+  }),
+  monthname: strict(1, ([value]) => MONTHS[(dateTimeOf(value)?.month ?? 0) - 1] ?? null),
   week: strict([1, 2], ([value, mode = 0]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : weekOf(dateTime, wholeOf(mode)).week;
@@ -75,10 +93,8 @@ export const DATE_FUNCTIONS: Functions = {
       ? null
       : difference(textOf(unit).toUpperCase(), start, end);
   }),
-  timediff: strict(2, ([a, b]) => {
-    const [end, start] = [instantOf(a), instantOf(b)];
-    return end === undefined || start === undefined ? null : lengthText(end - start);
-  }),
+  timediff: strict(2, ([a, b]) => timeDifference(a!, b!)),
+  unix_timestamp: strict(2, ([value, scale]) => unixTime(value!, Math.max(0, Math.min(wholeOf(scale), 6)))),
   timestamp: strict([1, 2], ([value, length]) => {
     const dateTime = realDateTime(value);
     if (dateTime === undefined) return null;
@@ -93,54 +109,77 @@ export const DATE_FUNCTIONS: Functions = {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : secondsOf(dateTime) + DAYS_TO_1970 * DAY_SECONDS;
   }),
-  from_days: strict(1, ([days]) => dayText(wholeOf(days) - DAYS_TO_1970) ?? "0000-00-00"),
+  from_days: strict(
+    1,
+    ([days]) => (wholeOf(days) > 365 && dayText(wholeOf(days) - DAYS_TO_1970)) || "0000-00-00",
+  ),
   makedate: strict(2, ([year, day]) => {
-    if (wholeOf(day) < 1) return null;
-    const years = wholeOf(year) + (wholeOf(year) < 70 ? 2000 : wholeOf(year) < 100 ? 1900 : 0);
-    return dayText(dayNumber({ year: years, month: 1, day: 1 }) + wholeOf(day) - 1) ?? null;
+    if (wholeOf(day) < 1 || wholeOf(year) < 0) return null;
+    return dayText(dayNumber({ year: fullYear(wholeOf(year)), month: 1, day: 1 }) + wholeOf(day) - 1) ?? null;
   }),
   maketime: strict(3, ([hour, minute, second]) => {
     const [minutes, seconds] = [wholeOf(minute), numberOf(second)];
     if (minutes < 0 || minutes > 59 || seconds < 0 || seconds >= 60) return null;
-    const length = (Math.abs(wholeOf(hour)) * 3_600 + minutes * 60 + seconds) * MICROS;
+    const length = Math.round((Math.abs(wholeOf(hour)) * 3_600 + minutes * 60 + seconds) * MICROS);
     return lengthText(wholeOf(hour) < 0 ? -length : length);
   }),
   sec_to_time: strict(1, ([seconds]) => lengthText(Math.round(numberOf(seconds) * MICROS))),
   time_to_sec: strict(1, ([value]) => {
     const time = timeOf(value);
-    return time === undefined ? null : Math.trunc(time / MICROS);
+    return time === undefined ? null : Math.trunc(time / MICROS) + 0;
   }),
   microsecond: strict(1, ([value]) => {
-    const time = timeOf(value);
+    const time = timeOrMidnight(value!);
     return time === undefined ? null : Math.abs(time % MICROS);
   }),
   period_add: strict(2, ([period, months]) => periodAt(monthsOf(wholeOf(period)) + wholeOf(months))),
   period_diff: strict(2, ([a, b]) => monthsOf(wholeOf(a)) - monthsOf(wholeOf(b))),
-  extract: lenient(2, ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
+  extract: strict(2, ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
 };
 
-function named(write: (dateTime: DateTime) => string): Functions[string] {
-  return strict(1, ([value]) => {
-    const dateTime = realDateTime(value);
-    return dateTime === undefined ? null : write(dateTime);
-  });
+/** Like `timeOf`, but also accepts a date. */
+function timeOrMidnight(value: Given): number | undefined {
+  return timeOf(value) ?? (dateTimeOf(value) && 0);
 }
 
-/** Converts a datetime to microseconds since 1970, or a time to its duration in microseconds. */
-function instantOf(value: SqlValue | undefined): number | undefined {
-  const dateTime = /^\d+-\d+-\d/.test(textOf(value)) ? realDateTime(value) : undefined;
-  return dateTime === undefined ? timeOf(value) : secondsOf(dateTime) * MICROS + dateTime.micros;
+/** Whether an argument that may be a datetime or a time begins with a date. */
+function startsWithDate(value: Given): boolean {
+  return /^\s*(?:\d+[-/]\d+[-/]\d|\d{12})/.test(textOf(value));
+}
+
+function microsBetween(start: DateTime, end: DateTime): number {
+  return (secondsOf(end) - secondsOf(start)) * MICROS + end.micros - start.micros;
+}
+
+/** Returns null unless both values are times, both are dates, or both are datetimes. */
+function timeDifference(a: Given, b: Given): string | null {
+  if (startsWithDate(a) !== startsWithDate(b)) return null;
+  if (!startsWithDate(a)) {
+    const [end, start] = [timeOf(a), timeOf(b)];
+    return end === undefined || start === undefined ? null : lengthText(end - start);
+  }
+  const [end, start] = [realDateTime(a), realDateTime(b)];
+  return end === undefined || start?.hasTime !== end.hasTime ? null : lengthText(microsBetween(start, end));
 }
 
 function timeAdded(start: Given, length: Given, direction: 1 | -1): string | null {
-  const [dateTime, time] = [
-    /^\d+-\d+-\d/.test(textOf(start)) ? realDateTime(start) : undefined,
-    timeOf(length),
-  ];
+  const time = startsWithDate(length) ? undefined : timeOf(length);
   if (time === undefined) return null;
-  if (dateTime !== undefined) return dateTimeText(moved({ ...dateTime, hasTime: true }, time * direction));
+  if (startsWithDate(start)) {
+    const dateTime = realDateTime(start);
+    return dateTimeText(dateTime && moved({ ...dateTime, hasTime: true }, time * direction));
+  }
   const own = timeOf(start);
   return own === undefined ? null : lengthText(own + time * direction);
+}
+
+/** Returns an integer, or a string of digits if `scale` is not 0. An invalid date gives 0. */
+function unixTime(value: Given, scale: number): SqlValue {
+  const found = realDateTime(value);
+  const dateTime = found && roundedDateTime(inUtc(found, textOf(value)), scale);
+  const seconds = dateTime === undefined ? 0 : secondsOf(dateTime);
+  const [whole, micros] = seconds > 0 && seconds < UNIX_SECONDS_END ? [seconds, dateTime!.micros] : [0, 0];
+  return scale === 0 ? whole : `${whole}.${String(micros).padStart(6, "0").slice(0, scale)}`;
 }
 
 function moved(dateTime: DateTime, micros: number): DateTime {
@@ -160,34 +199,36 @@ function movedMonths(dateTime: DateTime, months: number): DateTime | undefined {
  * Adds an interval. For a compound unit such as `DAY_HOUR`, the amount is a list of numbers with arbitrary
  * separators, ending with the smallest unit.
  */
-function added(value: Given, amount: Given, unit: string, direction: 1 | -1): string | null {
-  const start = realDateTime(value);
-  if (start === undefined) return null;
-  const [first = "", last] = unit.split("_");
-  const names = last === undefined ? [first] : PARTS.slice(PARTS.indexOf(first), PARTS.indexOf(last) + 1);
-  const text = textOf(amount);
-  const numbers = last === undefined
-    ? [numberOf(amount)]
-    : (text.match(/\d+/g) ?? []).map(Number).slice(-names.length);
-  const sign = (last !== undefined && text.trim().startsWith("-") ? -1 : 1) * direction;
-  const hasTime = start.hasTime || names.some((name) => /HOUR|MINUTE|SECOND/.test(name));
-  let dateTime: DateTime | undefined = { ...start, hasTime };
+export function movedText(value: Given, amount: Given, unit: string, direction: 1 | -1): string | null {
+  const names = partsOfUnit(unit);
+  if (names.length === 0) throw new Error(`Unknown interval unit ${unit}`);
+  const found = realDateTime(value);
+  // Only seconds may be fractional.
+  const numbers = names.length > 1
+    ? compoundAmounts(textOf(amount), names)
+    : [unit === "SECOND" ? numberOf(amount) : wholeOf(amount)];
+  if (found === undefined || numbers.length > names.length) return null;
+  let [months, micros] = [0, 0];
   for (const [at, number] of numbers.entries()) {
-    const known = UNITS[names[names.length - numbers.length + at]!];
-    if (known === undefined) throw new Error(`Unknown interval unit ${unit}`);
-    if (dateTime === undefined) return null;
-    // Only seconds may be fractional.
-    const whole = unit === "SECOND" ? number : Math.sign(number) * Math.round(Math.abs(number));
-    dateTime = "months" in known
-      ? movedMonths(dateTime, sign * whole * known.months)
-      : moved(dateTime, Math.round(sign * whole * known.micros));
+    const length = UNITS.get(names.at(at - numbers.length)!)!;
+    if ("months" in length) months += direction * number * length.months;
+    else micros += Math.round(direction * number * length.micros);
   }
-  return dateTimeText(dateTime);
+  const start = { ...inUtc(found, textOf(value)), hasTime: found.hasTime || /HOUR|MINUTE|SECOND/.test(unit) };
+  return dateTimeText(months === 0 ? moved(start, micros) : movedMonths(start, months));
+}
+
+/** Returns the numbers of a compound interval, and at most one more than the unit has parts. */
+function compoundAmounts(text: string, names: readonly string[]): readonly number[] {
+  const digits = text.matchAll(/\d+/g).take(names.length + 1).map(([each]) => each).toArray();
+  // The microseconds are a fraction, so `1.5` means 500,000 of them.
+  if (names.at(-1) === "MICROSECOND" && digits.length > 0) digits.push(digits.pop()!.padEnd(6, "0"));
+  return digits.map((each) => text.trimStart().startsWith("-") ? -Number(each) : Number(each));
 }
 
 function difference(unit: string, start: DateTime, end: DateTime): number {
-  const micros = (secondsOf(end) - secondsOf(start)) * MICROS + end.micros - start.micros;
-  const known = UNITS[unit.replace("SQL_TSI_", "")];
+  const micros = microsBetween(start, end);
+  const known = UNITS.get(unit.replace("SQL_TSI_", ""));
   if (known === undefined) throw new Error(`Unknown unit ${unit}`);
   if ("micros" in known) return Math.trunc(micros / known.micros) + 0;
   const [from, to] = micros < 0 ? [end, start] : [start, end];
@@ -202,12 +243,15 @@ function timeFormatted(micros: number | undefined, format: string): string | nul
   const [length, sign] = [Math.abs(micros), micros < 0 ? "-" : ""];
   const hours = Math.floor(length / MICROS / 3_600);
   const dateTime = { ...dateTimeAt(Math.floor(length / MICROS), length % MICROS), hour: hours };
-  return sign + formatted({ ...dateTime, year: 0, month: 0, day: 0 }, format);
+  const text = formatted({ ...dateTime, year: 0, month: 0, day: 0 }, format);
+  return text === null ? null : sign + text;
 }
 
 function monthsOf(period: number): number {
-  const year = Math.floor(period / 100);
-  return (year + (year < 70 ? 2000 : year < 100 ? 1900 : 0)) * 12 + period % 100 - 1;
+  if (period <= 0 || period % 100 === 0 || period % 100 > 12) {
+    throw new MysqlFailure(1210, "HY000", `Incorrect period ${period}; use the form YYYYMM or YYMM`);
+  }
+  return fullYear(Math.floor(period / 100)) * 12 + period % 100 - 1;
 }
 
 function periodAt(months: number): number {
@@ -218,21 +262,23 @@ function periodAt(months: number): number {
  * Implements EXTRACT. For a compound unit such as `DAY_MINUTE`, the result is the concatenated digits of
  * every part from the day to the minute.
  */
-function extracted(unit: string, value: SqlValue): number | null {
-  const dateTime = /^\s*-?\d+:/.test(textOf(value)) ? undefined : dateTimeOf(value);
-  const time = dateTime === undefined ? timeOf(value) : undefined;
-  if (dateTime === undefined && time === undefined) return null;
-  const { year, month, day, hour, minute, second, micros } = dateTime ??
-    { ...dateTimeAt(0), ...{ year: 0, month: 0, day: 0 }, ...partsOfTime(time!) };
+function extracted(unit: string, value: Given): number | null {
+  const names = partsOfUnit(unit);
+  if (names.length === 0) throw new Error(`Unknown unit ${unit}`);
+  const isTime = /^(?:HOUR|MINUTE|SECOND|MICRO)/.test(unit) ||
+    (unit.startsWith("DAY_") && !startsWithDate(value));
+  const time = isTime ? timeOrMidnight(value) : 0;
+  const dateTime = isTime ? { ...dateTimeAt(0), day: 0, ...partsOfTime(time ?? 0) } : dateTimeOf(value);
+  if (dateTime === undefined || time === undefined) return null;
+  const { year, month, day, hour, minute, second, micros } = dateTime;
   if (unit === "QUARTER") return Math.ceil(month / 3);
-  if (unit === "WEEK") return dateTime === undefined ? null : weekOf(dateTime, 0).week;
+  if (unit === "WEEK") return month === 0 || day === 0 ? null : weekOf(dateTime, 0).week;
   const values = [year, month, day, hour, minute, second, micros];
-  const [first = "", last = first] = unit.split("_");
-  const [from, to] = [PARTS.indexOf(first), PARTS.indexOf(last)];
-  if (from < 0 || to < from) throw new Error(`Unknown unit ${unit}`);
-  return values.slice(from, to + 1).reduce((all, part, at) =>
-    all * (PARTS[from + at] === "MICROSECOND" ? MICROS : 100) + part
+  const digits = names.reduce(
+    (all, name) => all * (name === "MICROSECOND" ? MICROS : 100) + values[PARTS.indexOf(name)]!,
+    0,
   );
+  return time < 0 ? 0 - digits : digits;
 }
 
 function partsOfTime(time: number): Pick<DateTime, "hour" | "minute" | "second" | "micros"> {
@@ -249,7 +295,10 @@ function inOtherZone(dateTime: DateTime | undefined, from: string, to: string): 
   // The first lookup treated local time as UTC, so look up the offset again at the corrected instant.
   const instant = local - (offsetOf(from, local - before) ?? before);
   const after = offsetOf(to, instant);
-  return after === undefined ? null : dateTimeText(dateTimeAt(instant + after, dateTime.micros));
+  if (after === undefined) return null;
+  // MySQL does not convert a value outside the range of Unix times.
+  const isInRange = instant > 0 && instant < UNIX_SECONDS_END;
+  return dateTimeText(dateTimeAt(isInRange ? instant + after : local, dateTime.micros));
 }
 
 const zones = new Map<string, Intl.DateTimeFormat>();

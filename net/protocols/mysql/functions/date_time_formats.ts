@@ -1,11 +1,12 @@
 /** Implements the format specifiers of DATE_FORMAT and STR_TO_DATE. */
 import {
-  dateOfDay,
-  dateText,
   type DateTime,
+  dateTimeAt,
   dateTimeText,
+  DAY_SECONDS,
   dayNumber,
   daysIn,
+  fullYear,
   timeText,
   weekdayOf,
   weekOf,
@@ -18,7 +19,7 @@ const SHORT_LENGTH = 3;
 
 const two = (value: number): string => String(value).padStart(2, "0");
 const hour12 = ({ hour }: DateTime): number => hour % 12 === 0 ? 12 : hour % 12;
-const half = ({ hour }: DateTime): string => hour < 12 ? "AM" : "PM";
+const half = ({ hour }: DateTime): string => hour % 24 < 12 ? "AM" : "PM";
 
 const WRITTEN: Readonly<Record<string, (dateTime: DateTime) => string>> = {
   a: (dateTime) => DAYS[weekdayOf(dateTime)]!.slice(0, SHORT_LENGTH),
@@ -55,10 +56,10 @@ const WRITTEN: Readonly<Record<string, (dateTime: DateTime) => string>> = {
   Y: ({ year }) => String(year).padStart(4, "0"),
   y: ({ year }) => two(year % 100),
 };
-const NEEDS_DAY = /%[abDjMUuVvWwXx]/;
+const NEEDS_MONTH = /%[abjMUuVvWwXx]/;
 
 export function formatted(dateTime: DateTime, format: string): string | null {
-  if ((dateTime.month === 0 || dateTime.day === 0) && NEEDS_DAY.test(format)) return null;
+  if (format === "" || (dateTime.month === 0 && NEEDS_MONTH.test(format))) return null;
   return format.replace(/%(.)/gs, (_, letter: string) => WRITTEN[letter]?.(dateTime) ?? letter);
 }
 
@@ -66,9 +67,22 @@ type Parts = Record<string, number>;
 const NUMBERS: Readonly<Record<string, readonly [part: string, digits: number]>> = {
   ...{ Y: ["year", 4], m: ["month", 2], c: ["month", 2], d: ["day", 2], e: ["day", 2], H: ["hour", 2] },
   ...{ k: ["hour", 2], h: ["hour12", 2], I: ["hour12", 2], l: ["hour12", 2], i: ["minute", 2] },
-  ...{ s: ["second", 2], S: ["second", 2], j: ["dayOfYear", 3], y: ["shortYear", 2] },
+  ...{ s: ["second", 2], S: ["second", 2], j: ["dayOfYear", 3], y: ["year", 2], D: ["day", 2] },
+  ...{ U: ["week", 2], u: ["week", 2], V: ["week", 2], v: ["week", 2], w: ["weekday", 1] },
+  ...{ X: ["year", 4], x: ["year", 4] },
 };
 const SHORTHANDS: Readonly<Record<string, string>> = { "%T": "%H:%i:%S", "%r": "%h:%i:%S %p" };
+
+/** The specifiers that skip digits, letters and punctuation. */
+const SKIPPED: Readonly<Record<string, RegExp>> = { "%#": /\d/, "%@": /[a-z]/i, "%.": /[!-/:-@[-`{-~]/ };
+/** No specifier reads more characters than this. */
+const PART_LENGTH_MAX = 12;
+
+/** Returns the type that STR_TO_DATE returns for a format. */
+export function kindOfFormat(format: string): "date" | "datetime" | "time" {
+  if (!/%[fHIhiklrSsT]/.test(format)) return "date";
+  return /%[abcDdejMmUuVvWwXxYy]/.test(format) ? "datetime" : "time";
+}
 
 /** Implements STR_TO_DATE. Returns null if the string does not match the format. */
 export function parsed(text: string, format: string): string | null {
@@ -79,8 +93,12 @@ export function parsed(text: string, format: string): string | null {
     while (/\s/.test(text[at] ?? "")) at += 1;
     if (/^\s/.test(chunk)) continue;
     if (at >= text.length) break;
+    if (Object.hasOwn(SKIPPED, chunk)) {
+      while (SKIPPED[chunk]!.test(text[at] ?? "")) at += 1;
+      continue;
+    }
     const length = chunk.startsWith("%") && chunk !== "%%"
-      ? readPart(text.slice(at), chunk[1]!, parts)
+      ? readPart(text.slice(at, at + PART_LENGTH_MAX), chunk[1]!, parts)
       : text[at] === chunk.at(-1)
       ? 1
       : 0;
@@ -95,8 +113,9 @@ function readPart(text: string, letter: string, parts: Parts): number {
   const number = NUMBERS[letter];
   if (number !== undefined) {
     const digits = new RegExp(`^\\d{1,${number[1]}}`).exec(text)?.[0] ?? "";
-    if (digits !== "") parts[number[0]] = Number(digits);
-    return digits.length;
+    parts[number[0]] = number[0] === "year" && digits.length <= 2 ? fullYear(Number(digits)) : Number(digits);
+    // %D is followed by a suffix such as "nd".
+    return letter === "D" && digits !== "" ? digits.length + 2 : digits.length;
   }
   if (letter === "f") {
     const digits = /^\d{1,6}/.exec(text)?.[0] ?? "";
@@ -109,37 +128,46 @@ function readPart(text: string, letter: string, parts: Parts): number {
     return found.length;
   }
   const names = /[Mb]/.test(letter) ? MONTHS : /[Wa]/.test(letter) ? DAYS : [];
-  const isLong = /[MW]/.test(letter);
-  const found = names.findIndex((name) => {
-    const wanted = (isLong ? name : name.slice(0, SHORT_LENGTH)).toLowerCase();
-    return text.toLowerCase().startsWith(wanted);
-  });
-  if (found < 0) return 0;
-  if (names === MONTHS) parts["month"] = found + 1;
-  return isLong ? names[found]!.length : SHORT_LENGTH;
+  // Any unambiguous prefix of a name matches.
+  const word = /^[a-z]*/.exec(text.toLowerCase())![0];
+  const length = /[MW]/.test(letter) ? undefined : SHORT_LENGTH;
+  const [name, other] = names.filter((each) => each.slice(0, length).toLowerCase().startsWith(word));
+  if (name === undefined || other !== undefined) return 0;
+  if (names === MONTHS) parts["month"] = names.indexOf(name) + 1;
+  else parts["weekday"] = names.indexOf(name);
+  return word.length;
 }
 
 function written(parts: Parts, format: string): string | null {
-  const { shortYear, hour12: short, isAfternoon = 0, dayOfYear } = parts;
-  const year = parts["year"] ?? (shortYear === undefined ? 0 : shortYear + (shortYear < 70 ? 2000 : 1900));
-  const hour = short === undefined ? parts["hour"] ?? 0 : short % 12 + isAfternoon * 12;
-  const { month = 0, day = 0, minute = 0, second = 0, micros = 0 } = parts;
-  const dateTime: DateTime = {
-    year,
-    month,
-    day,
-    hour,
-    minute,
-    second,
-    micros,
-    hasTime: /%[fHIhiklpSs]/.test(format),
-  };
+  const { hour12: short, isAfternoon, year = 0, month = 0, day = 0, minute = 0, second = 0, micros = 0 } =
+    parts;
+  if (short === undefined ? isAfternoon !== undefined : short < 1 || short > 12) return null;
+  const hour = short === undefined ? parts["hour"] ?? 0 : short % 12 + (isAfternoon ?? 0) * 12;
   if (hour > 23 || minute > 59 || second > 59 || month > 12) return null;
-  if (!/%[abcDdejMmUuVvWwXxYy]/.test(format)) return timeText(dateTime);
-  if (dayOfYear !== undefined) {
-    return dateTimeText({ ...dateTime, ...dateOfDay(dayNumber({ year, month: 1, day: 1 }) + dayOfYear - 1) });
+  const kind = kindOfFormat(format);
+  const time = { hour, minute, second, micros, hasTime: kind !== "date" };
+  if (kind === "time") return timeText({ year, month, day, ...time });
+  if (parts["dayOfYear"] !== undefined || parts["week"] !== undefined) {
+    const date = countedDate(year, parts, format);
+    return dateTimeText(date && { ...date, ...time });
   }
-  // In strict mode, MySQL rejects dates with a zero month or an out-of-range day.
+  // As in MySQL's default mode, a zero month or day is invalid.
   if (month === 0 || day === 0 || day > daysIn(year, month)) return null;
-  return dateTime.hasTime ? dateTimeText(dateTime) : dateText(dateTime);
+  return dateTimeText({ year, month, day, ...time });
+}
+
+/** Returns the date that a day of the year, or a week and a weekday, refer to. */
+function countedDate(
+  year: number,
+  { dayOfYear, week, weekday }: Parts,
+  format: string,
+): DateTime | undefined {
+  const dateAt = (days: number): DateTime =>
+    dateTimeAt((dayNumber({ year, month: 1, day: 1 }) + days) * DAY_SECONDS);
+  if (dayOfYear !== undefined) return dayOfYear === 0 ? undefined : dateAt(dayOfYear - 1);
+  if (weekday === undefined || weekday > 6 || week! > 53) return undefined;
+  const isMonday = /%[uv]/.test(format);
+  // Week 1 contains January 4 if weeks start on Monday, and January 7 otherwise.
+  const [anchor, shift] = isMonday ? [3, 6] : [6, 0];
+  return dateAt(anchor - (weekdayOf(dateAt(anchor)) + shift) % 7 + (week! - 1) * 7 + (weekday + shift) % 7);
 }

@@ -19,6 +19,7 @@ export const MICROS = 1_000_000;
 const DELIMITED =
   /^\s*(\d{1,4})[^\d\s](\d{1,2})[^\d\s](\d{1,2})(?:[T\s]+(\d{1,2})(?:[^\d\s](\d{1,2})(?:[^\d\s](\d{1,2})(?:\.(\d*))?)?)?)?/;
 const PLAIN = /^\s*(\d{2}|\d{4})(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?(?!\d)/;
+const OFFSET = /:\d\d(?:\.\d+)?\s*([+-])(\d\d):?(\d\d)$/;
 /** The largest hour in a MySQL TIME value. */
 const HOURS_MAX = 838;
 
@@ -29,9 +30,10 @@ export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
   const parts = DELIMITED.exec(text) ?? PLAIN.exec(text);
   if (parts === null) return undefined;
   const [, years = "", months, days, hours, minutes = 0, seconds = 0, fraction = ""] = parts;
-  const year = Number(years) + (years.length > 2 ? 0 : Number(years) < 70 ? 2000 : 1900);
+  const isZero = Number(years) + Number(months) + Number(days) === 0;
+  const year = years.length === 2 && !isZero ? fullYear(Number(years)) : Number(years);
   const [month, day, hour, minute, second] = [months, days, hours ?? 0, minutes, seconds].map(Number);
-  const micros = Number(fraction.slice(0, 6).padEnd(6, "0"));
+  const micros = microsOf(fraction);
   const dateTime = {
     year,
     month,
@@ -44,7 +46,26 @@ export function dateTimeOf(value: SqlValue | undefined): DateTime | undefined {
   } as DateTime;
   const isValid = month! <= 12 && day! <= (month === 0 ? 31 : daysIn(year, month!)) &&
     hour! < 24 && minute! < 60 && second! < 60;
-  return isValid ? dateTime : undefined;
+  if (!isValid) return undefined;
+  return micros < MICROS ? dateTime : dateTimeAt(secondsOf(dateTime) + 1);
+}
+
+/** Converts a value to UTC if its text ends with an offset such as `+02:00`. */
+export function inUtc(found: DateTime, text: string): DateTime {
+  const [, sign, hours, minutes] = OFFSET.exec(text) ?? [];
+  if (sign === undefined) return found;
+  const offset = Number(hours) * 3_600 + Number(minutes) * 60;
+  return dateTimeAt(secondsOf(found) + (sign === "-" ? offset : -offset), found.micros);
+}
+
+/** Expands a two-digit year to the range from 1970 to 2069. */
+export function fullYear(year: number): number {
+  return year + (year < 70 ? 2000 : year < 100 ? 1900 : 0);
+}
+
+/** Rounds the digits after a decimal point to microseconds. The result may be a whole second. */
+function microsOf(fraction: string): number {
+  return fraction === "" ? 0 : Math.round(Number(fraction.slice(0, 7).padEnd(7, "0")) / 10);
 }
 
 /**
@@ -105,7 +126,7 @@ function fractionText(micros: number): string {
 
 /** Formats a date or datetime. Returns null if the year is outside MySQL's range. */
 export function dateTimeText(dateTime: DateTime | undefined): string | null {
-  if (dateTime === undefined || dateTime.year < 0 || dateTime.year > 9999) return null;
+  if (dateTime === undefined || !(dateTime.year >= 0 && dateTime.year <= 9999)) return null;
   return dateTime.hasTime ? `${dateText(dateTime)} ${timeText(dateTime)}` : dateText(dateTime);
 }
 
@@ -113,11 +134,13 @@ export function dateTimeText(dateTime: DateTime | undefined): string | null {
 export function timeOf(value: SqlValue | undefined): number | undefined {
   if (value === null || value === undefined) return undefined;
   const text = textOf(value).trim();
-  const dateTime = /^\d+\D\d+\D\d+[T ]/.test(text) ? dateTimeOf(text) : undefined;
+  const dateTime = /^(?:\d+\D\d+\D\d+[T ]+\d|\d{12})/.test(text) ? dateTimeOf(text) : undefined;
   if (dateTime !== undefined) {
-    return (dateTime.hour * 3_600 + dateTime.minute * 60 + dateTime.second) * MICROS + dateTime.micros;
+    const { hour, minute, second, micros } = inUtc(dateTime, text);
+    return (hour * 3_600 + minute * 60 + second) * MICROS + micros;
   }
-  const delimited = /^(-?)(?:(\d+) )?(\d+):(\d{1,2})(?::(\d{1,2}))?(?:\.(\d*))?/.exec(text);
+  const delimited = /^(-?)(?:(\d+) )?(\d+):(\d{1,2})(?::(\d{1,2}))?(?:\.(\d*))?/.exec(text) ??
+    /^(-?)(\d+) (\d\d)$/.exec(text);
   const plain = /^(-?)()(\d*?)(\d{0,2}?)(\d{1,2})(?:\.(\d*))?$/.exec(text);
   const parts = delimited ?? plain;
   if (parts === null) return undefined;
@@ -125,7 +148,7 @@ export function timeOf(value: SqlValue | undefined): number | undefined {
   if (Number(minutes) > 59 || Number(seconds) > 59) return undefined;
   const hour = Number(days) * 24 + Number(hours);
   const whole = hour * 3_600 + Number(minutes) * 60 + Number(seconds);
-  return (sign === "-" ? -1 : 1) * (whole * MICROS + Number(fraction.slice(0, 6).padEnd(6, "0")));
+  return (sign === "-" ? -1 : 1) * (whole * MICROS + microsOf(fraction));
 }
 
 /** Formats a duration as a TIME value, which may be negative or exceed 24 hours. */

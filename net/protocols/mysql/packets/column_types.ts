@@ -170,7 +170,7 @@ export function seenText(utf8: Uint8Array, { holds, type }: Declared): number {
   if (DATE_FORM.test(text)) return Seen.date;
   const [found, fraction = ""] = DATE_TIME_FORM.exec(text) ?? [];
   if (found === undefined) return Seen.text;
-  return fraction.length > type.decimals ? Seen.dateTime | Seen.fraction : Seen.dateTime;
+  return fraction.replace(/0+$/, "").length > type.decimals ? Seen.dateTime | Seen.fraction : Seen.dateTime;
 }
 
 const UTF8 = new TextDecoder();

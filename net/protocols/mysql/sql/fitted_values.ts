@@ -5,9 +5,9 @@
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { roundedDigits } from "../functions/number_functions.ts";
-import { dateText, dateTimeOf } from "../functions/date_times.ts";
+import { dateText, dateTimeOf, inUtc } from "../functions/date_times.ts";
 import { quoted } from "./literals.ts";
-import { inUtc, roundedDateTime, storedDateTime } from "../values/temporals.ts";
+import { roundedDateTime, storedDateTime } from "../values/temporals.ts";
 
 /** A problem that is reported as a warning, or as an error in strict mode. */
 export interface Warning {

@@ -19,20 +19,11 @@ export function own(name: string, values: readonly string[]): string {
 }
 
 const WHOLE = /^\s*\d+\s*$/;
-/** Returns the Julian day of a value, ignoring the time of day. */
-const dayOf = (dateTime: string): string => `julianday(date(${dateTime}))`;
 /** A random number in [0, 1) with 53 bits, the precision of a double. */
 export const RANDOM = "((random() & 9007199254740991) / 9007199254740992.0)";
 /** A version 4 UUID as a 36-character string. */
 export const UUID =
   "(SELECT substr(h, 1, 8) || '-' || substr(h, 9, 4) || '-4' || substr(h, 14, 3) || '-a' || substr(h, 18, 3) || '-' || substr(h, 21) FROM (SELECT lower(hex(randomblob(16))) AS h))";
-const SECONDS: Readonly<Record<string, number>> = {
-  SECOND: 1,
-  MINUTE: 60,
-  HOUR: 3_600,
-  DAY: 86_400,
-  WEEK: 604_800,
-};
 
 /** HEX() treats numbers and strings differently, and the type is known only at run time. */
 function hex(value: string): string {
@@ -48,14 +39,6 @@ function substring(...[text = "", start = "", ...length]: readonly string[]): st
   return `iif(${position} = 0 OR ${position} < -length(${text}), '', ${call})`;
 }
 
-function timestampDifference(unit: string, from: string, to: string): string {
-  const name = unit.slice(1, -1);
-  const seconds = SECONDS[name];
-  if (seconds === undefined) return own("timestampdiff", [`'${name}'`, from, to]);
-  const between = `(unixepoch(${to}) - unixepoch(${from}))`;
-  return seconds === 1 ? between : `(${between} / ${seconds})`;
-}
-
 const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   BENCHMARK: (count, value) => `iif((${count}) IS NULL OR (${value}) IS NULL, 0, 0)`,
   BIT_LENGTH: (text) => `(octet_length(${text}) * 8)`,
@@ -66,12 +49,9 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   COERCIBILITY: (value) => `iif((${value}) IS NULL, 6, 4)`,
   COLLATION: (value) => `iif(typeof(${value}) = 'text', 'utf8mb4_general_ci', 'binary')`,
   COT: (value) => `(1 / tan(${value}))`,
-  DATEDIFF: (a, b) => `CAST(${dayOf(a)} - ${dayOf(b)} AS INTEGER)`,
-  EXTRACT: (unit, dateTime) => own("extract", [unit, dateTime]),
   HEX: hex,
   INSTR: (text, part) => `instr(lower(${text}), lower(${part}))`,
   INSERT: (...values) => own("insert", values),
-  LAST_DAY: (dateTime) => `date(${dateTime}, 'start of month', '+1 month', '-1 day')`,
   LOG: (...[first = "", value]) => value === undefined ? `ln(${first})` : `log(${first}, ${value})`,
   OCTET_LENGTH: (text) => `octet_length(${text})`,
   RAND: (seed) => seed === undefined ? RANDOM : own("rand", [seed]),
@@ -81,12 +61,8 @@ const EXPRESSIONS: Readonly<Record<string, Rewrite>> = {
   SHA: (text) => own("sha1", [text]),
   SUBSTR: substring,
   SUBSTRING: substring,
-  TIMESTAMPADD: (unit, amount, dateTime) => own("date_add", [dateTime, amount, unit]),
-  TIMESTAMPDIFF: timestampDifference,
   TRIM: (...values) => `trim(${values.join()})`,
   TRIM_TEXT: (side, removed, text) => own("trim", [side, removed, text]),
-  WEEKDAY: (dateTime) => `((strftime('%w', ${dateTime}) + 6) % 7)`,
-  WEEKOFYEAR: (dateTime) => `CAST(strftime('%V', ${dateTime}) AS INTEGER)`,
 };
 
 /** Internal helper functions. Some share a name with a MySQL function but take different arguments. */

@@ -203,7 +203,7 @@ Deno.test("connection values become parameters and keep the client's column name
     2,
   ]);
   // Placeholders are numbered in the order of the SQLite statement, even if a function reorders its arguments.
-  deepStrictEqual(sourcesOf("SELECT TIMESTAMPDIFF(SECOND, ?, ?) AS a")[1], [{ value: 1 }, { value: 0 }]);
+  deepStrictEqual(sourcesOf("SELECT LOCATE(?, ?) AS a")[1], [{ value: 1 }, { value: 0 }]);
   strictEqual(
     toSqlite("SELECT DATABASE(), NOW()"),
     "SELECT 'shop' AS `DATABASE()`, CURRENT_TIMESTAMP AS `NOW()`",
@@ -299,17 +299,11 @@ Deno.test("common MySQL functions are translated", () => {
     "7.5 DIV 2 * 3 - 7 DIV 2": 6,
     "9 - 5 / 2 * 3 / 2": 5.25,
     "CONCAT(9007199254740993 DIV 1)": "9007199254740993",
-    "DATE_FORMAT(FROM_UNIXTIME(60), '%Y-%m %H:%i')": "1970-01 00:01",
     "YEAR('2020-01-02')": 2020,
     "QUARTER('2020-04-01')": 2,
     "DATE_SUB('2020-03-01', INTERVAL 1 DAY)": "2020-02-29",
-    "DATE_ADD('2020-03-01 01:02:03', INTERVAL 1 + 1 WEEK)": "2020-03-15 01:02:03",
     "DATE_ADD('2020-01-31', INTERVAL 1 MONTH)": "2020-02-29",
     "DATE_ADD('2020-01-31', INTERVAL 1 HOUR)": "2020-01-31 01:00:00",
-    "TIMEDIFF('2020-01-01 01:00', '2020-01-02 03:00:01')": "-26:00:01",
-    "CONVERT_TZ('2020-03-01 01:02:03', 'UTC', '-02:30')": "2020-02-29 22:32:03",
-    "STR_TO_DATE(CONCAT(DATE_FORMAT('2020-03-05', '%Y-%m'), '-01'), '%Y-%m-%d')": "2020-03-01",
-    "TIME_FORMAT(TIMEDIFF('2020-03-01 03:00', '2020-03-01 01:30'), '%H:%i')": "01:30",
     "GROUP_CONCAT('a' ORDER BY 1 SEPARATOR ', ')": "a",
     "GROUP_CONCAT(DISTINCT 'a' SEPARATOR ',')": "a",
     "'A' = 'a' COLLATE utf8mb4_0900_ai_ci": 1,

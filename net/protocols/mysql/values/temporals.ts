@@ -6,13 +6,14 @@ import {
   type DateTime,
   dateTimeAt,
   dateTimeOf,
+  inUtc,
   lengthText,
   MICROS,
   secondsOf,
   timeOf,
   timeText,
 } from "../functions/date_times.ts";
-import { type MysqlType, TEMPORAL_SCALE_MAX, type TemporalType } from "./types.ts";
+import { isNumeric, type MysqlType, TEMPORAL_SCALE_MAX, type TemporalType } from "./types.ts";
 
 /** Matches values that are certain to be valid and already in stored form. */
 const USUAL = {
@@ -20,11 +21,10 @@ const USUAL = {
   datetime: /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8]) (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d$/,
   time: /^\d\d:[0-5]\d:[0-5]\d$/,
 };
-const OFFSET = /:\d\d(?:\.\d+)?\s*([+-])(\d\d):?(\d\d)$/;
 
 /** @returns null if the value is not a valid date or time */
 export function toTemporal(value: Given, from: MysqlType, to: TemporalType): SqlValue {
-  const text = value === 0 && to.kind !== "time" ? "0000-00-00" : textOf(value);
+  const text = isNumeric(from) && to.kind !== "time" ? paddedDigits(textOf(value)) : textOf(value);
   if (USUAL[to.kind].test(text)) return text;
   const scale = to.isCompared === true ? TEMPORAL_SCALE_MAX : to.scale;
   const invalid = to.isCompared === true ? value : null;
@@ -36,9 +36,19 @@ export function toTemporal(value: Given, from: MysqlType, to: TemporalType): Sql
   }
   const found = dateTimeOf(text);
   if (found === undefined) return invalid;
-  if (to.kind === "date" && to.isCompared !== true) return dateText(found);
-  const stored = storedDateTime(roundedDateTime(inUtc(found, text), scale));
+  if (to.kind === "date" && to.isCompared !== true) return dateText(inUtc(found, text));
+  const rounded = roundedDateTime(inUtc(found, text), scale);
+  if (rounded.year > 9999) return invalid;
+  const stored = storedDateTime(rounded);
   return to.kind === "date" ? stored.replace(/ 00:00:00$/, "") : stored;
+}
+
+/** Restores the leading zeros of a number that stands for a date, such as 50102 for January 2, 2005. */
+function paddedDigits(number: string): string {
+  return number.replace(
+    /^\d+/,
+    (digits) => digits.padStart(digits.length <= 6 ? 6 : digits.length > 8 ? 12 : 0, "0"),
+  );
 }
 
 function roundedMicros(micros: number, scale: number): number {
@@ -53,14 +63,6 @@ export function roundedDateTime(found: DateTime, scale: number): DateTime {
 
 export function storedDateTime(dateTime: DateTime): string {
   return `${dateText(dateTime)} ${timeText(dateTime).replace(/(\.\d{3})000$/, "$1")}`;
-}
-
-/** Converts a value to UTC if its text ends with an offset such as `+02:00`. */
-export function inUtc(found: DateTime, text: string): DateTime {
-  const [, sign, hours, minutes] = OFFSET.exec(text) ?? [];
-  if (sign === undefined) return found;
-  const offset = Number(hours) * 3_600 + Number(minutes) * 60;
-  return dateTimeAt(secondsOf(found) + (sign === "-" ? offset : -offset), found.micros);
 }
 
 /** Returns a stored value as MySQL prints it, with the fraction padded to `scale` digits. */

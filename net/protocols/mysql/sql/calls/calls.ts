@@ -13,12 +13,14 @@ import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
 import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
+import { DATE_CALLS } from "./dates.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
 import { UNTYPED_CALLS } from "./untyped.ts";
 
 const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
   ...UNTYPED_CALLS,
   ...CONTROL_CALLS,
+  ...DATE_CALLS,
   ...JSON_CALLS,
 }));
 

@@ -1,4 +1,5 @@
 /** Translates CAST, CONVERT and typed literals such as `DATE '2026-01-02'`. */
+import { MysqlFailure } from "../../failure.ts";
 import {
   BIGINT,
   BINARY,
@@ -6,7 +7,6 @@ import {
   DATE,
   digitsType,
   DOUBLE,
-  TEMPORAL_SCALE_MAX,
   TEXT,
   UNKNOWN,
   UNSIGNED,
@@ -15,6 +15,7 @@ import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
 import { builtIn, type Context, type Value } from "../expressions/value.ts";
+import { precision, temporal, timeScale } from "./date_arguments.ts";
 
 const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
 
@@ -53,14 +54,17 @@ export function translateCast(context: Context, given: Value, target: string): V
     case "JSON":
       return asDocument(context, given);
     case "DATE":
-      return convert(context, value, DATE);
     case "DATETIME":
     case "TIME":
     case "TIMESTAMP": {
-      // A TIMESTAMP literal keeps the fractional digits that it was written with.
-      const written = name === "TIMESTAMP" ? /\.(\d+)/.exec(String(value.constant))?.[1]?.length : undefined;
-      const digits = Math.min(Number(size ?? written ?? 0), TEMPORAL_SCALE_MAX);
-      return convert(context, value, { kind: name === "TIME" ? "time" : "datetime", scale: digits });
+      // A literal keeps the fractional digits that it was written with.
+      const isLiteral = target.endsWith(" LITERAL");
+      const digits = isLiteral ? timeScale(value) : precision(Number(size ?? 0));
+      const type = name === "DATE" ? DATE : temporal(name === "TIME" ? "time" : "datetime", digits);
+      const converted = convert(context, value, type);
+      if (!isLiteral || converted.constant !== null) return converted;
+      const shown = String(value.constant).slice(0, 128);
+      throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
     }
   }
   // The type is one of SQLite's, such as TEXT or INTEGER.

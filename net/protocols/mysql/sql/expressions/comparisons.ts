@@ -5,11 +5,13 @@
 import { COLLATION } from "../../functions/mysql_functions.ts";
 import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
+import { dateTimeOf } from "../../functions/date_times.ts";
 import { convertValue } from "../../values/convert.ts";
 import { numberOfDigits } from "../../values/decimals.ts";
 import {
   BINARY,
   BOOLEAN,
+  DATE,
   DOUBLE,
   INT,
   isDigits,
@@ -19,6 +21,7 @@ import {
   type TemporalType,
   TEXT,
   type TextType,
+  TIME,
   UNKNOWN,
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
@@ -54,7 +57,11 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   }
   if (sign === "=" && isLegacyBinary(left) && isString(right)) return among(context, left, [right]);
   const isOrdered = sign !== "<>" && sign !== "=" && sign !== "<=>";
-  const [a, b] = comparable(context, [left, right], isOrdered);
+  const [a, b] = comparable(
+    context,
+    [checkedDate(context, left, right), checkedDate(context, right, left)],
+    isOrdered,
+  );
   const reversed = isOrdered ? (sign.startsWith("<") ? ">" : "<") : sign;
   const test = withDateIndex(context, condition(a!, sign === "<=>" ? "IS" : sign, b!), left, sign, [right]);
   const exact = withDateIndex(context, test, right, reversed, [left]);
@@ -67,6 +74,17 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
     return withRange(context, exact, right, isAbove ? undefined : left, isAbove ? left : undefined);
   }
   return withRange(context, exact, left, isAbove ? right : undefined, isAbove ? undefined : right);
+}
+
+/** Rejects a literal or parameter that is compared with a date but is not one. Unmarked tables may hold any string. */
+function checkedDate(context: Context, value: Value, { type, column }: Value): Value {
+  if (value.type.kind !== "text" || !isTemporal(type) || type.kind === "time") return value;
+  if (column?.isMarked !== true || context.isDefinition) return value;
+  return precomputed(context, value, value.type, (given) => {
+    if (given === null || dateTimeOf(given) !== undefined) return given;
+    const shown = textOf(given).slice(0, 128);
+    throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
+  }) ?? value;
 }
 
 export function between(context: Context, value: Value, low: Value, high: Value): Value {
@@ -182,6 +200,13 @@ function domainOf(all: readonly Value[]): Domain {
   if (numbers.length > 0 && temporals.some(({ column }) => column?.isMarked === false)) return "unknown";
   if (!numbers.every(isGiven)) return "number";
   if (!has("date") && !has("datetime")) return "time";
+  if (
+    numbers.some(({ constant, type }) =>
+      constant !== undefined && convertValue(constant, type, DATE) === null
+    )
+  ) {
+    return "number";
+  }
   // A datetime column stays as it is. Otherwise, prefer dates, because any datetime can be compared with them.
   return has("date") &&
       !temporals.some(({ type, column }) => type.kind === "datetime" && column !== undefined)
@@ -255,6 +280,7 @@ function withRange(
   high: Value | undefined,
 ): Value {
   const bounds = [low, high].filter((bound) => bound !== undefined);
+  if (subject.type.kind === "time") return withTimeRange(context, exact, subject, low, high);
   const isUsable = subject.column?.isIndexed === true && ownCollation(subject) === "NOCASE" &&
     !context.isPortable &&
     bounds.every(({ type }) =>
@@ -265,6 +291,31 @@ function withRange(
   const range = tests.flatMap((test) => test?.sql ?? []).join(" AND ");
   const indexed = high === undefined ? range : `(${range} OR ${subject.sql} >= char(128))`;
   return { sql: `${indexed} AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
+}
+
+/**
+ * Lets an index narrow a range of times. The index has string order, in which negative times come first but are
+ * reversed, and three-digit hours are mixed with two-digit hours. The added condition is wide enough for both.
+ */
+function withTimeRange(
+  context: Context,
+  exact: Value,
+  subject: Value,
+  ...bounds: readonly [low: Value | undefined, high: Value | undefined]
+): Value {
+  const isUsable = subject.column?.isIndexed === true &&
+    bounds.every((bound) => bound === undefined || domainOf([subject, bound]) === "time");
+  if (!isUsable) return exact;
+  const [low, high] = bounds.map((bound) =>
+    bound && operand(convert(context, bound, { ...TIME, isCompared: true }))
+  );
+  const isHighUsual = high === undefined ? "0" : `${high} GLOB '[0-9][0-9]:*'`;
+  const tests = [
+    low && `${subject.sql} >= iif(${low} GLOB '-*', '-', iif(${isHighUsual}, ${low}, min(${low}, '100:')))`,
+    high && `${subject.sql} <= iif(${isHighUsual}, ${high}, ':')`,
+    exact.sql,
+  ];
+  return { sql: tests.filter((test) => test !== undefined).join(" AND "), type: BOOLEAN, level: Level.and };
 }
 
 /** Returns an expression that SQLite groups and deduplicates as MySQL does the value. Both yield the same result. */
@@ -291,6 +342,6 @@ export function sortKey(context: Context, value: Value): Value {
   // An index keeps its order, which is wrong only where one day has forms both with and without a T.
   if (hasAnyForm(value.type)) return value.column?.isIndexed === true ? value : dateKey(context, value);
   if (value.type.kind === "json") return jsonSortKey(context, value);
-  if (value.type.kind === "time") return context.isPortable ? value : convert(context, value, DOUBLE);
+  if (value.type.kind === "time") return convert(context, value, DOUBLE);
   return asSqliteNumber(context, value);
 }

@@ -40,6 +40,13 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
   const from = value.type;
   if (from.kind === "null" || to.kind === "unknown" || to.kind === "null") return value;
   if (isSameForm(from, to)) return { ...value, type: to };
+  if (from.kind === "time" && (to.kind === "date" || to.kind === "datetime")) {
+    // A time stands for that time on the current day.
+    const today = context.isPortable
+      ? { sql: `(CURRENT_DATE || ' ' || ${operand(value)})`, type: ASCII_TEXT }
+      : added(ASCII_TEXT, "timestamp", "CURRENT_DATE", value);
+    return convert(context, today, to);
+  }
   const isStrict = context.isStrictWrite && isNumeric(to) && (from.kind === "text" || from.kind === "binary");
   const known = precomputed(context, value, to, (each) => convertValue(each, from, to, isStrict));
   if (known !== undefined) return known;
@@ -75,6 +82,7 @@ function exactSql(value: Value, to: MysqlType): Value | undefined {
     from.kind === "unknown" || isDigits(from) || (isTemporal(from) && from.scale === 0);
   switch (to.kind) {
     case "double":
+      if (from.kind === "time") return cast(builtIn(to, "replace", value, "':'", "''"), "REAL", to);
       return printsAlike && !isTemporal(from) ? cast(value, "REAL", to) : undefined;
     case "decimal":
       return isDigits(from) && to.isDigits !== true && from.scale <= to.scale
@@ -96,6 +104,10 @@ function exactSql(value: Value, to: MysqlType): Value | undefined {
         type: to,
         level: Level.concatenation,
       };
+    case "time":
+      return from.kind === "datetime" && from.scale <= to.scale && value.column?.isMarked === true
+        ? builtIn(to, "substr", value, 12)
+        : undefined;
     default:
       return undefined;
   }
@@ -145,8 +157,20 @@ function approximateSql(given: Value, to: MysqlType): Value {
         type: to,
       };
     default:
-      return (to as TemporalType).isCompared === true ? { ...value, type: to } : builtIn(to, to.kind, value);
+      return (to as TemporalType).isCompared === true
+        ? { ...value, type: to }
+        : sqliteTemporal(to as TemporalType, value);
   }
+}
+
+/** Calls SQLite's `date`, `datetime` or `time`, and returns the result in stored form with at most milliseconds. */
+export function sqliteTemporal(type: TemporalType, ...values: readonly (Value | string)[]): Value {
+  if (type.scale === 0) return builtIn(type, type.kind, ...values);
+  const format = type.kind === "time" ? "%H:%M:%f" : "%Y-%m-%d %H:%M:%f";
+  const { sql } = builtIn(type, "strftime", `'${format}'`, ...values);
+  const length = (type.kind === "time" ? 9 : 20) + type.scale;
+  const truncated = type.scale < 3 ? `substr(${sql}, 1, ${length}) || '${"0".repeat(3 - type.scale)}'` : sql;
+  return builtIn(type, "replace", truncated, "'.000'", "''");
 }
 
 const DIGIT_FORMATS = { date: "'%Y%m%d'", datetime: "'%Y%m%d%H%M%S'", time: "'%H%M%S'" };

@@ -302,7 +302,11 @@ export class ExpressionParser implements Parser {
     if (next?.kind === "group") return this.#call(token, this.#next());
     if ((next?.kind === "string" || next?.kind === "blob") && INTRODUCER.test(name)) {
       const value = this.#primary(this.#next());
-      const type = /^(?:DATE|TIME|TIMESTAMP|_BINARY)$/.test(name) ? name.replace("_", "") : "CHAR";
+      const type = /^(?:DATE|TIME|TIMESTAMP)$/.test(name)
+        ? `${name} LITERAL`
+        : name === "_BINARY"
+        ? "BINARY"
+        : "CHAR";
       return type === "CHAR" && value.kind === "string" ? value : { kind: "cast", value, type };
     }
     if (name === "NULL" || name === "TRUE" || name === "FALSE") return { kind: "keyword", text: name };

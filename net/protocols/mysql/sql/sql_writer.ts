@@ -23,7 +23,7 @@ import {
 } from "./parameter_sources.ts";
 import { QueryTablesReader } from "./query_tables.ts";
 import { serverTable } from "./server_tables.ts";
-import { sqliteText } from "./sqlite_dialect/text.ts";
+import { isSameLiteral, sqliteText } from "./sqlite_dialect/text.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
 
 /** The server and connection state that a statement can read. */
@@ -236,9 +236,7 @@ export class SqlWriter implements Context {
 
   /** Translates one expression in the current scope. */
   value(tokens: Tokens): Value {
-    const isLiteral = tokens.length === 1 &&
-      (/^(?:string|number|parameter)$/.test(tokens[0]!.kind) || tokens[0]!.word === "NULL");
-    if (this.isSqliteDialect && !isLiteral) {
+    if (this.isSqliteDialect && !isSameLiteral(tokens)) {
       return { sql: sqliteText(this, tokens).trim(), type: UNKNOWN, level: Level.or };
     }
     return compile(this, this.parser.whole(tokens));

@@ -74,7 +74,9 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
 }
 
 export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
-  return indexedCondition(writer, writer.parser.whole(tokens));
+  return writer.isSqliteDialect
+    ? writer.value(tokens)
+    : indexedCondition(writer, writer.parser.whole(tokens));
 }
 
 /** Returns GROUP BY, and the keys of the plain columns in it. */

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
 import { BINARY } from "../../values/types.ts";
-import { withoutZeros } from "../exact_numbers.ts";
+import { isKept, withoutZeros } from "../exact_numbers.ts";
 import { columnName } from "../expressions/compiler.ts";
 import { hexLiteral, stringLiteral } from "../expressions/literal_values.ts";
 import { constant } from "../expressions/value.ts";
@@ -66,10 +66,27 @@ const PHRASES = Map.groupBy(
  * accepted. They use the regular translation, with expressions in the SQLite dialect.
  */
 export function passesThrough(tokens: Tokens): boolean {
-  const word = tokens[0]?.word ?? "";
-  return word === "CREATE"
-    ? !isNext(tokens, 1, "TABLE")
-    : /^(?:SELECT|VALUES|WITH|UPDATE|DELETE)$/.test(word);
+  const has = (word: string): boolean => tokens.some((token) => token.word === word);
+  switch (tokens[0]?.word) {
+    case "CREATE":
+      return !isNext(tokens, 1, "TABLE");
+    // `EXPLAIN t` describes a table.
+    case "EXPLAIN":
+      return tokens.length > 2 && tokens[2]!.word !== ".";
+    // In SQLite, VALUES can be an operand of UNION.
+    case "INSERT":
+      return has("UNION") &&
+        tokens.find(({ word }) => word === "VALUES" || word === "SELECT")?.word === "VALUES";
+    default:
+      return /^(?:SELECT|VALUES|WITH|UPDATE|DELETE)$/.test(tokens[0]?.word ?? "");
+  }
+}
+
+/** Whether the tokens are one literal or parameter that has the same value in both dialects. */
+export function isSameLiteral(tokens: Tokens): boolean {
+  if (tokens.length !== 1) return false;
+  const { kind, text, word } = tokens[0]!;
+  return kind === "string" || kind === "parameter" || word === "NULL" || (kind === "number" && isKept(text));
 }
 
 /** Translates a whole statement or query. Its result columns are named as the client wrote them. */

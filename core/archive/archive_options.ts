@@ -6,8 +6,8 @@ import type { ObjectStore } from "./object_store.ts";
 export interface ArchiveOptions {
   readonly store: ObjectStore;
   /**
-   * The interval between uploads of a database that keeps changing. The actual interval is longer if the
-   * shared request budget is exhausted.
+   * The interval between uploads of a frequently modified database. If the shared request budget is
+   * exhausted, the actual interval is longer.
    */
   readonly everyMs: Milliseconds;
   /** The retention period. Any point in time within it can be restored. */

@@ -82,8 +82,9 @@ function notOwned({ name }: ObjectStore, owner: Owner | undefined): NodeError {
 }
 
 /**
- * Whether this cluster may claim an archive that has no owner note. The archive must be empty or contain this
- * cluster's own files, whose owner notes were lost.
+ * Whether this cluster may claim an archive that has no owner note. The claim is allowed if the archive is
+ * empty. It is also allowed if this cluster wrote the archive's files, which means that the owner notes were
+ * lost.
  */
 async function isUnowned(store: ObjectStore, clusterId: string): Promise<boolean> {
   const file = await firstFile(store);
@@ -209,7 +210,8 @@ async function fingerprint(store: ObjectStore, owner: Owner | undefined): Promis
 
 /**
  * Writes the next owner note.
- * @returns the resulting owner, which is another cluster if that cluster wrote its note first
+ * @returns the archive's owner after the write. If another cluster wrote its note first, that cluster is the
+ * owner.
  */
 async function follow(
   store: ObjectStore,

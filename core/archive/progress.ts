@@ -10,7 +10,7 @@ import type { ObjectInfo, ObjectStore } from "./object_store.ts";
 
 export interface Progress {
   readonly clusterId: string;
-  /** Every change to every database up to this index is archived. */
+  /** The archive contains all changes up to this log index, for every database. */
   readonly index: LogIndex;
   readonly check: CheckProgress;
   /**

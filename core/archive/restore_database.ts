@@ -30,7 +30,10 @@ export interface RestoreDatabaseOptions {
   readonly isForeign?: IsForeign | undefined;
   /** The path of the `.db` file. An existing file is replaced. */
   readonly into: string;
-  /** The file number to which `into` has already been restored. If set, only later files are applied. */
+  /**
+   * Resumes an earlier restore. The value is the number of the last archive file that was applied to `into`.
+   * Only later files are applied.
+   */
   readonly continues?: number;
   /** Called with the size of each downloaded chunk. */
   readonly onBytes?: (count: number) => void;

@@ -76,7 +76,7 @@ export class StateSearch {
   async #find(asOf: AsOf | undefined): Promise<ArchivedState> {
     const snapshots = await this.#files.list(SNAPSHOT_LEVEL);
     const newest = await this.#lastAsOf(snapshots, asOf);
-    // Search near the target first, because most files of a busy database are from other days.
+    // Search the files near the target time first. In a busy database, most files date from other days.
     const near = await this.#listBelowSnapshots(
       snapshots.findLast(({ writtenMs }) => writtenMs + MERGED_MS_MAX <= (newest?.writtenMs ?? 0))?.last,
       snapshots[newest === undefined ? 0 : snapshots.indexOf(newest) + 1]?.last,

@@ -1,7 +1,7 @@
 /**
- * Converts between a caller's JSON and tagged JSON (see `json_tags.ts`), which modules and the built-in
- * tables use. The node performs the conversion, so it also works for modules that an earlier version
- * deployed.
+ * Converts between a caller's JSON and tagged JSON (see `json_tags.ts`). Modules and the built-in tables use
+ * tagged JSON. The conversion runs in the node rather than in the module, so it also works for modules that
+ * were deployed with an earlier version.
  */
 import type { ProcedureCall } from "./call_statement.ts";
 import { NodeError } from "./errors.ts";
@@ -60,15 +60,17 @@ export function writeCallResult({ isPlain }: ProcedureCall, text: string): strin
 
 /**
  * Parses stored tagged JSON.
- *
- * @param escapes wrap malformed tags, for a reader that may be from an earlier version
+ * @param escapes whether to wrap malformed tags in `{"object":…}` so that earlier versions can read them
  * @throws NodeError if the value is nested too deeply
  */
 export function readStoredJson(text: string, escapes: boolean): unknown {
   return convert(JSON.parse(text), { isPlain: false, escapes, isChanged: false }, 0);
 }
 
-/** @returns a bigint for an integer that a double would round @throws NodeError */
+/**
+ * @returns the number, or a bigint if the value is an integer that a double cannot hold exactly
+ * @throws NodeError
+ */
 function readNumber(value: number, source: string, isPlain: boolean): number | bigint {
   if (/^-?\d+$/.test(source)) {
     if (source.length > INTEGER_DIGITS_MAX) {

@@ -54,8 +54,8 @@ export function callText(module: string, procedure: string, json?: "plain" | "ta
 }
 
 /**
- * Maps each module that is built into every database to the permission required to call its data-modifying
- * procedures.
+ * The modules that are built into every database. Each module maps to the permission that a caller needs for
+ * the module's write procedures.
  */
 export const BUILT_IN_PERMISSIONS: ReadonlyMap<string, "write" | "schema"> = new Map([
   ["modules", "schema"],

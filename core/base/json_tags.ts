@@ -16,7 +16,7 @@ const INTEGER = /^[+-]?\d+$/;
 const REAL = /^(?:NaN|[+-]?(?:Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?))$/;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** Returns the key of an object that looks like a tag, whether or not its content is valid. */
+/** If the object has the shape of a tag, returns the tag name. The tag's content is not validated. */
 export function tagName(value: object): JsonTag | undefined {
   if (Array.isArray(value)) return undefined;
   const names = Object.keys(value);

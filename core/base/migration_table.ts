@@ -1,9 +1,6 @@
 import type { ErrorDetails } from "./errors.ts";
 
-/**
- * The table that records a database's applied migrations, whether a client or a module deployment applied
- * them.
- */
+/** The table that records a database's applied migrations. Clients and module deployments both use this table. */
 const TABLE = "applied_migration";
 
 /** The SQL statements for a migration table. A migration is identified by its one-based position in the list. */

@@ -10,7 +10,10 @@ import type { Milliseconds, NodeId } from "./ids.ts";
  * microseconds. Only `sync` waits for the device. The main thread and each executor open their own files.
  */
 export interface DiskFile {
-  /** Reads into `into` from `offset` and returns the byte count, which is short only at the end of the file. */
+  /**
+   * Fills `into` with the bytes at `offset` and returns the number of bytes read. A short read occurs only at
+   * the end of the file.
+   */
   readAt(into: Uint8Array, offset: number): number;
   /** Writes all bytes at `offset`, extending the file if necessary. */
   writeAt(bytes: Uint8Array, offset: number): void;
@@ -40,8 +43,8 @@ export interface Disk {
   remove(path: string): void;
   rename(from: string, to: string): void;
   /**
-   * Copies `from` over `to` without syncing the copy. The two files share disk blocks if the file system
-   * supports it.
+   * Copies the file `from` to the path `to`, replacing any existing file. The copy is not synced. If the file
+   * system supports cloning, the two files share disk blocks.
    */
   copyFile(from: string, to: string): void;
   /** Makes file creations, renames and removals in the directory durable. */

@@ -25,8 +25,8 @@ export function isNothingSet(error: unknown): boolean {
 }
 
 /**
- * Adds advice to the error of a settings write that failed because a user's table has the name `table`.
- * Returns any other error unchanged.
+ * If a write to a settings table failed because a user table has the same name, returns an error that
+ * explains the fix. Returns any other error unchanged.
  */
 export function toSettingsError(error: unknown, table: string): unknown {
   if (!(error instanceof NodeError) || !/no (such column|column named)/.test(error.message)) return error;

@@ -4,7 +4,7 @@
 export const FIELD_LENGTH_MAX = 100;
 
 /**
- * Returns the known name of which `name` is most likely a misspelling. The comparison ignores case, `_`, `-`
+ * Returns the known name that is most similar to the misspelled `name`. The comparison ignores case, `_`, `-`
  * and a missing `ms` suffix.
  * @param typosMax returns how many typos are allowed in a known name of the given length
  */

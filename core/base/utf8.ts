@@ -1,5 +1,8 @@
 const FIRST_NOT_ASCII = 0x80;
-/** Strings up to this size are first scanned for non-ASCII bytes. Longer ones are always decoded. */
+/**
+ * Input up to this size is scanned for non-ASCII bytes, and decoded only if it has any. Longer input is
+ * always decoded.
+ */
 const SCANNED_BYTES_MAX = 4096;
 const ENCODER = new TextEncoder();
 /**

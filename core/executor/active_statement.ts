@@ -34,8 +34,8 @@ export interface ActiveStatement {
 }
 
 /**
- * Returns the error for a statement that another client cancelled. @param what the start of the message, such
- * as `Write stopped`
+ * Returns the error for a statement that another client cancelled.
+ * @param what the start of the message, such as `Write stopped`
  */
 export function cancelledByOthers(what: string): NodeError {
   return new NodeError("cancelled", `${what}: another client cancelled it; nothing was logged`);

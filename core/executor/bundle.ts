@@ -18,7 +18,7 @@ export interface Bundle {
 
 /** One client request in a bundle. */
 export interface BundledRequest extends Omit<WriteJob, "keyTable" | "runMsMax"> {
-  /** The time remaining until the request's deadline when the bundle was sealed. */
+  /** The time from the bundle's serialization to the request's deadline. */
   readonly timeoutMs: Milliseconds;
 }
 
@@ -111,8 +111,8 @@ function sealResults(
     if (result === undefined) return null;
     if (result.ok) return { ok: true, fields: result.fields, replayed: result.replayed };
     const isInnocent = diedAt === undefined ? result.error.code === "cancelled" : i !== diedAt;
-    // Also ask for a resend if the executor lacked a module's code. The executor will have the code by the
-    // time the request returns.
+    // If the executor lacked a module's code, also ask for a resend. The executor will have the code by the
+    // time the resent request arrives.
     return isInnocent || result.error.details.module_code !== undefined ? null : result;
   });
   const count = results.filter(({ ok }) => ok).length;

@@ -110,7 +110,10 @@ export class ExecutorCore {
   readonly #code = new SharedCode();
   readonly #counts = new CallCounts();
   #runningJobId = 0;
-  /** The queries in the current message that have not started, and the start time of the running query. */
+  /**
+   * `#waiting` holds the current message's queries that have not started yet. `#beganMs` is the start time of
+   * the running query.
+   */
   #waiting: ReadJob[] = [];
   #beganMs: Milliseconds = 0;
   /** Sessions poll this while they run, to learn whether the current job must stop. */
@@ -262,8 +265,8 @@ export class ExecutorCore {
       try {
         return { ok: true, value: query() };
       } catch (error) {
-        // Load the script engine only when a call needs it. Most procedure calls sent as queries never do:
-        // their procedure may write, so they are rejected before they run.
+        // Load the script engine only when a call needs it. Most procedure calls that arrive as queries do
+        // not need it. They call a procedure that can write, so they are rejected before they run.
         if (!(error instanceof NotPrepared)) throw error;
         await this.#prepareCalls(session);
         return { ok: true, value: query() };

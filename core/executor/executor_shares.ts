@@ -4,8 +4,8 @@ import type { CancelSignal } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 
 /**
- * Maximum number of queries per database that can wait for the database's share of the executors. They do not
- * count toward the limit of the shared queue.
+ * Maximum number of queries that may wait while their database is using its full share of the executors. The
+ * limit is per database. These queries do not count toward the limit of the shared queue.
  */
 const WAITING_MAX = 1_024;
 
@@ -42,7 +42,10 @@ export class ExecutorShares {
     this.#readerCount = readerCount;
   }
 
-  /** Runs a query once the database's share allows it. @throws NodeError timeout, cancelled, queue_full */
+  /**
+   * Waits until the database is below its share of the executors, and then runs the query.
+   * @throws NodeError timeout, cancelled, queue_full
+   */
   async run<T>(
     database: Database,
     percent: number,

@@ -59,8 +59,8 @@ export class FilePool {
   }
 
   /**
-   * Removes a terminated executor and fails its jobs. @returns false if the executor does not belong to this
-   * pool
+   * Removes a terminated executor and fails its jobs.
+   * @returns false if the executor does not belong to this pool
    */
   leave(slot: ExecutorSlot, reason: string): boolean {
     const [kind] = this.#slots.entries().find(([, each]) => each === slot) ?? [];
@@ -71,7 +71,7 @@ export class FilePool {
   }
 
   /**
-   * Fails the jobs that are abandoned when the node shuts down.
+   * Called at shutdown. Fails the jobs that the node does not wait for.
    * @returns the executors that are still running those jobs
    */
   giveUp(error: NodeError): ExecutorSlot[] {

@@ -44,7 +44,7 @@ interface OpensSession {
   /**
    * Called before a session is opened. The callback must append all proposed entries to the log, because a
    * new session reads its state from the log.
-   * @returns an error if no session can be opened. The work then fails with that error.
+   * @returns an error if a session cannot be opened. The work then fails with that error.
    */
   readonly beforeOpen: () => NodeError | undefined;
 }

@@ -36,8 +36,8 @@ const KNOWN_STATEMENTS_MAX = 1_000;
  */
 const DATABASES_MAX = 4;
 /**
- * Minimum interval between opening sessions. Opening a session takes 3 ms, and many databases may compete for
- * the few sessions on this thread.
+ * After opening a session, this thread waits at least this long before it opens another. Opening a session
+ * takes 3 ms, and many databases may compete for the few sessions on this thread.
  */
 const OPEN_EVERY_MS = 1_000;
 /**
@@ -66,7 +66,7 @@ export class LocalExecutor implements Executor {
   #isLoading = false;
   #isStopped = false;
   #nextOpenMs: Milliseconds = -Infinity;
-  /** The time until which each database's writer session must stay in an executor. */
+  /** For each database, the earliest time at which its writer session may return to the main thread. */
   readonly #away = new WeakMap<Database, Milliseconds>();
   /** The number of queries run inline since startup. */
   readCount = 0;
@@ -172,7 +172,10 @@ export class LocalExecutor implements Executor {
     this.#options.events.event("short_session_failed", facts);
   }
 
-  /** Applies a bounded number of the database's changes. @returns whether this thread is now up to date */
+  /**
+   * Applies a bounded number of the database's changes.
+   * @returns whether this thread is now up to date
+   */
   #follow(database: Database): boolean {
     const { slot } = this;
     const cursor = slot.follow(database, DATABASES_MAX);
@@ -221,8 +224,8 @@ export class LocalExecutor implements Executor {
   }
 
   /**
-   * Keeps a database's writer session off the main thread for a while. @param failed a request that could not
-   * finish inline
+   * Keeps a database's writer session off the main thread for a while.
+   * @param failed a request that could not finish inline
    */
   sendAway(database: Database, failed?: WriteRequestData): void {
     for (const { sql } of failed?.statements ?? []) {

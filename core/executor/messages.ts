@@ -49,9 +49,9 @@ export interface ReadJob {
 export type PagesJob =
   | { readonly kind: "read"; readonly first: PageNumber; readonly count: number }
   /**
-   * Returns the pages that change when module code is embedded (`pages_with_code.ts`). `missing` lists the
-   * hashes of code that the cluster does not have. If `file` is set, the job reads that file instead of the
-   * view.
+   * Returns the pages that would change if shared module code were embedded in the database
+   * (`pages_with_code.ts`). `missing` lists the hashes of code that the cluster does not have. If `file` is
+   * set, the job reads that file instead of the view.
    */
   | { readonly kind: "code"; readonly missing: readonly string[]; readonly file?: DatabaseFile | undefined }
   | {
@@ -99,8 +99,8 @@ export interface WriteRequestData {
   /** The time limit, measured from when the request starts running. */
   readonly runMsMax: Milliseconds;
   /**
-   * Requests that run instead of `statements` and share one response. `waitedMs` is the time since the bundle
-   * was sealed.
+   * If set, the bundled requests run instead of `statements` and share one response. `waitedMs` is the time
+   * since the bundle was serialized.
    */
   readonly bundle?: (Bundle & { readonly waitedMs: Milliseconds }) | undefined;
 }

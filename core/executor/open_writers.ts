@@ -70,8 +70,8 @@ export class OpenWriters {
 
   /**
    * Opens a session (2 to 3 ms), replacing any existing session for the database.
-   *
-   * @param source must be current up to the tip; it is closed with the session
+   * @param source must include all changes up to the end of the Raft log; closing the session also closes the
+   * source
    * @returns false if the session was closed or superseded while it was opening
    */
   async open(databaseId: DatabaseId, source: LogPageSource): Promise<boolean> {

@@ -81,13 +81,13 @@ const IDLE_MS_MAX = 30_000;
 const IDLE_SLOW_MS_MAX = 5_000;
 
 /**
- * The node exits after this many failed executor starts, unless some executor has ever started. Such failures
+ * If no executor has ever started successfully, the node exits after this many failed starts. Such failures
  * suggest a broken installation.
  */
 const FAILED_STARTS_MAX = 3;
 /**
- * The delay before retrying a failed executor start. It doubles with each failure, up to the maximum. A write
- * that is waiting for an executor can time out late by up to this delay.
+ * The delay before retrying a failed executor start. The delay doubles with each failure, up to the maximum.
+ * If a write is waiting for an executor, its timeout can be reported up to this much later.
  */
 const RETRY_MS = { first: 100, max: 2_000 };
 
@@ -195,7 +195,7 @@ export class SqlPool {
     const work = workOf(database, query);
     const isOnProbation = quarantine.admit(work);
     this.#scheduleCheck();
-    // Page jobs serve backups and other nodes, so the quota does not apply to them.
+    // Page jobs read pages for backups and for other nodes, so the quota does not apply to them.
     const percent = query.pages === undefined ? this.#options.executorPercent?.(database) : undefined;
     try {
       const run = (): Promise<EncodedFields> => {
@@ -296,7 +296,7 @@ export class SqlPool {
     return [...this.#executors.all, ...this.#files.all];
   }
 
-  /** Starts the executors that are certain to be needed, ahead of the first job. */
+  /** Starts the minimum set of executors before the first job arrives. */
   warm(): void {
     if (this.#stopped) return;
     for (const slot of this.#executors.all) void slot.executor;
@@ -468,8 +468,8 @@ export class SqlPool {
       case "write_results":
         this.#writers.onWriteResults(slot, message);
         this.#local?.addInlineSql(message.inlineSql);
-        // Queries and writes alternate: waiting queries go first after a batch, and writes go first after
-        // queries.
+        // Queries and writes alternate. After a write batch, waiting queries have priority. After queries,
+        // waiting writes have priority.
         this.#readers.dispatch();
         return this.#dispatch();
       case "transaction_results":
@@ -514,8 +514,8 @@ export class SqlPool {
     const works = slot.isReady ? slot.jobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
-    // Only a hung executor with a single statement may be killed after a delay. An executor that copies files
-    // must die before another copy starts.
+    // The kill may be delayed only if the executor is hung and was running a single statement. An executor
+    // that copies files must exit before another copy starts.
     slot.terminate(isHung && slot.lostWork !== undefined);
     this.replacedExecutorCount++;
     this.#options.events.event("executor_replaced", { executor: slot.name, reason });
@@ -533,8 +533,8 @@ export class SqlPool {
   }
 
   /**
-   * Pauses starting executors, because the machine may be out of memory, processes or file descriptors. Work
-   * waits until an executor is free or a later start succeeds.
+   * Suspends attempts to start executors, because the machine may be out of memory, processes or file
+   * descriptors. Work waits until an executor is free or a later start succeeds.
    */
   #pauseStarts(): void {
     const delayMs = Math.min(RETRY_MS.first * 2 ** (this.#failedStarts - 2), RETRY_MS.max);

@@ -19,7 +19,7 @@ export interface Work {
   readonly bundle?: Bundle | undefined;
 }
 
-/** A report that some work crashed executors. Nodes send these reports to each other. */
+/** A report that a unit of work has crashed executors. Nodes send these reports to each other. */
 export interface EndedExecutors {
   /** A digest of the database name, SQL and parameters, which identifies the work. */
   readonly digest: string;
@@ -58,9 +58,10 @@ export interface QuarantineDeps {
 const CRASHES_BEFORE_QUARANTINE = 2;
 
 /**
- * Tracks work that may have crashed an executor. When an executor is lost, its work is put on probation and
- * must run alone, so that another crash affects no other request. After two crashes while running alone, the
- * work is rejected for several minutes and then gets one more attempt. Success ends the probation.
+ * Tracks work that may have crashed an executor. When an executor is lost, its work is put on probation. Such
+ * work gets an executor to itself, so that another crash affects no other request. If the work crashes an
+ * executor twice during probation, it is rejected for several minutes and then gets one more attempt. A
+ * successful run ends the probation.
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;

@@ -56,8 +56,9 @@ export class ReaderPool {
   }
 
   /**
-   * Runs a query against an open view, which the caller closes afterwards. @param isOnProbation if true, the
-   * query is sent alone
+   * Runs a query against an open view. The caller closes the view afterward.
+   * @param isOnProbation if true, the query is not batched with other queries, because it may crash its
+   * executor
    */
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
@@ -163,8 +164,8 @@ export class ReaderPool {
   }
 
   /**
-   * Handles the queries of a lost executor. If it had only one query, that query fails. If it had several,
-   * any of them may have caused the crash, so each is retried alone.
+   * Handles the queries of a lost executor. If the executor had only one query, that query fails. If it had
+   * several, any of them may have caused the crash, so each is retried in a separate message.
    */
   onExecutorLost(slot: ExecutorSlot, reason: string): void {
     const reads = queriesOf(slot);
@@ -222,8 +223,8 @@ export class ReaderPool {
   }
 
   /**
-   * Sends all short queries to one executor for as long as it keeps up. A message with many queries costs
-   * little more than a message with one.
+   * Sends all short queries to the same executor unless that executor falls behind. A message with many
+   * queries costs little more than a message with one.
    */
   #dispatchShort(nowMs: Milliseconds): void {
     for (const slot of this.#waiting.lengthOf("short") === 0 ? [] : this.#slots.forShort()) {
@@ -268,8 +269,9 @@ export class ReaderPool {
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
     const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
     slot.begin(started, lane, nowMs);
-    // Start another executor, because this one may be busy for a while. If it is only packing pages for the
-    // archive, do so only if it also has writer sessions. A start costs as much as packing 10,000 pages.
+    // This executor may be busy for a while, so start another. The exception is an executor that is only
+    // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
+    // pages.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });

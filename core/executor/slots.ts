@@ -64,7 +64,7 @@ export class ExecutorSlot {
   /** When the executor became ready. */
   readyMs: Milliseconds = Infinity;
   isLost = false;
-  /** The work that was running when the executor was lost, if it was running alone. */
+  /** The work that the executor was running when it was lost. Set only if the executor had no other work. */
   lostWork: Work | undefined;
   /** Whether the executor runs at low priority and is reserved for slow statements. */
   isSlow = false;
@@ -116,8 +116,8 @@ export class ExecutorSlot {
   }
 
   /**
-   * Returns the feed cursor for a database that the executor is about to read. @param countMax the maximum
-   * number of open databases
+   * Returns the feed cursor for a database that the executor is about to read.
+   * @param countMax the maximum number of open databases
    */
   follow(database: Database, countMax: number): FeedCursor {
     const cursor = this.#cursors.get(database) ?? new FeedCursor(database, "published");
@@ -220,7 +220,10 @@ export class ExecutorSlot {
     return this.#cancelled.has(jobId);
   }
 
-  /** Removes a job that the executor finished or returned. @returns the job */
+  /**
+   * Removes a job that the executor finished or returned.
+   * @returns the job
+   */
   finishJob(jobId: number): Job | undefined {
     const job = this.#jobs.get(jobId)?.job;
     this.#jobs.delete(jobId);
@@ -273,8 +276,8 @@ const SLOW_CPU_MS_LENIENT = 1_000;
  */
 const STALLED_CHECKS = 100;
 /**
- * An executor that spends this many checks on one message drops to low priority, even without reporting high
- * CPU time. Any statement with at least 2% of a core reaches `SLOW_CPU_MS` sooner.
+ * If an executor spends this many checks on one message, it drops to low priority even if it has not reported
+ * high CPU time. A statement that gets at least 2% of a CPU core reaches `SLOW_CPU_MS` before this limit.
  */
 const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
@@ -423,8 +426,8 @@ export class ExecutorSlots {
   }
 
   /**
-   * Whether the executor accepts work. An executor normally must be ready first. A sole executor also accepts
-   * work while it starts, because no other could run the work sooner.
+   * Whether the executor accepts work. Normally, an executor must finish starting first. If the pool has only
+   * one executor, that executor accepts work during startup, because no other could run the work sooner.
    */
   #isUp(slot: ExecutorSlot): boolean {
     return slot.isReady || (this.#slots.length === 1 && !this.isStartPaused);

@@ -156,8 +156,9 @@ Deno.test("a statement compiled against a rolled-back schema is not reused", asy
   const insert = "INSERT INTO t (a) VALUES (1), (2), (3)";
   for (const end of ["rollback", "rollback to"]) {
     const steps = await Steps.open();
-    // RAISE(FAIL) normally keeps the rows that were already inserted. To roll them back, the session must
-    // know that the statement fires a trigger and run it in its own transaction.
+    // RAISE(FAIL) normally keeps the rows that were already inserted. To roll them back, the session must run
+    // the statement in a separate transaction. The session must therefore know that the statement fires a
+    // trigger.
     steps.database.execute(
       "CREATE TRIGGER guard AFTER INSERT ON t WHEN new.a = 3 BEGIN SELECT RAISE(FAIL, 'three'); END",
     );

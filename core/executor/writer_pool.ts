@@ -25,7 +25,7 @@ interface Session {
   readonly slot: ExecutorSlot;
   readonly cursor: FeedCursor;
   /**
-   * The database's schema version, if the session is on the main thread. The schema cannot change there.
+   * The database's schema version. Set only for a session on the main thread, where the schema cannot change.
    * Undefined for a session in an executor.
    */
   readonly schemaCookie: number | undefined;
@@ -35,7 +35,7 @@ interface Session {
 
 /**
  * How long a write waits if its session's executor is busy. After that, the session is reopened in another
- * executor, which takes 3 ms.
+ * executor. Reopening takes 3 ms.
  */
 const MOVE_MS = 5;
 
@@ -193,7 +193,10 @@ export class WriterPool {
     return session;
   }
 
-  /** Removes a finished job and releases its hold on the log. @returns the job */
+  /**
+   * Removes a finished job and releases its hold on the log.
+   * @returns the job
+   */
   #ended(slot: ExecutorSlot, jobId: number): WriterJob | undefined {
     const job = slot.finishJob(jobId);
     if (job?.kind !== "writer") return undefined;

@@ -31,16 +31,16 @@ const FLUSH_MS_MAX = 5_000;
 /** Maximum time that a node waits at shutdown for the store to record that the node has stopped. */
 const RELEASE_MS_MAX = 2_000;
 /**
- * Delay before resending the epochs (see `Epoch`) to a node that could not use them, such as a spare, which
- * has no Raft log.
+ * If a node could not use the epochs (see `Epoch`), the leader waits this long before sending them again. For
+ * example, a spare cannot use them, because it has no Raft log.
  */
 const EPOCHS_RETRY_MS = 60_000;
 /** A healthy archive lags by up to this many intervals: one spent waiting and one spent uploading. */
 const USUAL_INTERVALS = 2;
 
 /**
- * Coordinates archiving across the cluster. The leader writes the archive, provided that all nodes are
- * configured with the same archive, and reports its progress to the other nodes.
+ * Coordinates archiving across the cluster. If all nodes are configured with the same archive, the leader
+ * writes to it. The leader also reports its progress to the other nodes.
  */
 export class ArchiveService {
   readonly #deps: ArchiveServiceDeps;
@@ -103,7 +103,10 @@ export class ArchiveService {
       await foreignFiles(archive.store, clusterId, this.#record.memory.history);
   }
 
-  /** See `NodeService.takeOverArchive`. @returns whether this cluster continues the archive */
+  /**
+   * See `NodeService.takeOverArchive`.
+   * @returns whether this cluster continues the archive
+   */
   async takeOver(fingerprint: string | undefined): Promise<boolean> {
     const { archive, clusterId, nodeId, store: pages, clock } = this.#deps;
     const history = this.#record?.memory.history;

@@ -52,8 +52,8 @@ export interface RollbackNames {
   /** The name that the rollback reassigns to another database. */
   readonly name: string;
   /**
-   * The new name for the database that is currently called `name`. `keepAs` must be an unused name or equal
-   * to `to`.
+   * The new name for the database that is currently called `name`. The new name must either be unused or be
+   * the same as the `to` field.
    */
   readonly keepAs: string;
   /** The database that is renamed to `name`. If omitted, a staged database gets the name. */
@@ -101,8 +101,8 @@ export interface SnapshotPagesRequest {
 
 export interface SnapshotPages {
   /**
-   * The zero-based offsets, within the requested range, of the returned pages. All other pages match their
-   * digests.
+   * The position of each returned page, counted from 0 at the start of the requested range. Pages that match
+   * the requester's digests are not returned.
    */
   readonly positions: readonly number[];
   readonly pages: Uint8Array;

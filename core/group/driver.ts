@@ -29,8 +29,8 @@ export interface DriverListener {
    */
   onFork(fork: Fork): void;
   /**
-   * The leader's log no longer has the entries that this node needs, so it must fetch a snapshot at this
-   * index or later.
+   * This node must fetch a snapshot at the given index or later, because the leader's log no longer has the
+   * entries that this node needs.
    */
   onSnapshot(snapshot: SnapshotMetadata): void;
   /** The process must exit because the data on disk can no longer be trusted (promise 1). */
@@ -183,7 +183,7 @@ export class Driver {
     for (const { name, facts } of output.events) events.event(name, facts);
     if (output.fork !== undefined) {
       this.#deps.listener.onFork(output.fork);
-      // If the fork was fatal, no part of this output may be sent.
+      // If the node stopped because of the log divergence, it must not send any part of this output.
       if (this.#stopped) return;
     }
     if (output.entries.length > 0 && !this.#append(output)) {
@@ -289,7 +289,7 @@ export class Driver {
     }
   }
 
-  /** Retries an action that fails on a full disk, releasing the disk reserve first. */
+  /** Runs an action. If the action fails because the disk is full, releases the disk reserve and retries. */
   async #untilSpace(action: () => Promise<void>): Promise<void> {
     const { reserve } = this.#deps;
     for (;;) {

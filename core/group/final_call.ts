@@ -27,7 +27,10 @@ export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds)
   };
 }
 
-/** Wraps an upload's commit to set `isUndone`, which marks a database that a rollback replaced and kept. */
+/**
+ * Wraps an upload's commit so that it sets `isUndone`. The flag marks a database that was replaced in a
+ * rollback and kept under a new name.
+ */
 export function markingUndone(commit: Commit): Commit {
   return (call, facts) =>
     commit({ ...call, request: { ...call.request, isUndone: true } } as FinalCall, facts);

@@ -122,7 +122,7 @@ export class Group implements DriverListener {
     this.systemTables.refresh();
   }
 
-  /** Keeps the estimate of this node's data age up to date. Does nothing on a spare, which has no data. */
+  /** Updates the estimate of how stale this node's data is. Does nothing on a spare, which has no data. */
   #keepAge(): void {
     if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.tick();
   }
@@ -132,7 +132,7 @@ export class Group implements DriverListener {
     return this.gate.waitingCount + this.reads.waitingCount + this.writes.waitingCount;
   }
 
-  /** Fails requests that have timed out or that are waiting for a lost quorum. */
+  /** Fails waiting requests that have timed out. If the quorum is lost, also fails the requests that need it. */
   expireWaiting(): void {
     const { loss } = this.quorum;
     this.gate.tick(loss);
@@ -198,7 +198,10 @@ export class Group implements DriverListener {
     this.driver.schedule();
   }
 
-  /** Greets the peer so that a reconnecting node learns who the leader is before the next heartbeat. */
+  /**
+   * If this node is the leader, sends heartbeats immediately. A reconnecting node then learns who the leader
+   * is without waiting for the next regular heartbeat.
+   */
   onConnected(peer: NodeId, version: number): void {
     this.versions.recordContact(peer, version);
     this.known.forked.delete(peer);

@@ -33,10 +33,10 @@ export interface GroupMethods {
    */
   write_for_protocol: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   /**
-   * A write that needs one of two features from version 0.2. One is a batch that runs with foreign keys off
-   * and is then checked for violations; version 0.1 would skip the check. The other is a new response format,
-   * which would crash the SQLite instance in version 0.1. That version does not know this method name, so it
-   * rejects the write instead.
+   * A write that needs either of two features from version 0.2. The first feature runs a batch with foreign
+   * keys off and then checks for violations; version 0.1 would skip the check. The second is a new response
+   * format, which would crash the SQLite instance in version 0.1. Version 0.1 does not know this method name,
+   * so it rejects the write instead.
    */
   write_since_0_2: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   /**
@@ -52,7 +52,10 @@ export interface GroupMethods {
   drop_database: { request: { name: string; expectedId?: DatabaseId }; response: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; response: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; response: LogIndex };
-  /** `isUndone` marks a database that a rollback replaced and kept. Older leaders ignore the field. */
+  /**
+   * `isUndone` marks a database that was replaced in a rollback and kept under a new name. Older leaders
+   * ignore the field.
+   */
   import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; response: LogIndex };
   /**
    * Like `import_finish`, but fails if the existing database changed after index `since`. It is a separate
@@ -69,8 +72,8 @@ export interface GroupMethods {
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; response: null };
   /**
-   * Rolls back to the database `to`. If `to` is omitted, finishes the import `databaseId` and rolls back to
-   * the imported database.
+   * Performs a rollback by replacing a database with the one named in the `to` field. If that field is
+   * omitted, finishes the import `databaseId` and uses the imported database as the replacement.
    */
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; response: LogIndex };
   members: { request: Record<string, never>; response: MemberStatus[] };

@@ -135,9 +135,9 @@ function snapshotHandlers(
         return begin(atLeast);
       }
       requireLeadership(driver, "send a snapshot");
-      // If the caller still has its log, send the snapshot without waiting. Two kinds of wait could deadlock,
-      // because both may need an acknowledgment from the caller. One is confirming the leader's commit index.
-      // The other is ending a large transaction that a failed leader started.
+      // If the caller still has its log, send the snapshot without waiting. In particular, do not wait to
+      // confirm the commit index or to end a large transaction that a failed leader started. Both steps may
+      // need an acknowledgment from the caller, so waiting could deadlock.
       if (!hasForgotten) return begin(0);
       const confirmed = await gate.confirm(clock.nowMs() + timeoutMs);
       requireLeadership(driver, "send a snapshot");

@@ -33,8 +33,8 @@ export interface GroupOptions extends GroupFiles {
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
   /**
-   * The first request number. A random value keeps late responses to requests from before a restart from
-   * matching new requests.
+   * The first request number. It should be random, so that a late response to a request from before a restart
+   * does not match a new request.
    */
   readonly firstNumber: number;
   readonly tickMs: Milliseconds;
@@ -44,7 +44,10 @@ export interface GroupOptions extends GroupFiles {
    * expire.
    */
   readonly handOverMs: Milliseconds;
-  /** How long a lower-weight voter must stay caught up before leadership returns to it. Defaults to one minute. */
+  /**
+   * How long a preferred voter (one with a lower weight) must stay caught up before leadership returns to it.
+   * Defaults to one minute.
+   */
   readonly leadershipReturnMs?: Milliseconds;
   readonly checkpointBytes: number;
   readonly checkpointAgeMs: Milliseconds;
@@ -56,7 +59,7 @@ export interface GroupOptions extends GroupFiles {
   readonly createDatabases: boolean;
   /** Omitted if there is no archive. */
   readonly archive?: ArchiveOptions;
-  /** Called when a request may start waiting, so that the node enforces timeouts by calling `Group.expireWaiting`. */
+  /** Called when a request is about to wait. The node must then call `Group.expireWaiting` to enforce timeouts. */
   readonly watch: () => void;
   /** Called when the membership or a peer's address changes, so that the node can update its connections. */
   readonly onMembers: (others: readonly PeerAddress[], membership: Membership) => void;

@@ -43,9 +43,9 @@ export class SettingsReader<Row> {
   }
 
   /**
-   * Rereads the rows if the settings changed. Call after each publish, before responding to clients. Also
-   * call on every tick, to retry a failed read. The retry cannot wait for the next publish: outdated quotas
-   * could reject every write, so that no publish ever follows.
+   * Rereads the rows if the settings changed. Call after entries are published and before clients get their
+   * responses. Also call on every tick to retry a failed read. The retry cannot wait for new entries, because
+   * outdated quotas could reject every write.
    */
   refresh(): void {
     const index = this.#changed();

@@ -18,8 +18,8 @@ export class DataDirLock {
   }
 
   /**
-   * @param dataDirectory created with its parents if missing
-   * @throws NodeError `internal` with the process ID if another process holds the lock
+   * @param dataDirectory the directory to lock; it is created, along with any parents, if it does not exist
+   * @throws NodeError `internal` if another process holds the lock; the message includes that process's ID
    */
   static take(dataDirectory: string): DataDirLock {
     try {

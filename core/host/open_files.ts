@@ -1,7 +1,7 @@
 /**
- * Returns the number of free file descriptors, up to `enough`. Deno requires all permissions to read `ulimit
- * -n`, so this function opens files until an open fails. Each open takes 5 µs. No other code in the process
- * may open a file in the meantime.
+ * Returns the number of free file descriptors, up to `enough`. Deno cannot read `ulimit -n` without
+ * `--allow-all`, so this function opens files until an open fails. Each open takes 5 µs. No other code in the
+ * process may open a file in the meantime.
  * @param path any readable file or directory
  */
 export function countFreeFiles(enough: number, path: string): number {

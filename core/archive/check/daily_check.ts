@@ -42,8 +42,8 @@ const BUDGET_SHARE = 1 / 4;
 /** After this many failures, a database is skipped until the next check. */
 const ATTEMPTS_MAX = 3;
 /**
- * Maximum attempts per database if its store requests fail although lease renewals succeed. The attempts take
- * a few minutes in total.
+ * Maximum attempts to check one database when its store requests fail. This limit matters only while the
+ * store still accepts lease renewals. The attempts take a few minutes in total.
  */
 const STORE_ATTEMPTS_MAX = 10;
 
@@ -55,9 +55,9 @@ interface Directory {
 }
 
 /**
- * Verifies once a day that every changed database, and a thirtieth of the unchanged ones, can be restored. A
- * database's snapshot is written and its expired files are deleted only after it has been verified. A new
- * leader resumes an unfinished check.
+ * Runs a daily check that databases can be restored. Each check covers every changed database and a thirtieth
+ * of the unchanged ones. The check must verify a database before it writes a snapshot or deletes expired
+ * files. A new leader resumes an unfinished check.
  */
 export class DailyCheck {
   readonly #deps: DailyCheckDeps & { readonly store: RequestBudget };

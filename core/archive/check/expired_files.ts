@@ -38,8 +38,8 @@ export function needsSnapshot(files: readonly ListedFile[], { nowMs, keepMs }: K
  * retention window began. Returns 0 if there is no such snapshot.
  */
 export function oldestKept(files: readonly ListedFile[], { nowMs, keepMs }: Keeping): number {
-  // A snapshot may only look old, because the clock was far behind when it was written. Treat it as old only
-  // if all earlier files are also old.
+  // If the clock was far behind when a snapshot was written, the snapshot looks older than it is. A snapshot
+  // therefore counts as old only if all earlier files are also old.
   const firstYoung = files.reduce(
     (least, { last, writtenMs }) => writtenMs > nowMs - keepMs ? Math.min(least, last) : least,
     Infinity,

@@ -82,8 +82,8 @@ export class ArchiveMemory {
   }
 
   /**
-   * The index changes with every progress note, which is too often to save each value. The first value is
-   * saved immediately, and later values are saved only along with other changes.
+   * Every progress note changes the index, so saving each value would cost too many writes. The first value
+   * is saved immediately. Later values are saved only when another field changes.
    */
   set notedIndex(index: LogIndex) {
     this.isDirty ||= this.#notedIndex === undefined;

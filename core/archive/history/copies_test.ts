@@ -19,7 +19,7 @@ async function withData(size: number): Promise<CopiedCluster> {
   return original;
 }
 
-/** Writes until every node's Raft log starts after the current index. */
+/** Writes rows until every running node has compacted its Raft log past the current index. */
 async function compact(cluster: CopiedCluster, database = "main"): Promise<void> {
   const { index } = await cluster.write(addRows(1), database) as { index: number };
   const running = () => cluster.cluster.members.filter(({ node }) => node.isReady());
@@ -39,7 +39,7 @@ async function expectConflict(cluster: CopiedCluster, reason: RegExp): Promise<v
 }
 
 /**
- * Stops the original cluster and starts a copy of it, which looks as if the cluster had moved. The copy then
+ * Stops the original cluster and starts a copy. To the copy, the cluster appears to have moved. The copy then
  * archives a change of its own.
  */
 async function overtaken(

@@ -28,7 +28,7 @@ export interface LocalRecord {
  * running. The cluster writes nothing to the archive until the owner note changes.
  */
 export interface Conflict {
-  /** The `key` of the archive's owner when the conflict was found. */
+  /** The `key` of the owner note that was current when the conflict was found. */
   readonly owner: string;
   readonly problem: string;
 }

@@ -84,8 +84,8 @@ export class OwnHistory {
     const log = this.#log;
     const published = log.publishedIndex();
     const newest = this.#epochs.at(-1);
-    // Compaction may have removed entries that were never scanned. If they are in the newest epoch's term,
-    // they belong to that epoch, because an epoch with data lasts until its term ends.
+    // Compaction may have removed entries that were never scanned. An epoch with data lasts until its term
+    // ends. If the newest epoch has data, it therefore includes all removed entries of the same term.
     const isContinued = newest?.hasData === true && log.termAt(log.baseIndex()) === newest.term;
     if (isContinued && newest.last < log.baseIndex()) this.#extend(log.baseIndex());
     let index = Math.max(this.#scanned, this.#epochs.at(-1)?.last ?? 0, log.baseIndex());

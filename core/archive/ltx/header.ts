@@ -18,7 +18,7 @@ export interface LtxHeader {
   readonly timeMs: Milliseconds;
   /** The log index of the database state after this file is applied. */
   readonly index: LogIndex;
-  /** The cluster hash and the database id, 32 bits each, identify the source of the file. */
+  /** `clusterHash` and `databaseId` together identify the source of the file. Each is 32 bits wide. */
   readonly clusterHash: number;
   readonly databaseId: number;
   /** Missing in files written by Litestream or by older releases. */

@@ -58,7 +58,7 @@ export function packBlock(input: Uint8Array, out: Uint8Array, start: number): nu
   return putLiterals(input, literalsFrom, length, 0, out, end);
 }
 
-/** Returns the end of a match whose first four bytes are already known to be equal. */
+/** Returns the offset at which a match ends. The caller has already compared the first four bytes. */
 function matchedTo(view: DataView, at: number, distance: number, end: number): number {
   let to = at + MATCH_LENGTH_MIN;
   while (to + 4 <= end) {

@@ -95,7 +95,10 @@ export class LtxWriter {
     }
   }
 
-  /** Doubles the size of the index buffer. Once the buffer is as large as a chunk, starts a new buffer instead. */
+  /**
+   * Doubles the size of the index buffer. If the buffer has already reached `INDEX_CHUNK_BYTES`, this method
+   * starts a new buffer instead.
+   */
   #growIndex(): void {
     const full = this.#indexChunk;
     if (full.length >= INDEX_CHUNK_BYTES) {

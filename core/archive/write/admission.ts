@@ -120,7 +120,10 @@ export class Admission {
     return { owner, notes, progress, wasAbandoned };
   }
 
-  /** Records a conflict, which lasts until the archive has another owner note. @returns the error to throw */
+  /**
+   * Records a conflict. The conflict lasts until a new owner note is written.
+   * @returns the error to throw
+   */
   stop(owner: Owner, reason: string): ArchiveInUse {
     const { store, memory } = this.#deps;
     const problem =
@@ -153,16 +156,16 @@ export class Admission {
   /** @returns the part of the progress that is valid for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Notes from older releases have no history marks. On those releases, an outdated copy of the cluster
-    // sets `isForked` when it finds the archive ahead of its log. The original cluster, which wrote the
-    // note's index, ignores the flag.
+    // Notes from older releases have no history marks. In those releases, an outdated copy of the cluster
+    // sets `isForked` if the archive is ahead of the copy's log. If this cluster has itself recorded the
+    // note's index or a later one, it is the original and ignores the flag.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
       throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
     }
-    // A copy of the cluster may have written a progress note without writing any files, which is harmless.
-    // The note's index may then refer to the copy's Raft log, so trust it only up to the last archived state.
+    // A copy of the cluster may have written a progress note but no files. Such a note is harmless, but its
+    // index may refer to the copy's Raft log. In that case, cap the index at the last archived state.
     const isShared = await this.judge(complete) !== "foreign";
     const index = isShared ? progress.index : Math.min(progress.index, reach.index);
     return { ...progress, index, reach: progress.reach ?? history.markAt(reach.index) };
@@ -211,8 +214,8 @@ export class Admission {
 }
 
 /**
- * Returns the owner's last progress note. After a takeover, the owner note is used instead until the first
- * progress note is written.
+ * Returns the progress that the current owner last recorded. If the owner has written no progress note since
+ * a takeover, the progress comes from the owner note.
  */
 function progressUnder(
   { clusterId, number, takeover }: Owner,

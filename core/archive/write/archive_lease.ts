@@ -187,8 +187,9 @@ export class ArchiveLease {
   }
 
   /**
-   * Call before archiving a state. If the state is the first in its epoch, this method writes a progress
-   * note. A copy of the cluster can then tell from the note alone that its history has diverged.
+   * Call this method before archiving a state. If the state is the first in its epoch, the method writes a
+   * progress note. A copy of the cluster then needs to read only that note to detect that the two histories
+   * have diverged.
    */
   async announce(mark: HistoryMark): Promise<void> {
     if (mark.index > (this.#reach?.index ?? 0)) this.#reach = mark;

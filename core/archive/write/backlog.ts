@@ -14,7 +14,7 @@ export interface BacklogDeps {
   readonly requestsPerSecond: number;
   /** Whether another upload may start now. */
   readonly mayBegin: () => boolean;
-  /** Archives the changes under a database name, up to the published index. */
+  /** Archives all published changes to the database with this name. */
   readonly write: (name: string) => Promise<void>;
 }
 
@@ -25,9 +25,9 @@ export interface Mark {
 }
 
 /**
- * The request budget per database and round that counts as having spare requests. With spare requests, each
- * upload first reads the previous file's header. That read raises a busy database's average from 1.4 to 2.4
- * requests, and the rest is left for the lease and the daily check.
+ * If the budget allows this many requests per database in each round, there are spare requests. Each upload
+ * then starts by reading the previous file's header, which raises a busy database's average from 1.4 to 2.4
+ * requests. The lease and the daily check use the rest of the budget.
  */
 const SPARE_REQUESTS_PER_NAME = 4;
 

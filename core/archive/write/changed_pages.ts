@@ -10,8 +10,8 @@ import { PageSet } from "./page_set.ts";
 interface Changes {
   readonly pages: PageSet;
   /**
-   * The smallest page count that the database had during these changes. Later pages may now contain zeros
-   * even though no write touched them.
+   * The smallest page count that the database had during these changes. Pages beyond this count may now
+   * contain zeros even though no write touched them.
    */
   leastCount: number;
 }
@@ -82,7 +82,7 @@ export class ChangedPages implements PageChanges {
   }
 
   dropped(database: Database): void {
-    // Skip an aborted upload, because it was never visible under its name.
+    // Skip a staged database, such as one from an aborted upload. It was never visible under its name.
     if (database.visibleFrom !== undefined) this.onGone(database);
   }
 

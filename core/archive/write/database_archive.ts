@@ -123,7 +123,10 @@ export class DatabaseArchive {
     await this.#put(file, await makeFile(this.#deps.pool, view, whole, "all"), header.timeMs);
   }
 
-  /** Checks that the newest files are still as expected. @returns false if the database must be written again */
+  /**
+   * Checks that the newest files are still as expected.
+   * @returns false if the database must be written again
+   */
   inspect(find: FindDatabase): Promise<boolean> {
     return this.#inTurn(async () => {
       this.#deps.lease.requireValid();
@@ -133,8 +136,8 @@ export class DatabaseArchive {
   }
 
   /**
-   * Recovers from corrupt or missing files by writing the whole database after the highest existing file
-   * number.
+   * Recovers from corrupt or missing files. Writes the whole database to a new file whose number is higher
+   * than that of any existing file.
    */
   restartChain(find: FindDatabase, highest: number): Promise<unknown> {
     return this.#inTurn(async () => {
@@ -318,8 +321,8 @@ export class DatabaseArchive {
       pages.times.notBefore(index) ?? clock.wallMs(),
     );
     const leastMs = (before?.timeMs ?? 0) + 1;
-    // After `recover`, this state may be older than the previous cluster's last archived state. Stamp it with
-    // the current time in that case, because it only now replaces the previous cluster's state.
+    // After `recover`, this state may be older than the previous cluster's last archived state. In that case,
+    // use the current time as the timestamp, because this state replaces the archived one now.
     const isStepBack = !sharesIndexes(newest) && changedMs < leastMs;
     const timeMs = this.#plausible(isStepBack ? clock.wallMs() : changedMs, leastMs);
     const next = number + 1;
@@ -339,10 +342,10 @@ export class DatabaseArchive {
   }
 
   /**
-   * Returns the timestamp for the next file, normally the time from the Raft log. The log's time never goes
-   * back, so one leader with a fast clock can leave it far in the future. Restores would skip files with such
-   * timestamps, so the local time is used instead. The exception is a local time that is earlier than the
-   * previous file.
+   * Returns the timestamp for the next file, which is normally the time from the Raft log. Log times never
+   * decrease, so a leader with a fast clock can push them far into the future. Restores would skip a file
+   * with such a timestamp. This method then returns the local time instead, provided that the local time is
+   * later than the previous file's timestamp.
    */
   #plausible(loggedMs: Milliseconds, leastMs: Milliseconds): Milliseconds {
     const nowMs = this.#deps.clock.wallMs();
@@ -380,7 +383,7 @@ export class DatabaseArchive {
     if (before.databaseId !== header.databaseId) return undefined;
     const changes = this.#deps.changed.since(id, before.index);
     if (changes === undefined) return undefined;
-    // Include pages that were temporarily beyond the end of the database, because they now read as zeros
+    // If the database shrank and grew again, include the pages in the regrown range. They now contain zeros
     // unless they were rewritten.
     changes.pages.addRange(Math.min(changes.leastCount, before.pageCount) + 1, header.pageCount);
     // Always include page 1, because it records the state's index.

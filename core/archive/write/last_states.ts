@@ -33,8 +33,8 @@ export class LastStates {
   }
 
   /**
-   * Archives the held states of a name, oldest first.
-   * @param write archives one state; its `find` argument returns undefined once that state has been released
+   * Archives the retained states of dropped or replaced databases with this name, oldest first.
+   * @param write archives one state; its `find` argument returns undefined after that state has been released
    */
   async write(name: string, write: (find: () => Database | undefined) => Promise<void>): Promise<void> {
     for (const held of this.#held) {

@@ -19,7 +19,7 @@ export interface NewestFile {
   readonly isIntact: boolean;
   /** Whether the writer stopped before storing the file's accompanying snapshot. */
   readonly lacksSnapshot?: boolean;
-  /** Whether there is no snapshot, in which case no state can be restored. */
+  /** True if the database has no snapshot. Without a snapshot, no state can be restored. */
   readonly isLost?: boolean;
 }
 

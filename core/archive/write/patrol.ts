@@ -28,10 +28,7 @@ const INSPECTED_PER_PERIOD = 2;
  */
 const NAMES_PER_REQUEST = 1_000;
 
-/**
- * Detects when a database's archive files are deleted or another writer adds files, even if the database is
- * idle.
- */
+/** Detects two problems, even for idle databases: deleted archive files, and files that another writer added. */
 export class Patrol {
   readonly #deps: PatrolDeps;
   #nextMs: Milliseconds;

@@ -47,8 +47,8 @@ export class RequestBudget implements ObjectStore {
   }
 
   /**
-   * Runs `work` and reserves one request until it finishes. The reservation keeps many tasks from starting at
-   * the same time and exceeding the budget.
+   * Runs `work`. One request is reserved from the budget while `work` runs. Without the reservation, many
+   * tasks could start at the same time and exceed the budget.
    */
   async begin(work: () => Promise<void>): Promise<void> {
     this.#left--;

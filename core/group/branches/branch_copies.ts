@@ -53,8 +53,8 @@ export class BranchCopies {
   }
 
   /**
-   * Whether the running copy has kept the Raft log from being compacted for too long (see `HELD_SHARE_MAX`).
-   * If so, a follower accepts no entries until the copy ends.
+   * Whether the running copy has blocked compaction of the Raft log for too long (see `HELD_SHARE_MAX`). If
+   * so, a follower accepts no entries until the copy ends.
    */
   get holdsFullLog(): boolean {
     const origin = this.#running?.branch.origin;

@@ -31,7 +31,10 @@ const PAUSE_MS = 1_000;
  */
 export class ForkJudge {
   readonly #deps: ForkJudgeDeps;
-  /** The last log entry found on disk at startup. Cleared once it is known to match the leader's entry. */
+  /**
+   * The last log entry found on disk at startup. The field is cleared when the entry is known to match the
+   * leader's.
+   */
   #unchecked: { readonly index: LogIndex; readonly mark: LogMark } | undefined;
   #judging = false;
   #notBeforeMs = -Infinity;
@@ -44,9 +47,9 @@ export class ForkJudge {
   }
 
   /**
-   * Compares this node's log with the leader's log once after startup. Receiving a new entry normally
-   * verifies the log, but an idle cluster sends no entries. Without this comparison, the node could serve
-   * reads from an unverified log. Call on every tick.
+   * After startup, makes a single comparison between this node's log and the leader's log. Receiving a new
+   * entry normally verifies the log, but an idle cluster sends no entries. Without this comparison, the node
+   * could serve reads from an unverified log. Call on every tick.
    * @param leader the leader's id, or 0 if unknown
    */
   tick(leader: NodeId): void {

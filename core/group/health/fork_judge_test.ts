@@ -18,7 +18,10 @@ import type { LogMark } from "./fork_verdict.ts";
 
 const mark = (term: number, hash: number, committed = true): LogMark => ({ term, hash, committed });
 
-/** Node 1 of three, with term 2 and hash 7 at every index. `responses` holds the other nodes' marks. */
+/**
+ * Simulates node 1 in a three-node cluster. Its log has term 2 and hash 7 at every index. `responses` holds
+ * the other nodes' marks.
+ */
 class Bench {
   readonly disk = new SimDisk({ seed: 1 });
   readonly clock = new ManualClock();

@@ -12,14 +12,14 @@ export interface FeatureGateDeps
 }
 
 /**
- * How long the last branch or rollback entry stays in the log before it is compacted early. If branches are
- * created more often than this, the log is never compacted early and keeps its usual length.
+ * When the last branch or rollback entry reaches this age, the log is compacted early to remove it. If such
+ * entries arrive at shorter intervals, early compaction never happens and the log keeps its usual length.
  */
 const KEPT_MS = 600_000;
 
 /**
- * Prevents rollback and branch entries (gated entries) from reaching nodes that run older versions, which
- * would crash on them.
+ * Prevents rollback and branch entries (gated entries) from reaching nodes that run older versions. Those
+ * versions would crash on such entries.
  */
 export class FeatureGate {
   readonly #deps: FeatureGateDeps;
@@ -87,8 +87,9 @@ export class FeatureGate {
   }
 
   /**
-   * The index of the last rollback or branch entry, once that entry is older than `KEPT_MS`. Even a short log
-   * should be compacted through this index, so that older versions can open the log again.
+   * The index of the last rollback or branch entry if that entry is at least `KEPT_MS` old; otherwise
+   * undefined. Even a short log should be compacted through this index, so that older versions can open the
+   * log again.
    */
   get outdatedIndex(): LogIndex | undefined {
     const { index, sinceMs } = this.#last;
@@ -96,7 +97,7 @@ export class FeatureGate {
   }
 
   /**
-   * Updates the flag in `node.json` that keeps older versions from opening the data directory. Call after
+   * Updates the flag in `node.json` that prevents older versions from opening the data directory. Call after
    * entries are appended, on every tick, and when the files are closed.
    */
   refresh(): void {

@@ -12,7 +12,7 @@ const MEMBERSHIP = {
   nextNodeId: 4,
 };
 
-/** Node 2 of three in term 5, after the loss of its leader, node 1. */
+/** Simulates node 2 in a three-node cluster. The term is 5, and the leader (node 1) has just been lost. */
 class Bench {
   readonly clock = new ManualClock();
   leader = 0;

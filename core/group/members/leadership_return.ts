@@ -2,8 +2,8 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
 /**
- * How long a lower-weight voter must stay caught up before it becomes the leader. The wait keeps leadership
- * away from a machine that repeatedly fails soon after starting.
+ * How long a preferred voter (one with a lower weight) must stay caught up before it becomes the leader. The
+ * wait prevents transfers to a machine that repeatedly fails soon after starting.
  */
 const WELL_MS: Milliseconds = 60_000;
 /**
@@ -12,14 +12,14 @@ const WELL_MS: Milliseconds = 60_000;
  */
 const REST_TIMES = 60;
 /**
- * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS`, which comes to ten
- * minutes. No transaction lasts longer than that (see `transactionAloneMsMax`).
+ * Maximum time that open transactions can delay a transfer, in multiples of `WELL_MS` (ten minutes in total).
+ * No transaction lasts longer than that (see `transactionAloneMsMax`).
  */
 const HELD_TIMES = 10;
 
 /**
- * Decides when a healthy leader yields to a lower-weight voter: after that voter has stayed caught up for a
- * while, and at most once an hour.
+ * Decides when a healthy leader transfers leadership to a preferred voter (one with a lower weight). The
+ * voter must first stay caught up for a while. Transfers happen at most once an hour.
  */
 export class LeadershipReturn {
   readonly #wellMs: Milliseconds;

@@ -2,7 +2,10 @@ import { deepStrictEqual } from "node:assert/strict";
 import type { NodeId } from "../../base/ids.ts";
 import { LeadershipReturn } from "./leadership_return.ts";
 
-/** The preferred voter, and whether a transaction is open, starting at a given minute. */
+/**
+ * A change of state. From the given minute on, `preferred` is the preferred voter, and `isHeld` indicates
+ * whether a transaction is open.
+ */
 type Change = readonly [minute: number, preferred: NodeId | undefined, isHeld?: boolean];
 
 const CASES: readonly {

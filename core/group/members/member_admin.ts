@@ -35,7 +35,7 @@ export interface MemberAdminDeps extends
 }
 
 /**
- * A learner is promoted once it is within this many entries of the log's tip. It receives the remaining
+ * A learner is promoted when it is at most this many entries behind the leader. It receives the remaining
  * entries while the promotion commits.
  */
 const PROMOTION_LAG_MAX = 256;
@@ -152,8 +152,8 @@ export class MemberAdmin {
   }
 
   /**
-   * Returns the member in a form that all nodes can read. The certificate name is omitted while any node is
-   * too old for it. The member keeps announcing its certificate name until the name is recorded.
+   * Returns the member in a form that all nodes can read. If any node is too old to read certificate names,
+   * the name is omitted. The member continues to announce its certificate name until the name is recorded.
    */
   #readable(member: NewMember): NewMember {
     const { certificateName: _, ...readable } = member;
@@ -174,9 +174,8 @@ export class MemberAdmin {
 
   /**
    * Checks that the other voters can form a quorum without node `id`. Without a quorum, the cluster could
-   * neither accept writes nor change its membership. Earlier responses do not count, because a voter may have
-   * failed since then, so this waits for new responses from a majority. Returns early if this node loses
-   * leadership.
+   * neither accept writes nor change its membership. A voter may have failed since its last response, so this
+   * method waits for new responses from a majority. It returns early if this node loses leadership.
    */
   async #requireQuorumWithout(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     const { driver, clock } = this.#deps;

@@ -12,12 +12,15 @@ const RECEIVES_ADDRESSES = 4;
 const RUNS_PROCEDURES = 5;
 /** The first protocol version that reads rollback and branch entries. */
 export const READS_GATED_ENTRIES = 6;
-/** The first protocol version that has all the SQL functions and collations that protocols currently add. */
+/**
+ * The first peer protocol version whose nodes have all the SQL functions and collations that the client
+ * protocols add.
+ */
 const HAS_SQL_ADDITIONS = 7;
 
 /**
- * Tracks the peer protocol version of each other node. Any node may become the leader, so nothing is written
- * in a new format until all of them can read it.
+ * Tracks the peer protocol version of every other node. Any node may become the leader, so nothing is written
+ * in a new format until all nodes can read that format.
  */
 export class MemberVersions {
   #others: readonly NodeId[] = [];
@@ -93,9 +96,11 @@ export class MemberVersions {
   }
 
   /**
-   * Whether every node that could run a statement has this version's added SQL functions and collations.
-   * @param hasLeader whether this node knows the leader. A node that has never connected is then not the leader, and
-   * its version is known before it can receive a statement.
+   * Whether every node that could run a statement has the SQL functions and collations that this version
+   * adds.
+   * @param hasLeader whether this node knows the leader. If so, nodes that have never connected are ignored.
+   * Such a node is not the leader, and it must connect and report its version before it can receive a
+   * statement.
    */
   haveSqlAdditions(hasLeader: boolean): boolean {
     return this.#others.every((id) => {

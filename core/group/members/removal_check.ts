@@ -19,9 +19,9 @@ const SILENCE_MS = 5_000;
 
 /**
  * Detects that this node was removed from the cluster while it was unreachable. A removed node receives no
- * messages, so after a long time without a leader, it asks the other nodes in turn. It may not know the
- * leader, so any node can respond after catching up to the commit index. Removal is permanent because ids are
- * never reused, so a removed node exits.
+ * messages. After a long time without a leader, this node therefore asks each other node in turn whether it
+ * is still a member. The request need not go to the leader: any node can respond after catching up to the
+ * commit index. A removed node exits, because ids are never reused and removal is therefore permanent.
  */
 export class RemovalCheck {
   readonly #deps: RemovalCheckDeps;

@@ -13,8 +13,8 @@ const STEP_MS = 40;
 /** Maximum random jitter. Clock and network timing vary by about this much anyway. */
 const SPREAD_MS = 10;
 /**
- * A voter within this many entries of the tip catches up quickly. This matters because writes wait during a
- * transfer.
+ * A voter that is at most this many entries behind the leader catches up quickly. Speed matters because
+ * writes wait during a transfer.
  */
 const LAG_MAX = 256;
 

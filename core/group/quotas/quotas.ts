@@ -74,8 +74,9 @@ export class Quotas {
   }
 
   /**
-   * Checks the size quota for a database whose pages do not come from SQL writes. @throws NodeError
-   * `database_full`
+   * Checks the size quota when a database receives pages by means other than SQL, such as an upload, a branch
+   * or a rollback.
+   * @throws NodeError `database_full`
    */
   requireWithinQuota(name: string, bytes: number): void {
     const { sizeBytes = Infinity } = this.of(name);

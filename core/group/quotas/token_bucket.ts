@@ -11,8 +11,8 @@ export class TokenBucket {
   #fullAtMs: Milliseconds = -Infinity;
 
   /**
-   * Takes tokens if at least one is available. @param count the number to take; any shortfall is borrowed
-   * from the future
+   * Takes tokens if at least one is available.
+   * @param count the number to take; any shortfall is borrowed from the future
    */
   take(perSecond: number, nowMs: Milliseconds, count = 1): boolean {
     const fullAtMs = Math.max(this.#fullAtMs, nowMs);

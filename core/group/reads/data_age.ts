@@ -7,7 +7,7 @@ const ASK_EVERY_MS = 1_000;
 const ASK_MS_MAX = 10_000;
 /** Maximum data age of a ready node. Older data means that the node lacks entries or cannot accept them. */
 const READY_MS_MAX = 5_000;
-/** Maximum time that a query waits for a new probe of the leader when the data looks too old for the query. */
+/** If the data may be too stale for a query, the query waits up to this long for a new probe of the leader. */
 const QUERY_WAIT_MS_MAX = 500;
 
 /**

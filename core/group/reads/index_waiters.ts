@@ -22,7 +22,10 @@ export class IndexWaiters {
     return this.#waiters.length;
   }
 
-  /** Resolves when the index is published. @param late creates the error for a read that times out */
+  /**
+   * Resolves when the index is published.
+   * @param late creates the error for a read that times out
+   */
   wait(index: LogIndex, deadlineMs: Milliseconds, late: () => NodeError): Promise<LogIndex> {
     if (this.#isStopped) return Promise.reject(late());
     return new Promise((resolve, reject) => {

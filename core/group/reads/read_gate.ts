@@ -48,8 +48,8 @@ export class ReadGate {
   #roundTimeoutMs = ROUND_TIMEOUT_MS_MIN;
 
   /**
-   * @param firstContext random, so that rounds from a previous run of this process are not mistaken for new
-   * ones
+   * @param firstContext the first round number. It should be random, so that rounds from before a restart are
+   * not mistaken for new ones.
    */
   constructor(deps: ReadGateDeps, firstContext: number) {
     this.#deps = deps;
@@ -99,7 +99,10 @@ export class ReadGate {
     else for (const waiter of round.waiters) waiter.resolve(state.index);
   }
 
-  /** Call at least once per tick. @param loss the error with which to reject all waiters if the quorum is lost */
+  /**
+   * Call at least once per tick.
+   * @param loss set if the quorum is lost; all waiting reads then fail with this error
+   */
   tick(loss?: NodeError): void {
     const nowMs = this.#deps.clock.nowMs();
     const roundTimeoutMs = this.#roundTimeoutMs;

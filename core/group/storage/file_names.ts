@@ -19,8 +19,8 @@ export async function settleFileNames(disk: Disk, store: PageStore): Promise<voi
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { name } of withoutRecord(disk, new Set(disk.list("db")))) removeFiles(disk, name);
   const move = async (database: Database, to: string): Promise<void> => {
-    // Skip a database whose rename is not published yet. After a restart, the node may not know that the
-    // rename was committed, even though the files already have the new name.
+    // Skip a database whose rename is not published yet. If its files got the new name now, the node could
+    // restart and find that name without knowing that the rename was committed.
     if (database.isBeingRenamed) return;
     removeFiles(disk, to);
     await disk.syncDirectory("db");

@@ -22,7 +22,7 @@ export interface RetentionDeps {
   readonly store: PageStore;
   readonly checkpoints: Checkpoints;
   readonly featureGate: Pick<FeatureGate, "outdatedIndex">;
-  /** Minimum history kept for point-in-time reads, as long as the log is within its size limit. */
+  /** Minimum history to keep for point-in-time reads. The log's size limit takes precedence. */
   readonly retainMs: Milliseconds;
   /** Maximum size of the log. It is enforced even if readers or followers still need the oldest entries. */
   readonly logBytesMax: number;
@@ -174,8 +174,8 @@ export class Retention {
   }
 
   /**
-   * Returns how many of the oldest `count` segments can be deleted now, even if a lagging node still needs
-   * them.
+   * Returns how many of the oldest `count` segments can be deleted now if the needs of lagging nodes are
+   * ignored.
    */
   #forcible(list: readonly SegmentInfo[], count: number): number {
     return this.#within(list, count, Infinity);

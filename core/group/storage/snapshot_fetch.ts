@@ -158,7 +158,10 @@ export class SnapshotFetch {
     }
   }
 
-  /** Replaces the pages of the chunk that differ from the snapshot. @returns the number of pages replaced */
+  /**
+   * Replaces the pages of the chunk that differ from the snapshot.
+   * @returns the number of pages replaced
+   */
   async #correct(
     sessionId: number,
     { id, pageSize }: SnapshotDatabase,

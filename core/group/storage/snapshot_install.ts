@@ -152,11 +152,12 @@ export class SnapshotInstall {
   }
 
   /**
-   * Whether this node already has the snapshot's last entry, which makes the snapshot unnecessary. Another
+   * Whether this node already has the snapshot's last entry. If so, the snapshot is unnecessary. Another
    * leader may have sent the entry during the download.
    *
-   * A different entry at the same index does not count. Neither that entry nor any later one was committed,
-   * so the install discards even a longer log (Raft paper, section 7).
+   * An entry with the same index but a different term does not count. That entry and all later ones were
+   * never committed, so the install discards the local log even if it extends past the snapshot (Raft paper,
+   * section 7).
    */
   #holds({ index, term }: SnapshotMetadata): boolean {
     const { log, store } = this.#deps;

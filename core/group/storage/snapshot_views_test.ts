@@ -8,7 +8,7 @@ import { SnapshotViews } from "./snapshot_views.ts";
 const COUNT = LIMITS.databasesListedPerTurn + 3;
 const SHAPE = { pageSize: 512, entryBytesMax: 10_000, wallMs: 0 };
 
-/** Creates databases with ids 1 to `COUNT` and runs the first turn of opening their views. */
+/** Creates databases with ids 1 to `COUNT`, and opens the first batch of their views. */
 function beginToOpen() {
   const [store, clock] = [new PageStore(), new ManualClock()];
   const commit = (body: Uint8Array): void => {

@@ -26,9 +26,9 @@ export interface RestoredFile {
 }
 
 /**
- * How an upload treats an existing database with the same name. With a log index, the upload replaces the
- * database only if it has not changed since that index. With `keepAs`, the existing database is renamed to
- * `keepAs`.
+ * How an upload treats an existing database with the same name. If the value is a log index, the database is
+ * replaced only if it has not changed since that index. If the value has `keepAs`, the existing database is
+ * kept under that name.
  */
 export type Replacing = LogIndex | { readonly keepAs: string };
 
@@ -73,7 +73,10 @@ export class Uploads {
     return await this.restoreFile(name, write, timeoutMs, replacing, storing);
   }
 
-  /** Like `restore`, but for a file produced on this node. @param make writes the file to the given path */
+  /**
+   * Like `restore`, but for a file produced on this node.
+   * @param make writes the file to the given path
+   */
   async restoreFile<Result>(
     name: string,
     make: (path: string) => Promise<void>,
@@ -164,8 +167,8 @@ export class Uploads {
 }
 
 /**
- * Returns the error for a second concurrent upload to a database with a size quota. An upload occupies disk
- * space until it ends, so concurrent uploads could fill the disk despite the quota.
+ * Returns the error for a second concurrent upload to a database that has a size quota. Each upload occupies
+ * disk space while it is in progress, so concurrent uploads could fill the disk despite the quota.
  */
 function oneAtATime(name: string): NodeError {
   return new NodeError(

@@ -35,8 +35,9 @@ export interface ModuleCodeDeps extends SettingsReaderDeps {
 }
 
 /**
- * Stores large module code once per cluster, in the settings database and keyed by hash. The code is stored
- * before any database references it. It is kept for as long as any readable history references it.
+ * Stores large module code in the settings database, keyed by hash, so that the cluster needs only one copy.
+ * The code is stored before any database references it. It is kept for as long as any readable history
+ * references it.
  */
 export class ModuleCode {
   readonly #deps: ModuleCodeDeps;
@@ -45,15 +46,18 @@ export class ModuleCode {
     this.#deps = deps;
   }
 
-  /** Returns the compressed code, or undefined if the cluster does not have it. @throws NodeError */
+  /**
+   * Returns the compressed code, or undefined if the cluster does not have it.
+   * @throws NodeError
+   */
   async read(hash: string): Promise<Uint8Array | undefined> {
     const [row] = await this.#rows<[{ base64: string }]>(`SELECT code FROM ${TABLE} WHERE hash = ?`, [hash]);
     return row && Uint8Array.fromBase64(row[0].base64);
   }
 
   /**
-   * Yields the statements that copy all code to another settings database, one module at a time. @throws
-   * NodeError
+   * Yields the statements that copy all code to another settings database, one module at a time.
+   * @throws NodeError
    */
   async *copying(): AsyncGenerator<Statement[]> {
     for (
@@ -78,7 +82,10 @@ export class ModuleCode {
     return [{ sql: CREATE, parameters: [] }, ...added, { sql: REMOVE_SURPLUS, parameters: [database] }];
   }
 
-  /** Returns the statements that delete long-unused code, or none if there is nothing to do. @throws NodeError */
+  /**
+   * Returns the statements that delete long-unused code, or none if there is nothing to do.
+   * @throws NodeError
+   */
   async tidying(): Promise<Statement[]> {
     const { clock, retainMs, archive } = this.#deps;
     const nowMs = Math.floor(clock.wallMs());

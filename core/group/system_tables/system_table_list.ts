@@ -67,8 +67,8 @@ export class SystemTableList {
   readonly #reader: SettingsReader<readonly [string]>;
   readonly code: ModuleCode;
   /**
-   * A cache of each database's sorted table names in the list. A database is omitted if its rows are
-   * uncertain.
+   * Caches the sorted table names that the list contains for each database. If a database's rows in the list
+   * are not known for certain, the cache omits that database.
    */
   readonly #known = new RecentMap<string, string>(KNOWN_MAX);
   /** Serializes the changes to each database's rows. */
@@ -136,8 +136,8 @@ export class SystemTableList {
   }
 
   /**
-   * Removes a database's rows from the list, except those for `names`, once a change to its system tables
-   * commits. Call after logging the change.
+   * Call after logging a change to a database's system tables. When the change commits, this method removes
+   * the database's other tables from the list, leaving only `names`.
    * @param committed resolves when the change commits, and rejects if the outcome is unknown
    */
   keep(database: string, names: readonly string[], committed: Promise<LogIndex>): void {

@@ -20,7 +20,10 @@ function resultOf({ fields }: WriteResponse): unknown {
   return JSON.parse(JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).rows[0][0]);
 }
 
-/** Returns the list after waiting for the flag in every node's node.json to match it. */
+/**
+ * Returns the system table list. First waits until every node's `hasOwnTables` flag is consistent with the
+ * list.
+ */
 async function listed(cluster: NodeCluster): Promise<unknown[][]> {
   const rows = await cluster.rows(1, "SELECT * FROM own_tables", { database: SETTINGS_DATABASE });
   await cluster.until(() =>

@@ -111,7 +111,10 @@ export class DueTimers {
     this.count++;
   }
 
-  /** Runs the procedure. @returns its error message, or undefined if it succeeded */
+  /**
+   * Runs the procedure.
+   * @returns its error message, or undefined if it succeeded
+   */
   async #failureOf(database: string, timer: Timer, isSecond = false): Promise<string | undefined> {
     try {
       await this.#take(database, timer, undefined);

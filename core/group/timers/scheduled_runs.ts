@@ -27,13 +27,13 @@ const REMOVE =
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
 /**
- * Only timer runs at least this far in the future are recorded. For more frequent timers, recording every run
- * costs more than having a new leader read the database.
+ * A timer's next run is recorded only if it is at least this far in the future. For more frequent timers,
+ * recording every run would cost more than having a new leader read the database.
  */
 const WORTH_MS = 600_000;
 /**
- * Records are buffered for this long. If a leader crash loses them, the next leader just checks those
- * databases.
+ * Records are buffered for this long. If the leader crashes before writing them, the next leader reads the
+ * timers from the affected databases instead.
  */
 const PAUSE_MS = 10_000;
 /**

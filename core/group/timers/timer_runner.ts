@@ -171,7 +171,8 @@ export class TimerRunner {
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      // Skip a database that a rollback replaced and kept. The same timers already run in its replacement.
+      // Skip a database that was replaced in a rollback and kept under a new name. The same timers already
+      // run in its replacement.
       const isUndone = store.find(timed.name)?.isUndone === true;
       waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
       timed.failureCount = 0;

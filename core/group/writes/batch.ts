@@ -40,7 +40,10 @@ export class Batch implements WriteLockHolder {
   readonly #writes: readonly PendingWrite[];
   readonly #writer: HeldWriter;
   readonly #startedMs: Milliseconds;
-  /** The cancelled writes. Cancelling one stops the whole batch, and the others are retried. */
+  /**
+   * The cancelled writes. Cancelling one write stops the whole batch. The batch's other writes are then
+   * retried.
+   */
   readonly #cancelled = new Set<PendingWrite>();
   #stop = (): void => {};
   #isLost = false;
@@ -139,7 +142,8 @@ export class Batch implements WriteLockHolder {
 
   /**
    * Returns a waiter that delays a write's response until the state that the write saw is committed. Errors
-   * and read results wait too. The session sees uncommitted entries, which clients must never observe.
+   * and read results are also delayed, because the session sees uncommitted entries that clients must never
+   * observe.
    */
   #waiterFor(
     write: PendingWrite,

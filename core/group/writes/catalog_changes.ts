@@ -134,8 +134,8 @@ export class CatalogChanges {
   async dropUnused(database: Database, deadlineMs: Milliseconds): Promise<boolean> {
     const { store, writers } = this.#deps;
     if (database.tipPageCount > 0) return true;
-    // This leader did not create the database implicitly, so keep it. If an earlier leader created it, return
-    // false, because that leader may have created it for a failed write.
+    // Keep the database, because this leader did not create it implicitly. If an earlier leader created the
+    // database, return false: it may be left over from a failed write.
     if (!this.isUnused(database)) return this.#log.isInCurrentTerm(database.id);
     // On a full disk, earlier writes to this database may still be waiting to be appended.
     if (this.#log.appendProposed() !== undefined) return false;
@@ -172,7 +172,10 @@ export class CatalogChanges {
     return this.#log.confirmed(this.#log.tip(), deadlineMs);
   }
 
-  /** Adds pages to a database that is being imported. @param body the result of `encodePages` */
+  /**
+   * Adds pages to a database that is being imported.
+   * @param body the result of `encodePages`
+   */
   async importPages(databaseId: DatabaseId, body: Uint8Array, deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.requireLeadership();
     // Append earlier proposals first so that the page order can be checked.
@@ -319,14 +322,14 @@ export class CatalogChanges {
   }
 }
 
-/** Released nodes match this phrase in error messages, so it must not change. */
+/** Nodes that run earlier releases search error messages for this phrase, so it must not change. */
 const UPLOAD_CLOSED = "is not open any more";
 
 /** Whether the error means that an upload was already activated or abandoned. */
 export function isUploadClosed(error: unknown): boolean {
   if (!(error instanceof NodeError) || error.code !== "timeout") return false;
   const { field } = error.details;
-  // Released leaders do not set `field`, so only the message identifies their error.
+  // Leaders that run earlier releases do not set `field`, so only the message identifies their error.
   return field === undefined ? error.message.includes(UPLOAD_CLOSED) : field === "upload";
 }
 

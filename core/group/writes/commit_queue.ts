@@ -176,7 +176,10 @@ export class CommitQueue {
     for (const logged of this.#queue) logged.times = undefined;
   }
 
-  /** Fails the waiters whose deadline has passed. @param loss if set, the quorum is lost and all waiters fail */
+  /**
+   * Fails the waiters whose deadline has passed.
+   * @param loss if set, the quorum is lost and all waiters fail
+   */
   expire(nowMs: Milliseconds, loss?: NodeError): void {
     const isLate = ({ deadlineMs }: CommitWaiter) => loss !== undefined || deadlineMs <= nowMs;
     const late = this.#queue.filter(({ waiters }) => waiters.some(isLate));

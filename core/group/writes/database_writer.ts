@@ -61,9 +61,9 @@ export class DatabaseWriters implements Iterable<DatabaseWriter> {
 }
 
 /**
- * The leader's writer for one database: a queue and the current holder of the write lock. Writes accumulate
- * while a batch runs. The next batch starts on the uncommitted tip without waiting for the previous one to
- * commit.
+ * The leader's writer for one database. It consists of a queue and the current holder of the write lock.
+ * Writes accumulate in the queue while a batch runs. The next batch builds on the previous batch's changes
+ * without waiting for them to commit.
  */
 export class DatabaseWriter implements HeldWriter {
   readonly database: Database;
@@ -96,7 +96,10 @@ export class DatabaseWriter implements HeldWriter {
     return this.#queue.length + (this.#lockHolder?.requestCount ?? 0);
   }
 
-  /** Queues a request for the write lock. @throws NodeError `queue_full`, `database_mounted` or `timeout` */
+  /**
+   * Queues a request for the write lock.
+   * @throws NodeError `queue_full`, `database_mounted` or `timeout`
+   */
   add(pending: Pending): void {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
     const rejection = this.#lockHolder?.rejection?.();
@@ -110,7 +113,10 @@ export class DatabaseWriter implements HeldWriter {
     this.#pumpSoon();
   }
 
-  /** Whether an interactive transaction holds or awaits the write lock. Unlike a batch, it may take long. */
+  /**
+   * Whether an interactive transaction holds or awaits the write lock. Unlike a batch, a transaction may hold
+   * the lock for a long time.
+   */
   get #hasTransaction(): boolean {
     return this.#lockHolder instanceof OpenTransaction || !Iterator.from(this.#queue).every(isWrite);
   }
@@ -241,8 +247,8 @@ export class DatabaseWriter implements HeldWriter {
 function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
-  // On a full disk, each write runs alone. In a batch, a write that frees space would be rejected together
-  // with writes that need space.
+  // On a full disk, each write runs in its own batch. Otherwise, a write that frees space would be rejected
+  // together with writes that need space.
   const countMax = writer.deps.log.isFull ? 1 : LIMITS.writesPerBatchMax;
   if (isWrite(first)) return new Batch(queue.takeBatch(countMax), writer);
   queue.takeFirst();
@@ -254,7 +260,10 @@ class WaitingWrites implements Iterable<Pending> {
   readonly #database: string;
   #waiting: Pending[] = [];
   #bytes = 0;
-  /** The number of writes at the front of the queue that must run alone after their batch failed. */
+  /**
+   * The number of writes at the front of the queue that must each run in a separate batch, because their
+   * previous batch failed.
+   */
   #aloneCount = 0;
 
   constructor(database: string) {
@@ -284,7 +293,10 @@ class WaitingWrites implements Iterable<Pending> {
     this.#bytes += sizeOf(pending);
   }
 
-  /** Puts requests back at the front of the queue for a retry. @param oneByOne whether each must run alone */
+  /**
+   * Puts requests back at the front of the queue for a retry.
+   * @param oneByOne whether each request must run in a separate batch
+   */
   putBack(pending: readonly Pending[], oneByOne: boolean): void {
     if (oneByOne) this.#aloneCount = pending.length;
     this.#waiting = [...pending, ...this.#waiting];

@@ -27,8 +27,8 @@ interface PointInTime {
   readonly database: Database;
   readonly index: LogIndex;
   /**
-   * The fixed current time for the transaction's queries. A rerun on the same rows therefore gives the same
-   * results.
+   * The value that the transaction's queries see as the current time. Because the value is fixed, rerunning a
+   * query on the same rows gives the same results.
    */
   readonly wallMs: Milliseconds;
 }
@@ -47,7 +47,7 @@ export class DeferredTransaction implements Transaction {
   readonly #deps: DeferredTransactionDeps;
   readonly #seen = new SeenResults();
   #pointInTime: PointInTime | undefined;
-  /** The view of that state, kept open as long as it is needed. */
+  /** The view of the state at `#pointInTime`. It stays open as long as it is needed. */
   #view: View | undefined;
   #isViewWanted = true;
   #cancelLimit = (): void => {};
@@ -219,8 +219,8 @@ export class SeenResults {
   #responseBytes = 0;
 
   /**
-   * Whether there are too many queries or results to record. The limits bound memory use, and the time that a
-   * rerun blocks other writes.
+   * Whether there are too many queries or results to record. The limits restrict both memory use and the time
+   * for which a rerun can block other writes.
    */
   get isTooMuch(): boolean {
     return this.#queryBytes > LIMITS.transactionReadsBytesMax ||

@@ -67,7 +67,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     void this.#begin();
   }
 
-  /** Waits until the current tip is committed, and then lets the client commit. */
+  /** Waits until all entries now in the Raft log are committed, and then hands the write lock to the client. */
   async #begin(): Promise<void> {
     const { database, deps: { log, pool } } = this.#writer;
     try {

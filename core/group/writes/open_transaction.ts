@@ -36,9 +36,15 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly needsLeader = true;
   readonly #pending: PendingTransaction;
   readonly #writer: HeldWriter;
-  /** When the transaction took the write lock or, with `keepsLock`, last committed. */
+  /**
+   * The time at which the transaction took the write lock. If `keepsLock` is set, each commit resets this
+   * time.
+   */
   #beganMs: Milliseconds;
-  /** With `keepsLock`, true from a commit until the next statement. No SQLite transaction is open then. */
+  /**
+   * Used only if `keepsLock` is set. True between a commit and the next statement, when no SQLite transaction
+   * is open.
+   */
   #isCommitted = false;
   #phase: "beginning" | "open" | "over" = "beginning";
   #running: RunningStep | undefined;
@@ -115,7 +121,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     return this.#over.promise;
   }
 
-  /** Begins the next SQLite transaction under a write lock that was kept. */
+  /** Begins the next SQLite transaction. The write lock is still held from the previous one (see `keepsLock`). */
   async #beginAgain(client: ClientState | undefined): Promise<void> {
     this.#writer.deps.quotas.countWrite(this.#writer.database);
     this.#isCommitted = false;
@@ -128,7 +134,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     try {
       return this.#beganIndex = await this.#writer.deps.log.committed(entered, deadlineMs);
     } catch (error) {
-      // Give up a kept lock, because later statements would read changes that may never commit.
+      // Release the write lock even if `keepsLock` is set. Otherwise, later statements would read changes
+      // that may never commit.
       this.#rollBack(notOpen("its last commit failed"));
       throw error;
     }

@@ -46,8 +46,8 @@ export function checkOutsidePages(
   if (changed !== undefined) checkHeaderUnchanged(first, changed);
   const pageCount = changed === undefined ? Math.max(1, tipPageCount) : readUint32(changed, Header.pageCount);
   checkTransactionSize(frames.size, pageCount - tipPageCount, pageSize);
-  // Clients see a page 1 even in an empty database. The first write must store that page, whether or not
-  // SQLite changed it.
+  // To clients, even an empty database appears to have page 1. The first write must store that page, whether
+  // or not SQLite changed it.
   if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
   // SQLite does not write pages that it allocated but left unused. Write zeros for them, to replace any older
   // versions in the log.
@@ -57,8 +57,8 @@ export function checkOutsidePages(
   const inside: Frame[] = [];
   for (const [pageNumber, bytes] of frames) {
     if (pageNumber <= pageCount) inside.push({ pageNumber, bytes });
-    // A transaction may write a page and then shrink the database, which leaves the page beyond the end.
-    // Shrinking always changes page 1, so reject the page if page 1 is unchanged.
+    // A page beyond the end is valid only if the transaction wrote it and then shrank the database. Shrinking
+    // always changes page 1. If page 1 is unchanged, the page is therefore invalid.
     else if (changed === undefined) {
       throw rejected(`there is no page ${pageNumber} in a database of ${pageCount} pages`);
     }

@@ -78,8 +78,8 @@ export class RollbackEntries {
     if (to !== undefined && to !== keepAs) systemTables.keep(to, [], committed);
     const index = await committed;
     events.event("rolled_back", { database: name, keptAs: keepAs, index });
-    // Rescan the system tables of both databases, because writes could change them until the rollback entry.
-    // A failed scan is retried at the next system table change.
+    // Rescan the system tables of both databases, because writes before the rollback entry may have changed
+    // them. A failed scan is retried at the next system table change.
     await Promise.allSettled([systemTables.addFrom(undone), systemTables.addFrom(next)]);
     return index;
   }
@@ -116,8 +116,8 @@ export class RollbackEntries {
       );
     }
     featureGate.requireSupportOnAllNodes(`Cannot roll back ${name}`);
-    // Skip the quota check if `keepAs` is the automatically generated name. That name gets the default quota,
-    // so the check would prevent rolling back any larger database.
+    // If `keepAs` is the automatically generated name, skip the quota check. That name has the default quota,
+    // so the check would prevent the rollback of any database that exceeds the default.
     if (!isUndoneNameOf(name, keepAs)) this.#checkQuotaAs(undone, keepAs);
     return undone;
   }

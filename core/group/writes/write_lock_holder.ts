@@ -54,10 +54,10 @@ export interface HeldWriter {
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**
-   * Records system table changes and delivers module code to executors that lack it. Call with a session's
-   * results before proposing its pages.
-   * @returns the results. A procedure call that lacked its code is added to `unfinished` for a retry,
-   * provided that the code was delivered.
+   * Records system table changes and delivers module code to executors that lack it. Pass a session's results
+   * to this method before proposing the session's pages.
+   * @returns the results. If a procedure call failed for lack of code and the code has now been delivered,
+   * the call is added to `unfinished` for a retry.
    * @throws NodeError if the system table list cannot be updated, in which case the results must be discarded
    */
   noted<R extends ToNote>(results: R): R | Promise<R>;
@@ -67,9 +67,9 @@ export interface HeldWriter {
    */
   propose(bodies: readonly Uint8Array[], sparePages?: number): EntryAt;
   /**
-   * Releases the write lock to the next request.
+   * Passes the write lock to the next request.
    * @param again requests to retry ahead of all others
-   * @param oneByOne whether each of them must run alone
+   * @param oneByOne whether each retried request must run in a separate batch
    */
   leave(again?: readonly Pending[], oneByOne?: boolean): void;
 }
@@ -91,7 +91,10 @@ export interface WriteLockHolder {
    * not call `leave` afterward.
    */
   lose(error: NodeError): void;
-  /** Enforces the holder's time limits. @param isAlone whether no other request is waiting for the lock */
+  /**
+   * Enforces the holder's time limits.
+   * @param isAlone whether no other request is waiting for the lock
+   */
   expire(nowMs: Milliseconds, isAlone: boolean): void;
   active(): ActiveStatement[];
 }

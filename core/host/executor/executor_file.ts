@@ -1,7 +1,7 @@
 /**
  * The `executors` file in the data directory holds two 32-bit numbers per executor: the ID of the job to
  * cancel, and the process ID. An executor cannot read messages while it runs SQL, but it can poll this file.
- * Each executor holds a shared lock on the file until it exits.
+ * Each executor holds a shared lock on the file for its whole lifetime.
  */
 import { NodeError } from "../../base/errors.ts";
 import { FILE_MODE } from "../deno_disk.ts";

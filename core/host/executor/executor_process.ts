@@ -139,11 +139,12 @@ function connect(
 const FAULTS: ReadonlySet<string> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /**
- * A shell script that kills the hung executor `$0` and determines whether its SQL was at fault. The script
- * first watches the process for up to 5 s. If the process uses another 0.2 s of CPU time, the SQL is at fault
- * and the script exits with 0. An interruptible statement would have noticed its timeout by then, even on a
- * busy machine. A suspended or I/O-blocked process uses less CPU time. If /proc is unavailable, the script
- * exits with 1. A shell is needed because Deno requires all permissions to read /proc.
+ * A shell script that kills the hung executor whose process ID is `$0`. The exit status indicates whether the
+ * executor's SQL was at fault. The script first watches the process for up to 5 s. If the process uses
+ * another 0.2 s of CPU time, the SQL is at fault and the script exits with 0. An interruptible statement
+ * would have noticed its timeout by then, even on a busy machine. A suspended or I/O-blocked process uses
+ * less CPU time. If /proc is unavailable, the script exits with 1. A shell is needed because Deno cannot read
+ * /proc without `--allow-all`.
  */
 const END_HUNG = `first=
 for look in $(seq 50); do
@@ -157,8 +158,8 @@ kill -9 "$0"; exit 1`;
 
 /**
  * A command prefix that raises an executor's OOM score, so that Linux kills executors before the node. Linux
- * lets any process raise its own score. The prefix uses a shell because Deno requires all permissions to
- * write to /proc.
+ * lets any process raise its own score. The prefix uses a shell because Deno cannot write to /proc without
+ * `--allow-all`.
  */
 const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
   ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
@@ -176,8 +177,8 @@ function lowerPriority(processId: number | undefined): void {
 }
 
 /**
- * Returns a Deno permission flag for the given paths. Deno splits the list at commas, so it cannot express a
- * path that contains a comma. For such a path, the flag allows all paths.
+ * Returns a Deno permission flag for the given paths. Deno splits the list at commas, so the flag cannot
+ * express a path that contains a comma. If any path contains one, the returned flag allows all paths.
  */
 function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;

@@ -29,7 +29,8 @@ export async function runExecutor(
     & Pick<ExecutorCoreOptions, "formats" | "functions">
     & Pick<CpuCounters, "sleptMs">,
 ): Promise<void> {
-  // Ignore these signals. They are meant for the node, which lets running work finish.
+  // Ignore these signals. They are meant for the node, and the node waits for running work to finish before
+  // it stops.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
@@ -74,7 +75,7 @@ function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {
   const totalMs = ({ user, system }: { user: number; system: number }): number => (user + system) / 1_000;
   const threadMs = (): number => totalMs(process.threadCpuUsage());
   // Detect whether the system reports CPU time per thread. Startup has already used some CPU time, so a
-  // reading of zero means that it does not.
+  // reading of zero means that the counter is unsupported.
   const hasThreadTime = "threadCpuUsage" in process && threadMs() > 0;
   return {
     processMs: () => totalMs(process.cpuUsage()),

@@ -65,6 +65,14 @@ async function checkColumns(lookups: Lookups): Promise<void> {
   await lookups.check("t WHERE id = ?", ["1"]);
   await lookups.check("t WHERE name LIKE 'AN%'");
   await lookups.check("t WHERE code LIKE ?", ["an%"]);
+  await lookups.check("t WHERE code LIKE BINARY ?", ["a_n%"]);
+  await lookups.check("t WHERE bytes LIKE ?", ["an%"]);
+  await lookups.check("t WHERE name LIKE CONCAT(LOWER(?), '%')", ["AN"]);
+  await lookups.check("t WHERE name = LOWER(TRIM(?))", [" ANNA"]);
+  await lookups.check("t WHERE name = CONCAT(?, ?)", ["AN", "NA"]);
+  await lookups.check("t WHERE price = ROUND(?, 2)", [19.991]);
+  await lookups.client.run("UPDATE t SET name = 'Émile'");
+  await lookups.check("t WHERE name = CONCAT(?, ?)", ["é", "mile"], false);
   await lookups.client.run("DROP TABLE t, u");
 }
 

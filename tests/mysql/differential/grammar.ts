@@ -47,6 +47,8 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {#int} {&|^} {@int} ;; {#int} | {#int} & {#int} ;; {#int} {<<|>>} {1|2} ;; ABS({int}) ;; SIGN({num})
     {FLOOR|CEIL|ROUND}({dec}) ;; ROUND({int}, -1) ;; {GREATEST|LEAST}({int}, {int}) ;; NULLIF({int}, {int})
     CAST({exact} AS SIGNED) ;; CAST({@text} AS {SIGNED|UNSIGNED}) ;; ({bool}) + {int} ;; {@enum} + 0
+    {LENGTH|CHAR_LENGTH|ASCII|CRC32}({scalar}) ;; LOCATE({?text}, {text}, {1|2}) ;; INSTR({bin}, {?bin})
+    TRUNCATE({int}, -1) ;; BIT_COUNT({int}) ;; REGEXP_INSTR({text}, {'a'|'É'})
     {LENGTH|CHAR_LENGTH}({text}) ;; LENGTH({bin}) ;; LOCATE({text}, {text}) ;; INSTR({text}, {text})
     FIELD({text}, {#text}, {#text}) ;; FIND_IN_SET({text}, 'a,zoe,5') ;; STRCMP({text}, {text}) ;; {@date} + 0
     {YEAR|MONTH|DAY|QUARTER|WEEKDAY|DAYOFWEEK|DAYOFYEAR|WEEK|YEARWEEK|TO_DAYS}({moment})
@@ -69,12 +71,15 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {LOWER|UPPER}({text}) ;; {TRIM|LTRIM|RTRIM}({text}) ;; TRIM({LEADING|TRAILING|BOTH} 'a' FROM {text})
     {LEFT|RIGHT}({text}, {0|1|3}) ;; SUBSTRING({text}, {0|1|2|-2}[[, {0|1|3}]]) ;; REVERSE({text})
     REPLACE({text}, {#text}, {#text}) ;; {LPAD|RPAD}({text}, {2|6}, '0') ;; LPAD({int}, 4, '0')
+    {LEFT|RIGHT}({text}, {int}) ;; SUBSTRING({text}, {int}, {int}) ;; INSERT({text}, 2, {0|2}, {?text})
+    {HEX|BIN}({exact}) ;; QUOTE({@text}) ;; ELT({1|2}, {text}, {?text}) ;; {LOWER|UPPER|TRIM}({?text})
     REPEAT({text}, 2) ;; SUBSTRING_INDEX({text}, {','|'b'|'@'}, {1|-1}) ;; NULLIF({text}, {text})
     {GREATEST|LEAST}({text}, {text}) ;; CAST({scalar} AS CHAR) ;; {HEX|MD5}({text}) ;; HEX({bin})
     FORMAT({exact}, {0|2}) ;; DATE_FORMAT({moment}, ${FORMAT}) ;; {DAYNAME|MONTHNAME}({moment})
     {@text} COLLATE {utf8mb4_0900_bin|utf8mb4_0900_as_ci} ;; COALESCE({@enum}, {#text}) ;; IFNULL({@exact}, '')
     {@json}->>${PATH} ;; JSON_UNQUOTE(JSON_EXTRACT({json}, ${PATH})) ;; JSON_TYPE({json})`),
   bin: templates(`${choices("bin")}
+    {LOWER|REVERSE|TRIM}({bin}) ;; {LEFT|RIGHT}({bin}, {0|2}) ;; REPLACE({@bin}, {?bin}, 'é') ;; RPAD({@bin}, 4, 'a')
     CAST({text} AS BINARY) ;; UNHEX(HEX({bin})) ;; CONCAT({@bin}, {bin}) ;; SUBSTRING({@bin}, 2)`),
   date: templates(`${choices("date")}
     DATE({moment}) ;; CAST({moment} AS DATE) ;; LAST_DAY({moment}) ;; {GREATEST|LEAST}({@date}, {@date})
@@ -107,6 +112,7 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {@enum} IN ({?enum}, {?enum}) ;; DATE_FORMAT({moment}, '%Y') ${OP} 2026 ;; ({@int}, {@text}) = ({?int}, {?text})
     {text} [[NOT ]]LIKE ${PATTERN} ;; {@text} LIKE ${PATTERN} ;; {@text} LIKE BINARY ${PATTERN}
     BINARY {@text} {=|LIKE} {?text} ;; {@text} LIKE CONCAT('%', {?text}, '%') ;; {@int} LIKE '1%'
+    {bin} LIKE ${PATTERN} ;; {@text} = LOWER({?text})
     {@moment} LIKE '2026-01%' ;; {text} REGEXP {'^a'|'[A-C]+$'|'^[0-9]+$'|'É'}
     {@json}->${PATH} {=|<>} {1|'5'|'Zoe'|2.5} ;; {@json}->>${PATH} ${OP} {?int} ;; JSON_VALID({text})
     JSON_CONTAINS({json}, {'1'|'"a"'|'[1, 2]'}[[, '$.k']]) ;; JSON_CONTAINS_PATH({json}, 'one', ${PATH})

@@ -1,4 +1,9 @@
 import { Buffer } from "node:buffer";
+import { Decimal } from "decimal.js";
+import type { SqlValue } from "../../../../core/sql/values.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
+import { decimalOf, digitsOf, isInt64, numberOfDigits } from "../values/decimals.ts";
+import { DECIMAL_SCALE_MAX } from "../values/types.ts";
 import {
   bitsOf,
   bytesOf,
@@ -9,24 +14,83 @@ import {
   numberOf,
   strict,
   textOf,
-  unsigned,
   wholeOf,
 } from "./arguments.ts";
 
 const IPV4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/;
-/** The maximum number of decimal places that MySQL prints. */
-const DECIMALS_MAX = 30;
+/** A longer string is not an IP address, so it is not split into parts. */
+const ADDRESS_LENGTH_MAX = 64;
+/** No double has a digit beyond this many places on either side of the point. */
+const PLACES_MAX = 330;
+
+export type Rounding = "round" | "truncate" | "floor" | "ceil";
+
+const ROUNDINGS: ReadonlyMap<string, Decimal.Rounding> = new Map([
+  ["truncate", Decimal.ROUND_DOWN],
+  ["floor", Decimal.ROUND_FLOOR],
+  ["ceil", Decimal.ROUND_CEIL],
+]);
+
+/** Locales with their thousands separator and decimal point in MySQL. */
+const LOCALES: readonly (readonly [RegExp, thousands: string, point: string])[] = [
+  [/^(?:en_(?!IN)..|es_MX|he_IL|ja_JP|ko_KR|th_TH|zh_..)$/i, ",", "."],
+  [/^(?:da_DK|de_BE|de_DE|es_AR|es_ES|hu_HU|id_ID|nb_NO|ro_RO|tr_TR|uk_UA|vi_VN)$/i, ".", ","],
+  [/^(?:de_AT|fr_..|it_IT|nl_NL|pl_PL|pt_..)$/i, "", ","],
+  [/^(?:cs_CZ|fi_FI|ru_RU|sv_SE)$/i, " ", ","],
+  [/^de_CH$/i, "'", "."],
+];
 
 export const NUMBER_FUNCTIONS: Functions = {
-  bin: strict(1, ([value]) => bitsOf(value!).toString(2)),
-  oct: strict(1, ([value]) => bitsOf(value!).toString(8)),
-  bit_count: strict(1, ([value]) => bitsOf(value!).toString(2).replaceAll("0", "").length),
+  bin: strict(1, ([value]) => converted(textOf(value), 10, 2)),
+  oct: strict(1, ([value]) => converted(textOf(value), 10, 8)),
+  bit_count: strict(1, ([value]) => {
+    const count = (bits: number | bigint): number => bits.toString(2).replaceAll("0", "").length;
+    return value instanceof Uint8Array
+      ? value.reduce((sum, byte) => sum + count(byte), 0)
+      : count(bitsOf(value!));
+  }),
   conv: strict(3, ([value, from, to]) => converted(textOf(value), wholeOf(from), wholeOf(to))),
-  format: strict([2, 3], ([value, decimals]) => formatted(value!, wholeOf(decimals))),
-  round: strict([1, 2], ([value, decimals = 0]) => cut(value!, wholeOf(decimals), true)),
-  truncate: strict(2, ([value, decimals]) => cut(value!, wholeOf(decimals), false)),
+  cot: strict(1, ([value]) => finite("cot", 1 / Math.tan(numberOf(value)))),
+  exp: strict(1, ([value]) => finite("exp", Math.exp(numberOf(value)))),
+  pow: strict(2, ([base, exponent]) => finite("pow", numberOf(base) ** numberOf(exponent))),
+  format: lenient(
+    [2, 3],
+    ([value = null, places = null, locale]) =>
+      value === null || places === null ? null : formatted(value, wholeOf(places), textOf(locale ?? "en_US")),
+  ),
+  round: strict(
+    [1, 2],
+    ([value, places = 0]) => numberOfDigits(plainDigits(rounded(value!, places, "round"))),
+  ),
+  truncate: strict(2, ([value, places]) => numberOfDigits(plainDigits(rounded(value!, places!, "truncate")))),
+  decimal_round: strict(
+    4,
+    ([value, places, how, scale]) => digitsOf(rounded(value!, places!, how!), scaleOf(scale)),
+  ),
+  /** Returns an integer, or its digits if SQLite cannot hold it. */
+  decimal_whole: strict(2, ([value, how]) => {
+    const digits = digitsOf(rounded(value!, 0, how!), 0);
+    return isInt64(BigInt(digits)) ? BigInt(digits) : digits;
+  }),
+  /** Limits a number to the range of DECIMAL(precision, scale). In a strict write, a larger number is an error. */
+  decimal_clamp: strict(4, ([value, precision, scale, isStrict]) => {
+    const [number, places] = [decimalOf(value!), scaleOf(scale)];
+    const most = decimalOf(`1e${wholeOf(precision) - places}`).minus(`1e-${places}`);
+    if (isStrict === 1 && number.abs().greaterThan(most)) {
+      throw new MysqlFailure(
+        1264,
+        "22003",
+        `Out of range value ${number} for DECIMAL(${precision},${scale})`,
+      );
+    }
+    return digitsOf(number.clampedTo(most.negated(), most), places);
+  }),
+  double_round: strict(
+    3,
+    ([value, places, how]) => roundedDouble(numberOf(value), wholeOf(places), how === "truncate"),
+  ),
   inet_aton: strict(1, ([text]) => {
-    const parts = textOf(text).split(".");
+    const parts = textOf(text).split(".", 5);
     if (parts.length > 4 || parts.some((part) => !/^\d+$/.test(part) || Number(part) > 255)) return null;
     const last = Number(parts.pop());
     return parts.reduce((sum, part, at) => sum + Number(part) * 256 ** (3 - at), 0) + last;
@@ -38,8 +102,8 @@ export const NUMBER_FUNCTIONS: Functions = {
   }),
   inet6_aton: strict(1, ([text]) => addressBytes(textOf(text))),
   inet6_ntoa: strict(1, ([bytes]) => addressText(Buffer.from(bytesOf(bytes!)))),
-  is_ipv4: lenient(1, ([text]) => flag(IPV4.test(textOf(text)) && addressBytes(textOf(text)) !== null)),
-  is_ipv6: lenient(1, ([text]) => flag(textOf(text).includes(":") && addressBytes(textOf(text)) !== null)),
+  is_ipv4: strict(1, ([text]) => flag(IPV4.test(textOf(text)) && addressBytes(textOf(text)) !== null)),
+  is_ipv6: strict(1, ([text]) => flag(textOf(text).includes(":") && addressBytes(textOf(text)) !== null)),
   rand: {
     ...lenient(2, ([row, seed]) => {
       if (lastRandom.seed !== wholeOf(seed) || lastRandom.row !== wholeOf(row) - 1) {
@@ -81,12 +145,12 @@ let lastRandom: Random = { ...seeded(0), row: -1 };
 
 function converted(text: string, from: number, to: number): string | null {
   const [base, target] = [Math.abs(from), Math.abs(to)];
-  if (base < 2 || base > 36 || target < 2 || target > 36) return null;
+  if (text === "" || base < 2 || base > 36 || target < 2 || target > 36) return null;
   const [, sign, digits = ""] = /^\s*([+-]?)([\da-z]*)/i.exec(text) ?? [];
   let value = 0n;
   for (const digit of digits) {
     const number = Number.parseInt(digit, base);
-    if (Number.isNaN(number)) break;
+    if (Number.isNaN(number) || value >= 2n ** 64n) break;
     value = value * BigInt(base) + BigInt(number);
   }
   if (value >= 2n ** 64n) value = 2n ** 64n - 1n;
@@ -94,45 +158,52 @@ function converted(text: string, from: number, to: number): string | null {
   return (to < 0 ? BigInt.asIntN(64, bits) : bits).toString(target).toUpperCase();
 }
 
-/** Formats a number without an exponent. */
-function digitsOf(value: Given): string {
-  if (typeof value === "bigint") return String(value);
-  const number = numberOf(value);
-  const text = String(number);
-  return text.includes("e")
-    ? number.toLocaleString("en-US", { useGrouping: false, maximumFractionDigits: 20 })
-    : text;
+function finite(name: string, result: number): number {
+  if (Number.isFinite(result)) return result;
+  throw new MysqlFailure(1690, "22003", `DOUBLE value is out of range in ${name}()`);
 }
 
-/** Rounds the decimal representation rather than the double, so 1.005 rounds to 1.01 at two decimal places. */
-export function roundedDigits(value: Given, decimals: number, isRounded: boolean): string {
-  const [, sign = "", whole = "0", fraction = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(digitsOf(value)) ?? [];
-  const places = Math.max(decimals, 0);
-  const kept = BigInt(whole + fraction.slice(0, places).padEnd(places, "0"));
-  let digits = kept + (isRounded && (fraction[places] ?? "0") >= "5" ? 1n : 0n);
-  if (decimals < 0) {
-    const unit = 10n ** BigInt(Math.min(-decimals, 40));
-    digits = (BigInt(whole) + (isRounded ? unit / 2n : 0n)) / unit * unit;
-  }
-  const text = String(digits).padStart(places + 1, "0");
-  const number = places === 0 ? text : `${text.slice(0, -places)}.${text.slice(-places)}`;
-  return digits === 0n ? number : sign + number;
+function scaleOf(value: SqlValue | undefined): number {
+  return Math.max(0, Math.min(wholeOf(value), DECIMAL_SCALE_MAX));
 }
 
-function cut(value: Given, decimals: number, isRounded: boolean): number | bigint {
-  const text = roundedDigits(value, Math.min(decimals, DECIMALS_MAX), isRounded);
-  return /^-?\d{16,19}$/.test(text) ? unsigned(BigInt(text)) : Number(text);
+/** Rounds the decimal digits of a number, so 1.005 becomes 1.01. Negative places lie before the point. */
+function rounded(value: Given, places: Given, how: Given): Decimal {
+  const unit = `1e${-Math.max(-PLACES_MAX, Math.min(wholeOf(places), PLACES_MAX))}`;
+  const mode = ROUNDINGS.get(textOf(how)) ?? Decimal.ROUND_HALF_UP;
+  return decimalOf(value).dividedBy(unit).toDecimalPlaces(0, mode).times(unit);
 }
 
-function formatted(value: Given, decimals: number): string {
-  const text = roundedDigits(value, Math.max(0, Math.min(decimals, DECIMALS_MAX)), true);
-  const [whole = "", fraction] = text.split(".");
-  const grouped = whole.replace(/\B(?=(?:\d{3})+$)/g, ",");
-  return fraction === undefined ? grouped : `${grouped}.${fraction}`;
+/** Prints a number without an exponent. */
+function plainDigits(number: Decimal, places?: number): string {
+  return number.clampedTo(-Number.MAX_VALUE, Number.MAX_VALUE).toFixed(places);
+}
+
+export function roundedDigits(value: Given, places: number, isRounded: boolean): string {
+  return plainDigits(rounded(value, places, isRounded ? "round" : "truncate"), places);
+}
+
+/** Rounds in binary floating point, with halves to even, exactly as MySQL does. */
+function roundedDouble(value: number, places: number, isTruncated: boolean): number {
+  const unit = Number(`1e${Math.min(Math.abs(places), PLACES_MAX)}`);
+  const scaled = places < 0 ? value / unit : value * unit;
+  if (!Number.isFinite(scaled)) return value;
+  const isHalf = Math.abs(scaled % 1) === 0.5;
+  const whole = isTruncated ? Math.trunc(scaled) : isHalf ? 2 * Math.round(scaled / 2) : Math.round(scaled);
+  return places >= 0 ? whole / unit : whole === 0 ? whole : whole * unit;
+}
+
+function formatted(value: Given, places: number, locale: string): string {
+  const [, thousands, point] = LOCALES.find(([names]) => names.test(locale)) ?? [];
+  if (thousands === undefined) throw unsupported(`FORMAT with the locale '${locale.slice(0, 16)}'`);
+  const [whole = "", fraction] = roundedDigits(value, scaleOf(places), true).split(".");
+  const grouped = whole.replace(/\B(?=(?:\d{3})+$)/g, thousands);
+  return fraction === undefined ? grouped : grouped + point + fraction;
 }
 
 /** Parses an IPv4 or IPv6 address into 4 or 16 bytes. */
 function addressBytes(text: string): Uint8Array | null {
+  if (text.length > ADDRESS_LENGTH_MAX) return null;
   const four = IPV4.exec(text)?.slice(1).map(Number);
   if (four !== undefined) return four.some((part) => part > 255) ? null : Buffer.from(four);
   const [, before, dotted] = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(text) ?? [];

@@ -1,7 +1,9 @@
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
 import { foldCase } from "../values/collation.ts";
 import { type Match, RegularExpression } from "./regular_expression.ts";
+import { byteLetters, lengthOf, offsetOf } from "./text_functions.ts";
 
 type ShouldStop = () => boolean;
 
@@ -34,21 +36,45 @@ function searchTermsOf(text: string): readonly Sought[] {
   return sought.words;
 }
 
-/** Converts a LIKE pattern to a GLOB pattern. An escape character at the very end stands for itself. */
-export function globOf(pattern: string, escape: string): string {
-  let glob = "";
+/** Rewrites each wildcard and literal of a LIKE pattern. An escape character at the very end stands for itself. */
+function rewritten(
+  pattern: string,
+  escape: string,
+  write: (letter: string, isWildcard: boolean) => string,
+): string {
+  let result = "";
   let isEscaped = false;
-  const literal = (letter: string): string => "*?[".includes(letter) ? `[${letter}]` : letter;
   for (const letter of pattern) {
-    if (isEscaped) glob += literal(letter);
-    else if (letter !== escape) glob += letter === "%" ? "*" : letter === "_" ? "?" : literal(letter);
+    if (isEscaped || letter !== escape) {
+      result += write(letter, !isEscaped && (letter === "%" || letter === "_"));
+    }
     isEscaped = !isEscaped && letter === escape;
   }
-  return isEscaped ? glob + literal(escape) : glob;
+  return isEscaped ? result + write(escape, false) : result;
+}
+
+/** Converts a LIKE pattern to a GLOB pattern. */
+export function globOf(pattern: string, escape: string): string {
+  return rewritten(pattern, escape, (letter, isWildcard) => {
+    if (isWildcard) return letter === "%" ? "*" : "?";
+    return "*?[".includes(letter) ? `[${letter}]` : letter;
+  });
+}
+
+/** Converts a LIKE pattern to one whose escape character is a backslash, and is never the last character. */
+export function withBackslashes(pattern: string, escape: string): string {
+  if (escape === "\\" && !pattern.endsWith(escape)) return pattern;
+  return rewritten(
+    pattern,
+    escape,
+    (letter, isWildcard) => !isWildcard && "%_\\".includes(letter) ? `\\${letter}` : letter,
+  );
 }
 
 export const PATTERN_FUNCTIONS: Functions = {
   glob_of: strict(2, ([pattern, escape]) => globOf(textOf(pattern), textOf(escape))),
+  /** Returns a string with one character for each byte, and without a NUL, at which GLOB would stop. */
+  byte_letters: strict(1, ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
   fold_case: strict(1, ([text]) => foldCase(textOf(text))),
   // `MATCH … AGAINST` returns the number of search terms found.
   match_against: strict(3, ([text, words, isBoolean], stop) => {
@@ -68,7 +94,7 @@ export const PATTERN_FUNCTIONS: Functions = {
   regexp_instr: strict([2, 6], ([text, pattern, position = 1, occurrence = 1, isEnd = 0, type], stop) => {
     const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
     if (match === undefined) return 0;
-    return [...textOf(text).slice(0, match[wholeOf(isEnd) === 0 ? 0 : 1])].length + 1;
+    return lengthOf(textOf(text).slice(0, match[wholeOf(isEnd) === 0 ? 0 : 1])) + 1;
   }),
   regexp_substr: strict([2, 5], ([text, pattern, position = 1, occurrence = 1, type], stop) => {
     const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
@@ -81,6 +107,7 @@ export const PATTERN_FUNCTIONS: Functions = {
       count += 1;
       if (wholeOf(occurrence) !== 0 && count !== wholeOf(occurrence)) continue;
       written += whole.slice(last, match[0]) + replacement(textOf(by), whole, match);
+      if (written.length > LIMITS.valueBytesMax) return null;
       last = match[1]!;
     }
     return written + whole.slice(last);
@@ -118,7 +145,7 @@ function* matches(
 ): Generator<Match> {
   const whole = textOf(text);
   const own = expression(pattern, text, type);
-  let from = [...whole].slice(0, Math.max(position - 1, 0)).join("").length;
+  let from = offsetOf(whole, Math.max(position - 1, 0));
   while (from <= whole.length) {
     const match = own.find(whole, from, stop);
     if (match === undefined) return;

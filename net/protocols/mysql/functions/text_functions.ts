@@ -2,8 +2,21 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { bytesOf, flag, type Functions, lenient, numberOf, strict, textOf, wholeOf } from "./arguments.ts";
+import { MysqlFailure } from "../failure.ts";
+import { foldCase } from "../values/collation.ts";
+import {
+  bitsOf,
+  bytesOf,
+  flag,
+  type Functions,
+  lenient,
+  numberOf,
+  strict,
+  textOf,
+  wholeOf,
+} from "./arguments.ts";
 
 const SOUNDS: Readonly<Record<string, string>> = {
   ...{ B: "1", F: "1", P: "1", V: "1", C: "2", G: "2", J: "2", K: "2", Q: "2", S: "2", X: "2", Z: "2" },
@@ -18,60 +31,146 @@ const SHA2: Readonly<Record<number, string>> = {
   512: "sha512",
 };
 
+const ESCAPES: Readonly<Record<string, string>> = { "\0": "0", "\x1a": "Z" };
+
+/**
+ * Defines a function on strings. If the argument at `subject` is a blob, every byte counts as one character, and
+ * the result is a blob too.
+ * @param define `strict` or `lenient`
+ */
+function onStrings(
+  count: Parameters<typeof lenient>[0],
+  run: (values: readonly SqlValue[], isBinary: boolean) => SqlValue,
+  subject = 0,
+  define: typeof strict | typeof lenient = strict,
+): AddedFunction {
+  return define(count, (values: readonly SqlValue[]) => {
+    if (!(values[subject] instanceof Uint8Array) && (subject !== ANY || !values.some(isBlob))) {
+      return run(values, false);
+    }
+    const result = run(
+      values.map((value) => typeof value === "string" || isBlob(value) ? byteLetters(value) : value),
+      true,
+    );
+    return typeof result === "string" ? Buffer.from(result, "latin1") : result;
+  });
+}
+
+/** As the subject of `onStrings`, makes the function binary if any argument is. */
+const ANY = -1;
+
+function isBlob(value: SqlValue): value is Uint8Array {
+  return value instanceof Uint8Array;
+}
+
+/** Returns a string with one character for each byte. */
+export function byteLetters(value: NonNullable<SqlValue>): string {
+  return Buffer.from(bytesOf(value)).toString("latin1");
+}
+
 export const TEXT_FUNCTIONS: Functions = {
   ascii: strict(1, ([text]) => bytesOf(text!)[0] ?? 0),
-  char: lenient([1, Infinity], (codes) => characters(codes)),
+  char: lenient([1, Infinity], (codes) => textOf(bytesOfCodes(codes))),
+  char_bytes: lenient([1, Infinity], bytesOfCodes),
+  char_length: onStrings(1, ([text]) => lengthOf(textOf(text))),
+  concat: onStrings([1, Infinity], (texts) => joined(texts, ""), ANY),
+  concat_ws: onStrings(
+    [2, Infinity],
+    ([between, ...texts]) => {
+      return between === null ? null : joined(texts.filter((text) => text !== null), textOf(between));
+    },
+    ANY,
+    lenient,
+  ),
   crc32: strict(1, ([text]) => crc32(bytesOf(text!))),
   elt: lenient(
     [2, Infinity],
     ([place, ...texts]) => place === null ? null : texts[wholeOf(place) - 1] ?? null,
   ),
-  export_set: strict([3, 5], ([bits, on, off, between = ",", count = 64]) => {
-    const set = BigInt.asUintN(64, BigInt(wholeOf(bits)));
-    const length = Math.max(0, Math.min(64, wholeOf(count)));
-    return Array.from({ length }, (_, at) => textOf((set >> BigInt(at)) & 1n ? on : off))
-      .join(textOf(between));
-  }),
-  find_in_set: strict(
-    2,
-    ([text, set]) =>
-      textOf(set) === "" ? 0 : folded(textOf(set)).split(",").indexOf(folded(textOf(text))) + 1,
-  ),
+  export_set: onStrings([3, 5], ([bits, on, off, between = ",", count = 64]) => {
+    const length = wholeOf(count) < 0 ? 64 : Math.min(64, wholeOf(count));
+    const set = bitsOf(bits!);
+    return joined(Array.from({ length }, (_, at) => (set >> BigInt(at)) & 1n ? on! : off!), textOf(between));
+  }, ANY),
+  find_in_set: onStrings([2, 3], ([text, set, isExact], isBinary) => {
+    const [item, items] = [text, set].map((each) =>
+      isBinary || isExact ? textOf(each) : foldCase(textOf(each))
+    );
+    const at = items === "" || item!.includes(",") ? -1 : `,${items},`.indexOf(`,${item},`);
+    return at < 0 ? 0 : items!.slice(0, at).replace(/[^,]+/g, "").length + 1;
+  }, ANY),
   from_base64: strict(1, ([text]) => {
     const clean = textOf(text).replace(/\s/g, "");
     const isValid = clean.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(clean);
     return isValid ? Buffer.from(clean, "base64") : null;
   }),
-  insert: strict(4, ([text, start, length, added]) => {
-    const [letters, from, count] = [[...textOf(text)], wholeOf(start) - 1, wholeOf(length)];
-    if (from < 0 || from >= letters.length) return textOf(text);
-    const end = count < 0 ? letters.length : from + count;
-    return letters.slice(0, from).join("") + textOf(added) + letters.slice(end).join("");
+  insert: onStrings(4, ([given, start, length, added]) => {
+    const [text, from, count] = [textOf(given), wholeOf(start) - 1, wholeOf(length)];
+    if (from < 0 || from >= lengthOf(text)) return text;
+    return sliced(text, 0, from) + textOf(added) + (count < 0 ? "" : sliced(text, from + count, Infinity));
   }),
-  locate: strict([2, 3], ([part, text, start = 1]) => {
+  left: onStrings(2, ([text, count]) => sliced(textOf(text), 0, wholeOf(count))),
+  locate: onStrings([2, 4], ([given, within, start = 1, isExact], isBinary) => {
+    const [part, text] = [given, within].map((each) =>
+      isBinary || isExact ? textOf(each) : foldCase(textOf(each))
+    );
     const from = wholeOf(start) - 1;
-    const whole = [...folded(textOf(text))];
-    if (from < 0 || from > whole.length) return 0;
-    const rest = whole.slice(from).join("");
-    const found = rest.indexOf(folded(textOf(part)));
-    return found < 0 ? 0 : from + [...rest.slice(0, found)].length + 1;
-  }),
-  lpad: strict(
+    const found = from < 0 || from > lengthOf(text!) ? -1 : text!.indexOf(part!, offsetOf(text!, from));
+    return found < 0 ? 0 : lengthOf(text!.slice(0, found)) + 1;
+  }, 1),
+  // JavaScript lowercases İ to two characters, and has a special form for a final Σ.
+  lower: strict(
+    1,
+    ([text]) => isBlob(text!) ? text : textOf(text).replaceAll("İ", "i").replaceAll("Σ", "σ").toLowerCase(),
+  ),
+  lpad: onStrings(
     [2, 3],
     ([text, length, pad = " "]) => padded(textOf(text), wholeOf(length), textOf(pad), true),
   ),
-  make_set: lenient([2, Infinity], ([bits, ...texts]) => {
-    if (bits === null) return null;
-    return texts.filter((text, at) => text !== null && (wholeOf(bits) >> at) & 1).map(textOf).join(",");
-  }),
+  make_set: onStrings(
+    [2, Infinity],
+    ([bits = null, ...texts]) => {
+      if (bits === null) return null;
+      const set = bitsOf(bits);
+      return joined(texts.filter((text, at) => text !== null && (set >> BigInt(at)) & 1n), ",");
+    },
+    ANY,
+    lenient,
+  ),
   md5: strict(1, ([text]) => createHash("md5").update(bytesOf(text!)).digest("hex")),
   ord: strict(1, ([text]) => {
-    const [first = ""] = textOf(text);
-    return Buffer.from(first, "utf8").reduce((sum, byte) => sum * 256 + byte, 0);
+    const first = isBlob(text!) ? text.subarray(0, 1) : bytesOf(sliced(textOf(text), 0, 1));
+    return first.reduce((sum, byte) => sum * 256 + byte, 0);
   }),
-  repeat: strict(2, ([text, count]) => repeated(textOf(text), wholeOf(count))),
-  reverse: strict(1, ([text]) => [...textOf(text)].reverse().join("")),
-  rpad: strict(
+  quote: onStrings(
+    1,
+    ([text]) => {
+      if (text === null) return "NULL";
+      // deno-lint-ignore no-control-regex
+      return `'${textOf(text).replace(/[\\'\0\x1a]/g, (each) => `\\${ESCAPES[each] ?? each}`)}'`;
+    },
+    0,
+    lenient,
+  ),
+  repeat: onStrings(2, ([text, count]) => repeated(textOf(text), wholeOf(count))),
+  replace: onStrings(3, (values) => {
+    const [text, old, by] = values.map(textOf) as [string, string, string];
+    if (old === "") return text;
+    let length = text.length;
+    for (let at = text.indexOf(old); at >= 0; at = text.indexOf(old, at + old.length)) {
+      length += by.length - old.length;
+    }
+    return length > LIMITS.valueBytesMax ? null : text.replaceAll(old, by.replaceAll("$", "$$$$"));
+  }),
+  reverse: onStrings(1, ([text]) => {
+    const units = Buffer.from(textOf(text), "utf16le").reverse().swap16().toString("utf16le");
+    return units.replace(/([\udc00-\udfff])([\ud800-\udbff])/g, "$2$1");
+  }),
+  right: onStrings(2, ([given, count]) => {
+    const text = textOf(given);
+    return sliced(text, Math.max(lengthOf(text) - wholeOf(count), 0), wholeOf(count));
+  }),
+  rpad: onStrings(
     [2, 3],
     ([text, length, pad = " "]) => padded(textOf(text), wholeOf(length), textOf(pad), false),
   ),
@@ -82,24 +181,30 @@ export const TEXT_FUNCTIONS: Functions = {
   }),
   soundex: strict(1, ([text]) => soundex(textOf(text))),
   space: strict(1, ([count]) => repeated(" ", wholeOf(count))),
-  substring_index: strict(3, ([text, between, count]) => {
-    const [whole, separator, places] = [textOf(text), textOf(between), wholeOf(count)];
-    if (separator === "" || places === 0) return "";
-    const parts = whole.split(separator);
-    return (places > 0 ? parts.slice(0, places) : parts.slice(places)).join(separator);
+  substring: onStrings([2, 3], ([given, start, length = Infinity]) => {
+    const [text, position] = [textOf(given), wholeOf(start)];
+    const from = position > 0 ? position - 1 : lengthOf(text) + position;
+    return from < 0 ? "" : sliced(text, from, wholeOf(length));
   }),
+  substring_index: onStrings(
+    3,
+    ([text, between, count]) => delimited(textOf(text), textOf(between), wholeOf(count)),
+  ),
   to_base64: strict(
     1,
     ([text]) =>
       Buffer.from(bytesOf(text!)).toString("base64").match(new RegExp(`.{1,${BASE64_LINE}}`, "g"))
         ?.join("\n") ?? "",
   ),
-  trim: strict(3, ([side, part, text]) => trimmed(textOf(side), textOf(part), textOf(text))),
+  trim: onStrings(3, ([side, part, text]) => trimmed(textOf(side), textOf(part), textOf(text)), 2),
+  unhex: strict(1, ([given]) => {
+    const text = textOf(given);
+    return /[^\da-f]/i.test(text) ? null : Buffer.from(text.length % 2 === 0 ? text : `0${text}`, "hex");
+  }),
+  upper: strict(1, ([text]) => isBlob(text!) ? text : upperCase(textOf(text))),
   uuid_to_bin: strict([1, 2], ([text, swaps = 0]) => {
     const digits = uuidDigits(textOf(text));
-    if (digits === undefined) {
-      throw new Error(`Incorrect string value: '${textOf(text)}' for function uuid_to_bin`);
-    }
+    if (digits === undefined) throw wrongString(textOf(text), "uuid_to_bin");
     return Buffer.from(
       numberOf(swaps) === 0
         ? digits
@@ -109,7 +214,7 @@ export const TEXT_FUNCTIONS: Functions = {
   }),
   bin_to_uuid: strict([1, 2], ([bytes, swaps = 0]) => {
     const hex = Buffer.from(bytesOf(bytes!)).toString("hex");
-    if (hex.length !== 32) throw new Error("Incorrect string value for function bin_to_uuid");
+    if (hex.length !== 32) throw wrongString(`0x${hex}`, "bin_to_uuid");
     const digits = numberOf(swaps) === 0
       ? hex
       : hex.slice(8, 16) + hex.slice(4, 8) + hex.slice(0, 4) + hex.slice(16);
@@ -118,9 +223,66 @@ export const TEXT_FUNCTIONS: Functions = {
   is_uuid: strict(1, ([text]) => flag(uuidDigits(textOf(text)) !== undefined)),
 };
 
-/** Folds case for case-insensitive comparisons. */
-function folded(text: string): string {
-  return text.toLowerCase();
+function wrongString(text: string, name: string): MysqlFailure {
+  return new MysqlFailure(
+    1411,
+    "HY000",
+    `Incorrect string value: '${text.slice(0, 128)}' for function ${name}`,
+  );
+}
+
+const SURROGATE = /[\ud800-\udbff]/;
+
+/** Counts characters. JavaScript's `length` counts a character such as an emoji twice. */
+export function lengthOf(text: string): number {
+  return SURROGATE.test(text) ? text.replace(/[\ud800-\udbff]/g, "").length : text.length;
+}
+
+/** Returns the offset at which the first `count` characters end. */
+export function offsetOf(text: string, count: number): number {
+  if (count >= text.length || !SURROGATE.test(text)) return Math.min(count, text.length);
+  let offset = 0;
+  for (let left = count; left > 0 && offset < text.length; left -= 1) {
+    offset += text.codePointAt(offset)! > 0xffff ? 2 : 1;
+  }
+  return offset;
+}
+
+function sliced(text: string, from: number, count: number): string {
+  return count <= 0 ? "" : text.slice(offsetOf(text, from), offsetOf(text, from + count));
+}
+
+/** Like MySQL, this function keeps a letter such as ß, whose uppercase form has several characters. */
+function upperCase(text: string): string {
+  const upper = text.toUpperCase();
+  if (upper.length === text.length) return upper;
+  return text.replace(/[a-z]+|[^\0-\x7f]/gu, (part) => {
+    const own = part.toUpperCase();
+    return own.length === part.length ? own : part;
+  });
+}
+
+/** Returns null if the result would exceed the maximum value size. */
+function joined(values: readonly SqlValue[], between: string): string | null {
+  const texts = values.map(textOf);
+  const length = texts.reduce((sum, text) => sum + text.length + between.length, -between.length);
+  return length > LIMITS.valueBytesMax ? null : texts.join(between);
+}
+
+/** Returns the text before a delimiter, or after it if `count` is negative and so counts from the end. */
+function delimited(text: string, delimiter: string, count: number): string {
+  if (delimiter === "" || count === 0) return "";
+  const step = delimiter.length;
+  let left = count;
+  // Like MySQL, always search from the start. The direction matters if delimiters overlap.
+  if (count < 0) {
+    for (let at = text.indexOf(delimiter); at >= 0; at = text.indexOf(delimiter, at + step)) left += 1;
+    left += 1;
+  }
+  if (left <= 0) return text;
+  let at = text.indexOf(delimiter);
+  for (; left > 1 && at >= 0; left -= 1) at = text.indexOf(delimiter, at + step);
+  return at < 0 ? text : count > 0 ? text.slice(0, at) : text.slice(at + step);
 }
 
 function uuidDigits(text: string): string | undefined {
@@ -131,12 +293,12 @@ function uuidDigits(text: string): string | undefined {
 }
 
 /** Implements CHAR() by concatenating the big-endian bytes of each number. */
-function characters(codes: readonly SqlValue[]): string {
+function bytesOfCodes(codes: readonly SqlValue[]): Uint8Array {
   const bytes = codes.filter((code) => code !== null).flatMap((code) => {
     const hex = (wholeOf(code) >>> 0).toString(16);
     return [...Buffer.from(hex.padStart(hex.length + hex.length % 2, "0"), "hex")];
   });
-  return Buffer.from(bytes).toString("utf8");
+  return Buffer.from(bytes);
 }
 
 /** Returns null if the result would exceed the maximum value size. */
@@ -146,13 +308,11 @@ function repeated(text: string, count: number): string | null {
 }
 
 function padded(text: string, length: number, pad: string, isLeft: boolean): string | null {
-  const letters = [...text];
   if (length < 0 || length > LIMITS.valueBytesMax) return null;
-  if (letters.length >= length) return letters.slice(0, length).join("");
-  const pads = [...pad];
-  if (pads.length === 0) return null;
-  const missing = length - letters.length;
-  const added = pad.repeat(Math.floor(missing / pads.length)) + pads.slice(0, missing % pads.length).join("");
+  const missing = length - lengthOf(text);
+  if (missing <= 0) return sliced(text, 0, length);
+  if (pad === "") return "";
+  const added = sliced(pad.repeat(Math.ceil(missing / lengthOf(pad))), 0, missing);
   return isLeft ? added + text : text + added;
 }
 
@@ -167,10 +327,10 @@ function trimmed(side: string, part: string, text: string): string {
 }
 
 function soundex(text: string): string {
-  const letters = [...text.toUpperCase()].filter((letter) => /\p{L}/u.test(letter));
-  let result = letters[0] ?? "";
+  const letters = upperCase(text).replace(/\P{L}+/gu, "");
+  let result = sliced(letters, 0, 1);
   let last = SOUNDS[result];
-  for (const letter of letters.slice(1)) {
+  for (const letter of letters.slice(result.length)) {
     const code = SOUNDS[letter];
     // Standard Soundex merges equal codes that are separated only by H or W. MySQL also merges codes that are
     // separated by vowels.

@@ -45,21 +45,3 @@ export function positionOfAny(words: ReadonlySet<string>, text: string): number 
   }
   return undefined;
 }
-
-/**
- * Longer expressions are always parenthesized, because examining them again in each enclosing call would be
- * slow.
- */
-const EXAMINED_LENGTH_MAX = 1_000;
-
-/**
- * Returns the expression in a form that is safe next to any operator. It is parenthesized unless it is a
- * single value or call.
- */
-export function asOperand(text: string): string {
-  if (text.length > EXAMINED_LENGTH_MAX) return `(${text})`;
-  const [first = "", second, ...rest] = chunksOf(text);
-  const isCall = /^(?!NOT$)\w+$/i.test(first) && second?.startsWith("(");
-  const isSingle = rest.length === 0 && (second === undefined || first === "?" || isCall);
-  return isSingle ? text : `(${text})`;
-}

@@ -15,12 +15,14 @@ import { type CallForm, wrongCount } from "./call_form.ts";
 import { CONTROL_CALLS } from "./control.ts";
 import { DATE_CALLS } from "./dates.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
-import { UNTYPED_CALLS } from "./untyped.ts";
+import { NUMBER_CALLS } from "./numbers.ts";
+import { TEXT_CALLS } from "./text.ts";
 
 const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
-  ...UNTYPED_CALLS,
   ...CONTROL_CALLS,
   ...DATE_CALLS,
+  ...NUMBER_CALLS,
+  ...TEXT_CALLS,
   ...JSON_CALLS,
 }));
 

@@ -14,8 +14,8 @@ import {
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
-import { builtIn, type Context, type Value } from "../expressions/value.ts";
 import { precision, temporal, timeScale } from "./date_arguments.ts";
+import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
 
 const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
 
@@ -30,7 +30,7 @@ export function translateCast(context: Context, given: Value, target: string): V
       return convert(context, value, UNSIGNED);
     case "DEC":
     case "DECIMAL":
-      return convert(context, value, digitsType(Number(scale)));
+      return toDecimal(context, value, Number(size ?? 10), Number(scale));
     case "DOUBLE":
     case "FLOAT":
     case "REAL":
@@ -39,17 +39,7 @@ export function translateCast(context: Context, given: Value, target: string): V
     case "NCHAR":
     case "BINARY": {
       const isBinary = name === "BINARY" || / BINARY$/.test(target) && /CHARSET|SET/.test(target);
-      const string = asString(context, given);
-      const isAscii = string.type.kind === "text" && string.type.isAscii === true;
-      const type = isBinary ? BINARY : { ...TEXT, coercibility: Coercibility.column, isAscii };
-      const { sql, level, constant } = convert(context, string, type);
-      const whole = {
-        sql,
-        type,
-        ...level === undefined ? {} : { level },
-        ...constant === undefined ? {} : { constant },
-      };
-      return size === undefined ? whole : builtIn(type, "substr", whole, 1, size);
+      return toString(context, given, isBinary, size);
     }
     case "JSON":
       return asDocument(context, given);
@@ -69,4 +59,33 @@ export function translateCast(context: Context, given: Value, target: string): V
   }
   // The type is one of SQLite's, such as TEXT or INTEGER.
   return cast(forSqlite(context, given), target, UNKNOWN);
+}
+
+function toDecimal(context: Context, value: Value, precision: number, scale: number): Value {
+  if (precision < scale) {
+    throw new MysqlFailure(
+      1427,
+      "42000",
+      `The scale of DECIMAL(${precision},${scale}) exceeds its precision`,
+    );
+  }
+  const digits = convert(context, value, digitsType(scale));
+  const known = digits.constant;
+  const fits = typeof known === "string" && known.replace(/^-?0?|\./g, "").length <= precision;
+  if (context.isPortable || fits || digits.type.kind === "null") return digits;
+  return added(digits.type, "decimal_clamp", digits, precision, scale, context.isStrictWrite ? 1 : 0);
+}
+
+function toString(context: Context, given: Value, isBinary: boolean, size: string | undefined): Value {
+  const string = asString(context, given);
+  const isAscii = string.type.kind === "text" && string.type.isAscii === true;
+  const type = isBinary ? BINARY : { ...TEXT, coercibility: Coercibility.column, isAscii };
+  const { sql, level = Level.atom, constant } = isBinary && !isGiven(string)
+    ? cast(string, "BLOB", type)
+    : convert(context, string, type);
+  const whole = { sql, type, level, ...constant === undefined ? {} : { constant } };
+  if (size === undefined) return whole;
+  return isBinary && !context.isPortable
+    ? added(type, "rpad", whole, size, "x'00'")
+    : builtIn(type, "substr", whole, 1, size);
 }

@@ -2,7 +2,7 @@
 import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { calculate } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
-import { asChoice, concatenate } from "../expressions/compiler.ts";
+import { asChoice } from "../expressions/compiler.ts";
 import {
   asSqliteNumber,
   asString,
@@ -44,7 +44,6 @@ function extreme(name: "max" | "min"): CallForm {
 export const CONTROL_CALLS: CallForms = {
   ANY_VALUE: form(1, (_, [value]) => value!),
   COALESCE: form([1, Infinity], coalesce),
-  CONCAT: form([1, Infinity], concatenate),
   FIELD: form([2, Infinity], (context, given) => {
     const isText = given.every(({ type }) => !isNumeric(type));
     const numbers = (): readonly Value[] =>

@@ -35,7 +35,17 @@ import {
   sqlValueOf,
   withoutJson,
 } from "./json_values.ts";
-import { added, type Context, infix, isGiven, Level, operand, precomputed, type Value } from "./value.ts";
+import {
+  added,
+  type Context,
+  infix,
+  isGiven,
+  isGivenUnicode,
+  Level,
+  operand,
+  precomputed,
+  type Value,
+} from "./value.ts";
 
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
@@ -248,7 +258,7 @@ function needsUnicode([subject, ...others]: readonly Value[]): boolean {
   const isAscii = ({ type }: Value): boolean => type.kind !== "text" || type.isAscii === true;
   if (isAscii(subject!) || others.every(isAscii)) return false;
   const values = [subject!, ...others];
-  if (values.some((value) => isGiven(value) && !isAscii(value))) return true;
+  if (values.some(isGivenUnicode)) return true;
   // The other operand is known only at run time. Joins and indexed lookups must not turn into nested scans.
   const columns = values.flatMap(({ column }) => column === undefined ? [] : [column]);
   const isJoin = columns.some(({ table }) => table !== columns[0]!.table);

@@ -16,7 +16,7 @@ import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
 import { like, regexp } from "./patterns.ts";
-import { added, type Context, infix, Level, operand, type Value } from "./value.ts";
+import { added, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 
 type Tokens = readonly Token[];
 
@@ -192,7 +192,9 @@ function collated(context: Context, given: Value, name: string): Value {
   const type: MysqlType = /^RTRIM$/i.test(name)
     ? UNKNOWN
     : { ...text, collation, coercibility: Coercibility.explicit };
-  return { sql, type, level: Level.collate };
+  // A literal or parameter stays one, so that a pattern can be converted before SQLite sees it.
+  const kept = isGiven(value) && type.kind === "text" ? value : {};
+  return { ...kept, sql, level: Level.collate, type, isBinary: /^BINARY$/i.test(name) };
 }
 
 function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Value {

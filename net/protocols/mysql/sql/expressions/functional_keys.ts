@@ -11,7 +11,7 @@ import { inBackticks, keyOf, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { asCondition, compile, operation } from "./compiler.ts";
 import { asSqliteNumber, asString, convert, textTypeOf } from "./conversions.ts";
-import { infix, isGiven, Level, operand, type Value } from "./value.ts";
+import { infix, isGiven, isGivenUnicode, Level, operand, type Value } from "./value.ts";
 
 interface Key extends KeyExpression {
   /** The key's SQL with the column names that the query uses. */
@@ -86,7 +86,7 @@ function keyTest(
   const ignoresCase = textTypeOf([type, ...others.map((each) => each.type)]).collation === "insensitive";
   // A key folds only ASCII letters, so a lookup of another letter has to scan. A join stays indexed.
   const isFolded = ignoresCase || /\b(?:lower|upper) \(/.test(key.normal);
-  if (isFolded && others.some((each) => isGiven(each) && !textTypeOf([each.type]).isAscii)) return undefined;
+  if (isFolded && others.some(isGivenUnicode)) return undefined;
   const texts = others.map((each, at) =>
     operand(asString(writer, isGiven(each) ? each : portable(writer, rest[at]!) ?? each))
   );

@@ -2,7 +2,7 @@
 import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { unsupported } from "../../failure.ts";
 import { PREFIX } from "../../functions/mysql_functions.ts";
-import { isAscii, type MysqlType } from "../../values/types.ts";
+import { Coercibility, isAscii, type MysqlType } from "../../values/types.ts";
 import { blob, quoted, toBinary } from "../literals.ts";
 import type { ClientValue, ParameterSource } from "../parameter_sources.ts";
 import type { Column } from "../table_facts.ts";
@@ -46,6 +46,8 @@ export interface Value {
   readonly extracted?: Value;
   /** Whether the expression is a hexadecimal literal, which is a number in arithmetic. */
   readonly isHex?: boolean;
+  /** Whether the expression is `BINARY text`. SQLite holds a string, but string functions must count its bytes. */
+  readonly isBinary?: boolean;
 }
 
 /** The circumstances in which an expression is translated. */
@@ -142,4 +144,11 @@ export function precomputed(
 /** Whether the value is a literal or a parameter. */
 export function isGiven(value: Value): boolean {
   return value.constant !== undefined || value.parameter !== undefined;
+}
+
+/** Whether the value is a string that may have non-ASCII letters, and that comes only from the client. */
+export function isGivenUnicode(value: Value): boolean {
+  const { type } = value;
+  return type.kind === "text" && type.isAscii !== true &&
+    (isGiven(value) || type.coercibility === Coercibility.literal);
 }

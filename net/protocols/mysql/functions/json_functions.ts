@@ -34,6 +34,9 @@ import { flag, type Functions, type Given, lenient, strict, textOf } from "./arg
 type Poll = () => void;
 type Edit = (document: Json, steps: readonly Step[], value: Json) => Json;
 
+/** Printed JSON has no date type, so a string in MySQL's exact format stands for a date or time. */
+const PRINTED_TEMPORAL = /^"(?:\d{4}-\d\d-\d\d|(?:\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d\.\d{6})"$/;
+
 function poller(shouldStop: () => boolean): Poll {
   return () => {
     if (shouldStop()) throw new Error("Query execution was interrupted");
@@ -188,6 +191,8 @@ export const JSON_FUNCTIONS: Functions = {
   ),
   /** The second argument is 1 if strings must stay strings. */
   json_sort_key: strict([1, 2], ([value, keepsStrings]) => sortKeyOf(parseJson(value!), keepsStrings === 1)),
+  /** Returns a key for a comparison with a date or time, which is greater than JSON values of all other types. */
+  json_temporal_key: strict(1, ([value]) => PRINTED_TEMPORAL.test(textOf(value)) ? textOf(value) : ""),
   /** Returns the string in a JSON value, or the printed form of any other value. */
   json_text: strict(1, ([given]) => {
     const value = parseJson(given!);

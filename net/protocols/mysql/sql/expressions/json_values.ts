@@ -2,7 +2,7 @@
 import { textOf } from "../../functions/arguments.ts";
 import { JSON_COLLATION } from "../../functions/mysql_functions.ts";
 import { numberOfDigits } from "../../values/decimals.ts";
-import { BOOLEAN, isNumeric, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
+import { BOOLEAN, isNumeric, isTemporal, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
 import { asNumber, asSqliteNumber, asString, convert, forSqlite, textTypeOf } from "./conversions.ts";
 import {
   added,
@@ -70,6 +70,9 @@ export function comparableJson(context: Context, values: readonly Value[]): read
     return values.map((value) => isJson(value) ? sqlValueOf(value) : forSqlite(context, value));
   }
   const others = values.filter((value) => !isJson(value));
+  if (others.length > 0 && others.every(({ type }) => isTemporal(type))) {
+    return values.map((value) => added(TEXT, "json_temporal_key", convert(context, value, JSON_TYPE)));
+  }
   const arePlain = values.length - others.length === 1 &&
     others.every(({ type }) =>
       type.kind === "integer"
@@ -142,6 +145,7 @@ function rangeLookup(
   if (type.kind !== "json" || extracted === undefined || !isNumeric(other.type) || !/^[<>]=?$/.test(sign)) {
     return undefined;
   }
+  if (other.type.kind === "integer" && other.type.isBoolean === true) return undefined;
   const range = infix(BOOLEAN, extracted, sign, asSqliteNumber(context, other), Level.comparison);
   const rest = sign.startsWith("<") ? "IS NULL" : "IN (0, 1)";
   return { sql: `${range.sql} OR ${extracted.sql} ${rest}`, type: BOOLEAN, level: Level.or };

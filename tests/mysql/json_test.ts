@@ -51,5 +51,10 @@ Deno.test("lookups in JSON and in LATERAL subqueries use indexes", async () => {
       match(String(await client.rows(`EXPLAIN SELECT * FROM ${from}`)), index, from);
     }
     strictEqual(await client.value("SELECT tag FROM j"), "z");
+    // The index holds these values as 1, NULL and a string.
+    await client.run(`INSERT INTO j (a) VALUES ('{"n": true}'), ('{"n": null}'), ('{"n": [1]}')`);
+    for (const [condition, count] of [["> 9", "2"], ["< 9", "1"], ["> 'z'", "2"], ["< 'a'", "2"]]) {
+      strictEqual(await client.value(`SELECT COUNT(*) FROM j WHERE a->'$.n' ${condition}`), count, condition);
+    }
   });
 });

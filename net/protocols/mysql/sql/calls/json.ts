@@ -68,13 +68,8 @@ function extract(context: Context, [target, ...paths]: readonly Value[]): Value 
   }
   const found = extraction(context, target!, path);
   const value = found.level === undefined ? found : normalized(context, found);
-  if (!context.isPortable && !isIndexable(target!, path)) return value;
+  if (!context.isPortable) return value;
   return { ...value, extracted: builtIn(UNKNOWN, "json_extract", target!, sqlitePath(path)) };
-}
-
-/** Whether an index on SQLite's extraction finds every row in which MySQL finds a value. */
-function isIndexable(target: Value, path: Value): boolean {
-  return target.column !== undefined && KEYS_ONLY.test(String(path.constant).replace(/\[[1-9]\d*\]/g, ""));
 }
 
 /** Turns JSON_UNQUOTE(JSON_EXTRACT(…)) into one call, because SQLite has a single operator for both steps. */
@@ -86,21 +81,14 @@ export function withArrow(call: Call): Call {
 }
 
 function extractText(context: Context, [target, path]: readonly Value[]): Value {
-  const plain = (): Value => infix(UNKNOWN, target!, "->>", sqlitePath(path!), Level.concatenation);
-  if (context.isDefinition) {
-    // SQLite's `->>` returns 1 for `true`, and NULL for `null`.
-    const isString = `json_type(${target!.sql}, ${sqlitePath(path!).sql}) = 'text'`;
-    return {
-      ...builtIn(JSON_TEXT, "iif", isString, plain(), extraction(context, target!, path!)),
-      extracted: plain(),
-    };
+  const found = extraction(context, target!, path!);
+  if (!context.isDefinition) {
+    return added(JSON_TEXT, context.isPortable ? "json_unquote" : "json_text", found);
   }
-  const text = added(
-    JSON_TEXT,
-    context.isPortable ? "json_unquote" : "json_text",
-    extraction(context, target!, path!),
-  );
-  return context.isPortable || isIndexable(target!, path!) ? { ...text, extracted: plain() } : text;
+  // SQLite's `->>` returns 1 for `true`, and NULL for `null`.
+  const extracted = infix(UNKNOWN, target!, "->>", sqlitePath(path!), Level.concatenation);
+  const isString = `json_type(${target!.sql}, ${sqlitePath(path!).sql}) = 'text'`;
+  return { ...builtIn(JSON_TEXT, "iif", isString, extracted, found), extracted };
 }
 
 /** Defines a function that walraft implements. Its first `documents` arguments are JSON. */

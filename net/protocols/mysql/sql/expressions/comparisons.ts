@@ -75,8 +75,9 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   const reversed = isOrdered ? (sign.startsWith("<") ? ">" : "<") : sign;
   const test = withDateIndex(context, condition(a!, sign === "<=>" ? "IS" : sign, b!), left, sign, [right]);
   const exact = withDateIndex(context, test, right, reversed, [left]);
-  const lookup = jsonLookup(context, left, sign, right) ??
-    (sign === "=" ? jsonLookup(context, right, sign, left) : undefined);
+  const lookup = sign === "="
+    ? jsonLookup(context, left, right) ?? jsonLookup(context, right, left)
+    : undefined;
   if (lookup !== undefined) return infix(BOOLEAN, lookup, "AND", exact, Level.and);
   if (!isOrdered) return exact;
   const isAbove = sign.startsWith(">");
@@ -120,7 +121,7 @@ export function among(context: Context, value: Value, list: readonly Value[]): V
     return withDateIndex(context, { sql, type: BOOLEAN, level: Level.comparison }, value, "=", items);
   });
   const anyOf = (all: readonly Value[]): Value => all.reduce((a, b) => infix(BOOLEAN, a, "OR", b, Level.or));
-  const lookups = list.slice(0, LOOKUPS_MAX).flatMap((item) => jsonLookup(context, value, "=", item) ?? []);
+  const lookups = list.slice(0, LOOKUPS_MAX).flatMap((item) => jsonLookup(context, value, item) ?? []);
   if (list.length === 0 || lookups.length < list.length) return anyOf(tests);
   return infix(BOOLEAN, anyOf(lookups), "AND", anyOf(tests), Level.and);
 }

@@ -79,10 +79,16 @@ function keyTest(
     const numbers = others.map((each) => operand(comparedNumber(writer, each)));
     if (type.kind === "decimal") return nearTest(own, sign, numbers, 10 ** -scaleOf(type));
     // A key on a JSON value holds both numbers and strings, and MySQL converts the strings to numbers.
-    return test(own, sign, numbers) + (isNumeric(type) ? "" : ` OR ${own} >= ''`);
+    const isExact = type.kind === "json" && sign === "=" && !/- > '/.test(key.normal);
+    return test(own, sign, numbers) +
+      (isNumeric(type) || isExact ? "" : ` OR ${own} >= ''${jsonKeywords(key, own)}`);
   }
   if (type.kind !== "text" && type.kind !== "json") return undefined;
   if (others.some((each) => each.type.kind !== "text")) return undefined;
+  // Arrays and objects are greater than every string, but a key holds them as strings.
+  if (type.kind === "json" && sign.startsWith(">")) {
+    return `${test(own, sign, others.map((each) => each.sql))} OR ${own} < '' OR ${own} >= '['`;
+  }
   const ignoresCase = textTypeOf([type, ...others.map((each) => each.type)]).collation === "insensitive";
   // A key folds only ASCII letters, so a lookup of another letter has to scan. A join stays indexed.
   const isFolded = ignoresCase || /\b(?:lower|upper) \(/.test(key.normal);
@@ -91,6 +97,11 @@ function keyTest(
     operand(asString(writer, isGiven(each) ? each : portable(writer, rest[at]!) ?? each))
   );
   return textTest(key, own, sign, texts, ignoresCase);
+}
+
+/** Returns a further test for `true`, `false` and `null`, which a key on JSON holds as 1, 0 and NULL. */
+function jsonKeywords({ normal }: Key, own: string): string {
+  return /- >|json_extract/.test(normal) ? ` OR ${own} IN (0, 1) OR ${own} IS NULL` : "";
 }
 
 function comparedNumber(writer: SqlWriter, value: Value): Value {
@@ -131,7 +142,7 @@ function textTest(
   if (sign !== "=" && sign !== "IN") {
     if (ignoresCase !== (key.ignoresCase || (isCall && fold === "lower"))) return undefined;
     // Numbers precede all strings in the index, and accented letters follow `z`.
-    return test(own, sign, texts) + (isJson ? ` OR ${own} < ''` : "") +
+    return test(own, sign, texts) + (isJson ? ` OR ${own} < '' OR ${own} IS NULL` : "") +
       (ignoresCase && !sign.startsWith(">") ? ` OR ${own} >= char(128)` : "");
   }
   if (ignoresCase && !key.ignoresCase && !isCall) return `${own} IN (${caseVariants(key, texts)})`;

@@ -1,20 +1,8 @@
 /** Converts between JSON and SQL values, and compares them. */
-import { textOf } from "../../functions/arguments.ts";
 import { JSON_COLLATION } from "../../functions/mysql_functions.ts";
-import { numberOfDigits } from "../../values/decimals.ts";
 import { BOOLEAN, isNumeric, isTemporal, JSON_TYPE, TEXT, UNKNOWN } from "../../values/types.ts";
 import { asNumber, asSqliteNumber, asString, convert, forSqlite, textTypeOf } from "./conversions.ts";
-import {
-  added,
-  builtIn,
-  type Context,
-  infix,
-  isGiven,
-  Level,
-  operand,
-  precomputed,
-  type Value,
-} from "./value.ts";
+import { added, builtIn, type Context, infix, isGiven, Level, operand, type Value } from "./value.ts";
 
 /** Returns a JSON value in MySQL's printed form, if that is possible in this context. */
 export function normalized(context: Context, value: Value): Value {
@@ -98,63 +86,21 @@ export function withoutJson(context: Context, values: readonly Value[]): readonl
   return values.map((value) => value.type.kind === "json" ? to(context, value) : value);
 }
 
+/** Matches strings that `->>` also returns for JSON values other than strings. */
+const PRINTED = /^(?:true$|false$|null$|[-\d[{])/;
+
 /**
- * Returns a condition that an index can answer, and that is never false unless the comparison is false. The
- * index is on SQLite's own extraction from a document, or on a text column that is compared with JSON.
+ * Returns a condition that an index can answer, and that is never false unless `subject = other` is false.
+ * `functional_keys.ts` handles keys on JSON, except in views and triggers.
  */
-export function jsonLookup(context: Context, subject: Value, sign: string, other: Value): Value | undefined {
-  const equals = (left: Value, right: Value): Value => infix(BOOLEAN, left, "=", right, Level.comparison);
-  // A portable comparison with JSON uses SQLite's extraction already.
-  if (context.isPortable && [subject, other].some(({ type }) => type.kind === "json")) return undefined;
-  if (sign !== "=") return rangeLookup(context, subject, sign, other);
-  if (other.type.kind === "json") {
-    const isIndexed = subject.type.kind === "text" && subject.column?.isIndexed === true;
-    return isIndexed ? equals(subject, jsonSortKey(context, other, true)) : undefined;
+export function jsonLookup(context: Context, subject: Value, other: Value): Value | undefined {
+  const { type, column, extracted } = subject;
+  if (type.kind !== "text") return undefined;
+  if (other.type.kind === "json" && column?.isIndexed === true && !context.isPortable) {
+    return infix(BOOLEAN, subject, "=", jsonSortKey(context, other, true), Level.comparison);
   }
-  const { extracted } = subject;
-  if (extracted === undefined) return undefined;
-  if (subject.type.kind === "json") {
-    if (other.type.kind === "text" && isGiven(other)) return equals(extracted, other);
-    return isNumeric(other.type) ? equals(extracted, asSqliteNumber(context, other)) : undefined;
-  }
-  if (
-    other.type.kind !== "text" || !isGiven(other) ||
-    textTypeOf([subject.type, other.type]).collation === "insensitive"
-  ) return undefined;
-  const text = other.constant === undefined ? undefined : textOf(other.constant);
-  if (text !== undefined && scalarOf(text) === text && !/^[[{]/.test(text)) return equals(extracted, other);
-  // The string may also be the printed form of another JSON value. SQLite prints arrays and objects differently.
-  const [low, high, scalar] = [
-    (own: string) => /^[[{]/.test(own) ? own[0]! : own,
-    (own: string) => own.startsWith("[") ? "\\" : own.startsWith("{") ? "|" : own,
-    scalarOf,
-  ].map((compute) =>
-    precomputed(context, other, UNKNOWN, (given) => given === null ? null : compute(textOf(given)))!.sql
-  );
-  const key = operand(extracted, Level.bitwise);
-  return { sql: `${key} BETWEEN ${low} AND ${high} OR ${key} IS ${scalar}`, type: BOOLEAN, level: Level.or };
-}
-
-/** JSON `null` is less than every number, and booleans are greater. SQLite extracts them as NULL, 0 and 1. */
-function rangeLookup(
-  context: Context,
-  { type, extracted }: Value,
-  sign: string,
-  other: Value,
-): Value | undefined {
-  if (type.kind !== "json" || extracted === undefined || !isNumeric(other.type) || !/^[<>]=?$/.test(sign)) {
-    return undefined;
-  }
-  if (other.type.kind === "integer" && other.type.isBoolean === true) return undefined;
-  const range = infix(BOOLEAN, extracted, sign, asSqliteNumber(context, other), Level.comparison);
-  const rest = sign.startsWith("<") ? "IS NULL" : "IN (0, 1)";
-  return { sql: `${range.sql} OR ${extracted.sql} ${rest}`, type: BOOLEAN, level: Level.or };
-}
-
-/** Returns the result of SQLite's `->>` for the JSON scalar that is printed as this text. */
-function scalarOf(text: string): string | number | bigint | null {
-  if (/^-?\d{1,81}(?:\.\d{1,40})?(?:e-?\d{1,3})?$/.test(text) && Number.isFinite(Number(text))) {
-    return numberOfDigits(text);
-  }
-  return text === "null" ? null : text === "true" ? 1 : text === "false" ? 0 : text;
+  const isPlain = other.type.kind === "text" && typeof other.constant === "string" &&
+    !PRINTED.test(other.constant) &&
+    textTypeOf([type, other.type]).collation !== "insensitive";
+  return isPlain ? extracted && infix(BOOLEAN, extracted, "=", other, Level.comparison) : undefined;
 }

@@ -54,6 +54,8 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {YEAR|MONTH|DAY|QUARTER|WEEKDAY|DAYOFWEEK|DAYOFYEAR|WEEK|YEARWEEK|TO_DAYS}({moment})
     {HOUR|MINUTE|SECOND|MICROSECOND}({datetime}) ;; {HOUR|MINUTE}({time}) ;; DATEDIFF({moment}, {moment})
     EXTRACT({YEAR|MONTH|DAY|YEAR_MONTH} FROM {moment}) ;; UNIX_TIMESTAMP({@date})
+    EXTRACT({HOUR|HOUR_SECOND|MINUTE_MICROSECOND} FROM {time}) ;; EXTRACT(DAY_MINUTE FROM {datetime})
+    TIME_TO_SEC({time}) ;; WEEK({moment}, {1|3|6}) ;; {YEAR|DAY}({#datetime}) ;; SECOND({time})
     TIMESTAMPDIFF({SECOND|HOUR|DAY|MONTH|YEAR}, {moment}, {moment}) ;; JSON_LENGTH({json})
     CASE {text} WHEN {#text} THEN {int} ELSE {int} END ;; CASE {int} WHEN {?int} THEN 1 ELSE 0 END
     (SELECT COUNT(*) FROM u s WHERE s.parent = t.id[[ AND {s.bool}]])`),
@@ -61,6 +63,7 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     {dec} + {exact} ;; {exact} - {dec} ;; {dec} * {exact} ;; {exact} / {exact} ;; {dec} % {exact} ;; -({dec})
     ROUND({dec}, {0|1|2|3}) ;; TRUNCATE({dec}, {0|1|2}) ;; ABS({dec}) ;; MOD({dec}, {exact})
     CAST({num} AS DECIMAL(12,{0|2|4})) ;; CAST({@text} AS DECIMAL(10,2)) ;; COALESCE({@dec}, {int})
+    UNIX_TIMESTAMP({datetime}) ;; {@datetime} + 0 ;; {@time} + 0
     {GREATEST|LEAST}({dec}, {exact}) ;; (SELECT {SUM|AVG|MAX}({s.@exact}) FROM u s WHERE s.parent = t.id)`),
   dbl: templates(`${choices("dbl")}
     {dbl} + {num} ;; {num} - {dbl} ;; {dbl} * {num} ;; {num} / {dbl} ;; {@text} + {int} ;; {exact} * '2'
@@ -76,6 +79,7 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
     REPEAT({text}, 2) ;; SUBSTRING_INDEX({text}, {','|'b'|'@'}, {1|-1}) ;; NULLIF({text}, {text})
     {GREATEST|LEAST}({text}, {text}) ;; CAST({scalar} AS CHAR) ;; {HEX|MD5}({text}) ;; HEX({bin})
     FORMAT({exact}, {0|2}) ;; DATE_FORMAT({moment}, ${FORMAT}) ;; {DAYNAME|MONTHNAME}({moment})
+    TIME_FORMAT({time}, '%H:%i') ;; {#datetime} {+|-} INTERVAL {#int} {DAY|SECOND}
     {@text} COLLATE {utf8mb4_0900_bin|utf8mb4_0900_as_ci} ;; COALESCE({@enum}, {#text}) ;; IFNULL({@exact}, '')
     {@json}->>${PATH} ;; JSON_UNQUOTE(JSON_EXTRACT({json}, ${PATH})) ;; JSON_TYPE({json})`),
   bin: templates(`${choices("bin")}
@@ -88,10 +92,12 @@ export const EXPRESSIONS: Readonly<Record<string, readonly string[]>> = {
   datetime: templates(`${choices("datetime")}
     {moment} {+|-} INTERVAL {1|90} {SECOND|MINUTE|HOUR} ;; CAST({moment} AS {DATETIME|DATETIME(3)})
     {DATE_ADD|DATE_SUB}({datetime}, INTERVAL {?int} {HOUR|DAY|MONTH}) ;; COALESCE({@datetime}, {@date})
-    FROM_UNIXTIME({0|1769903999}) ;; TIMESTAMP({@date}, {@time}) ;; CONVERT_TZ({@datetime}, '+00:00', '+02:00')`),
+    {moment} + INTERVAL {1.5 SECOND|250 MICROSECOND|'1 2' DAY_HOUR|'-1:30' HOUR_MINUTE} ;; TIMESTAMP({moment})
+    {ADDTIME|SUBTIME}({datetime}, {time}) ;; TIMESTAMPADD({MINUTE|WEEK}, {#int}, {datetime})
+    FROM_UNIXTIME({0|-1|1769903999|1769903999.25}) ;; TIMESTAMP({@date}, {@time}) ;; CONVERT_TZ({@datetime}, '+00:00', '+02:00')`),
   time: templates(`${choices("time")}
     TIME({datetime}) ;; CAST({time} AS TIME) ;; SEC_TO_TIME({#int} * 100) ;; TIMEDIFF({@time}, {time})
-    ADDTIME({@time}, '01:00:00')`),
+    ADDTIME({@time}, '01:00:00') ;; TIMEDIFF({datetime}, {datetime}) ;; {@time} - INTERVAL {1|90} MINUTE`),
   enum: templates(`{@enum}`),
   json: templates(`
     JSON_EXTRACT({json}, ${PATH}) ;; {@json}->${PATH} ;; JSON_EXTRACT({json}, {'$.k[*]'|'$.k[last]'})

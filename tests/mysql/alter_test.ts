@@ -67,7 +67,7 @@ Deno.test("a rebuilt table keeps its rows, keys, triggers, views and child rows"
       "INSERT INTO shop (first_one, place) VALUES (7, 'b')",
       "UPDATE shop SET name = 'w' WHERE id = 2",
     );
-    deepStrictEqual(await client.rows("SELECT id, size, at > '2020' FROM shop"), [
+    deepStrictEqual(await client.rows("SELECT id, size, at > '2020-01-01' FROM shop"), [
       ["2", "2", "1"],
       ["3", "4", "1"],
       ["5", null, null],

@@ -99,6 +99,25 @@ async function checkClock(client: PacketClient): Promise<void> {
   deepStrictEqual(new Set(rows.flatMap(([now, , later]) => [now, later])).size, 1);
 }
 
+async function checkTimestampColumns(client: PacketClient): Promise<void> {
+  const column = (now: string): string => `DEFAULT ${now} ON UPDATE ${now}`;
+  await client.run(`CREATE TABLE a (n INT, at DATETIME(6) ${column("NOW(6)")})`, "CREATE TABLE b LIKE a");
+  await client.run("ALTER TABLE b RENAME COLUMN at TO seen", "RENAME TABLE b TO c");
+  await client.run(`ALTER TABLE c ADD later DATETIME(3) ${column("NOW(3)")}`);
+  for (const write of ["INSERT INTO c (n) VALUES (1)", "UPDATE c SET n = 2"]) {
+    const before = await client.value("SELECT NOW(3) FROM e WHERE SLEEP(0.002) = 0");
+    await client.run(write);
+    deepStrictEqual(await client.rows(`SELECT seen >= '${before}', later >= '${before}' FROM c`), [[
+      "1",
+      "1",
+    ]]);
+  }
+  const [shown] = await client.rows("SHOW CREATE TABLE c");
+  match(shown![1]!, /`seen` datetime\(6\) DEFAULT CURRENT_TIMESTAMP\(6\) ON UPDATE CURRENT_TIMESTAMP\(6\)/);
+  await client.run(`ALTER TABLE c MODIFY seen DATETIME ${column("NOW()")}`, "UPDATE c SET n = 3");
+  deepStrictEqual(await client.value("SELECT MICROSECOND(seen) FROM c"), "0");
+}
+
 async function checkSqliteForms(client: PacketClient): Promise<void> {
   const calls =
     "DATE('2026-01-31', '+1 day'), TIME(0, 'unixepoch'), DATE('now') = CURDATE(), DATE() = CURDATE()";
@@ -113,6 +132,7 @@ Deno.test("dates and times", async (test) => {
     await test.step("ranges use indexes", () => checkIndexes(client));
     await test.step("common functions work in a view", () => checkViews(client));
     await test.step("NOW() is the same for every row", () => checkClock(client));
+    await test.step("defaults and ON UPDATE keep milliseconds", () => checkTimestampColumns(client));
     await test.step("SQLite's argument forms keep working", () => checkSqliteForms(client));
   });
 });

@@ -277,7 +277,7 @@ function writeBinaryRow(
 
 /** Writes a binary TIME: sign, days, hour, minute, second and optional microseconds. */
 function writeTime(writer: PacketWriter, text: string): void {
-  const [hours = 0, minutes = 0, seconds = 0, fraction] = text.replace("-", "").split(/[:.]/);
+  const [hours = 0, minutes = 0, seconds = 0, fraction] = text.replace(/^-|\.0+$/g, "").split(/[:.]/);
   writer.byte(fraction === undefined ? 8 : 12);
   writer.byte(text.startsWith("-") ? 1 : 0);
   writer.u32(Math.floor(Number(hours) / 24));
@@ -288,7 +288,7 @@ function writeTime(writer: PacketWriter, text: string): void {
 /** Writes a binary DATETIME: year, month and day, optionally followed by hour, minute, second and microseconds. */
 function writeDateTime(writer: PacketWriter, text: string): void {
   const [year = 0, ...parts] = text.split(/[- :.]/).map(Number);
-  const fraction = /\.(\d+)$/.exec(text)?.[1];
+  const fraction = /\.(?!0+$)(\d+)$/.exec(text)?.[1];
   writer.byte(fraction !== undefined ? 11 : parts.length > 2 ? 7 : 4);
   writer.u16(year);
   for (const part of parts.slice(0, 5)) writer.byte(part);

@@ -5,6 +5,7 @@
  */
 import { MysqlFailure } from "../failure.ts";
 import { CASE_SENSITIVE, HIDDEN } from "./definition/marker.ts";
+import { NOW_WITH_FRACTION } from "./definition/names.ts";
 import { PREFIX_SUFFIX } from "./definition/prefix_keys.ts";
 import { TABLE_MARKER } from "./table_facts.ts";
 import { quoted } from "./literals.ts";
@@ -97,8 +98,10 @@ const DATABASE = "$database";
 const OF_COLUMN = "(definition, c.name)";
 const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
 /** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
-const TIMESTAMP_TRIGGER =
-  "k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%' AND k.sql LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'";
+const TIMESTAMP_TRIGGER = `k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%'
+    AND replace(k.sql, ${
+  quoted(NOW_WITH_FRACTION)
+}, 'CURRENT_TIMESTAMP') LIKE '%= CURRENT_TIMESTAMP WHERE rowid = new.rowid; END'`;
 const KEY_PART = `${PREFIX}key_part(definition, position - 1)`;
 const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
 const IN_TEXT = `(type IN ('varchar', 'char', 'enum', 'set') OR type LIKE '%text')`;
@@ -130,7 +133,9 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     // SQLite reports a default as SQL text, whereas MySQL reports a constant default as its value.
     COLUMN_DEFAULT: `CASE WHEN upper(default_text) = 'NULL' THEN NULL
         WHEN upper(default_text) IN ('TRUE', 'FALSE') THEN iif(upper(default_text) = 'TRUE', '1', '0')
-        WHEN default_text LIKE 'CURRENT_TIMESTAMP' THEN default_text || size
+        WHEN default_text LIKE 'CURRENT_TIMESTAMP' OR default_text = ${
+      quoted(NOW_WITH_FRACTION)
+    } THEN 'CURRENT_TIMESTAMP' || size
         WHEN is_computed THEN coalesce(${PREFIX}default_from${OF_COLUMN}, default_text)
         WHEN default_text LIKE 'x''%' THEN iif(length(default_text) = 3, '', '0x' || upper(trim(substr(default_text, 2), '''')))
         WHEN default_text LIKE '''%''' THEN replace(substr(default_text, 2, length(default_text) - 2), '''''', '''')

@@ -14,8 +14,8 @@ import {
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asString, cast, convert, forSqlite } from "../expressions/conversions.ts";
 import { asDocument } from "../expressions/json_values.ts";
-import { precision, temporal, timeScale } from "./date_arguments.ts";
 import { added, builtIn, type Context, isGiven, Level, type Value } from "../expressions/value.ts";
+import { castToTemporal, precision, temporal, timeScale } from "./date_arguments.ts";
 
 const TYPE = /^(\w+)(?:\((\d{1,9})(?:,(\d{1,9}))?\))?/;
 
@@ -51,7 +51,7 @@ export function translateCast(context: Context, given: Value, target: string): V
       const isLiteral = target.endsWith(" LITERAL");
       const digits = isLiteral ? timeScale(value) : precision(Number(size ?? 0));
       const type = name === "DATE" ? DATE : temporal(name === "TIME" ? "time" : "datetime", digits);
-      const converted = convert(context, value, type);
+      const converted = castToTemporal(context, value, type);
       if (!isLiteral || converted.constant !== null) return converted;
       const shown = String(value.constant).slice(0, 128);
       throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);

@@ -1,5 +1,8 @@
 /** Converts the arguments and results of date and time functions. */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { MysqlFailure } from "../../failure.ts";
+import { textOf } from "../../functions/arguments.ts";
+import { timeOf } from "../../functions/date_times.ts";
 import {
   ASCII_TEXT,
   DATE,
@@ -11,7 +14,7 @@ import {
 } from "../../values/types.ts";
 import { convert } from "../expressions/conversions.ts";
 import { hasAnyForm } from "../expressions/date_forms.ts";
-import { added, type Context, type Value } from "../expressions/value.ts";
+import { added, type Context, precomputed, type Value } from "../expressions/value.ts";
 
 /** Matches the fraction after the seconds, but not the dots in `2026.01.02`. */
 const FRACTION = /(?::\d\d?|^\s*-?\d+)\.(\d{1,6})(?!\d*\.)/;
@@ -66,7 +69,25 @@ export function asDateTime(context: Context, value: Value): Value {
 /** Converts a value to a time without rounding. */
 export function asTime(context: Context, value: Value): Value {
   const isParsedLater = value.type.kind === "text" || value.type.kind === "unknown";
-  return isParsedLater ? value : convert(context, value, { kind: "time", scale: timeScale(value) });
+  return isParsedLater
+    ? timePrefix(context, value)
+    : convert(context, value, temporal("time", timeScale(value)));
+}
+
+/** Where a time is expected, MySQL reads only the leading number of a string such as `2026-01-02` or `12abc`. */
+function timePrefix(context: Context, value: Value): Value {
+  if (value.type.kind !== "text") return value;
+  const prefix = (given: SqlValue): SqlValue =>
+    timeOf(given) === undefined ? /^\s*-?\d+(?![\d:]|-\d+-\d+[T ])/.exec(textOf(given))?.[0] ?? given : given;
+  return precomputed(context, value, value.type, prefix) ?? value;
+}
+
+/** Converts a value explicitly. The result is no longer the column, whose precision may differ. */
+export function castToTemporal(context: Context, value: Value, type: TemporalType): Value {
+  const converted = convert(context, type.kind === "time" ? timePrefix(context, value) : value, type);
+  return converted.column === undefined || scaleOf(value.type) === type.scale
+    ? converted
+    : { sql: converted.sql, type };
 }
 
 /** Calls one of walraft's functions. They return six fractional digits or none, which is not the stored form. */

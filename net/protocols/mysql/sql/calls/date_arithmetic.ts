@@ -11,6 +11,7 @@ import {
   asDateTime,
   asTime,
   called,
+  castToTemporal,
   hasDate,
   isSqliteDate,
   secondsScale,
@@ -31,7 +32,7 @@ export const DATE_ARITHMETIC_CALLS: CallForms = {
   SUBTIME: timeSum("subtime"),
   TIMESTAMP: form([1, 2], (context, values) => {
     const type = temporal("datetime", timeScale(...values));
-    const start = convert(context, values[0]!, type);
+    const start = castToTemporal(context, values[0]!, type);
     return values.length === 1 ? start : called(context, type, "addtime", start, asTime(context, values[1]!));
   }),
   DATEDIFF: form(2, (context, values) => {

@@ -30,6 +30,7 @@ import {
   asDateTime,
   asTime,
   called,
+  castToTemporal,
   hasDate,
   isSqliteDate,
   precision,
@@ -91,7 +92,7 @@ export const DATE_CALLS: CallForms = {
     }
     const value = values[0]!;
     if (isSqliteDate(value) && scaleOf(value.type) === 0) return builtIn(TIME, "time", value);
-    return convert(context, value, temporal("time", timeScale(value)));
+    return castToTemporal(context, value, temporal("time", timeScale(value)));
   }),
   EXTRACT: form(2, (context, [unit, value]) => extracted(context, value!, unitOf(unit))),
   DATE_FORMAT: form([2, 3], (context, [value, format]) => formatted(context, value!, format!)),
@@ -150,13 +151,13 @@ function ofDate(type: MysqlType, write: (date: string) => string): CallForm {
 
 /** Defines NOW or CURTIME. SQLite's clock has a resolution of one millisecond. */
 function current(kind: "datetime" | "time"): CallForm {
-  return form([0, 1], (context, [digits]) => {
+  return form([0, 1], (_, [digits]) => {
     const scale = digits === undefined ? 0 : Number(digits.constant ?? NaN);
     if (!Number.isInteger(scale) || scale < 0) {
       throw syntaxFailure("The precision must be a number from 0 to 6");
     }
     const type = temporal(kind, precision(scale));
-    if (scale === 0 || context.isDefinition) {
+    if (scale === 0) {
       return { sql: kind === "time" ? "CURRENT_TIME" : "CURRENT_TIMESTAMP", type };
     }
     return sqliteTemporal(type, "'now'");

@@ -3,7 +3,7 @@ import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/base/schema_st
 import { MysqlFailure } from "../../failure.ts";
 import { quoted, quotedName } from "../literals.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
-import { finds, freeName, keyNameOf, ownName, timestampTrigger } from "./names.ts";
+import { finds, freeName, keyNameOf, nowFor, ownName, timestampTrigger } from "./names.ts";
 import { hasMarker } from "./marker.ts";
 import { PREFIX_SUFFIX, prefixesOf, prefixIndex } from "./prefix_keys.ts";
 import type { NewColumn, NewKey, TableChange } from "./table_change.ts";
@@ -160,7 +160,7 @@ class Plan {
   }
 
   /** Applies a column's UNIQUE and ON UPDATE CURRENT_TIMESTAMP attributes. */
-  #settle({ name }: ColumnText, { updatesTimestamp, isUnique }: NewColumn): void {
+  #settle({ name, type }: ColumnText, { updatesTimestamp, isUnique }: NewColumn): void {
     // Schema synchronization tools repeat UNIQUE on every startup, so avoid adding a duplicate index.
     const isThere = this.#indexes.some((index) =>
       index.isUnique && index.columns.length === 1 && isSame(index.columns[0] ?? "", name)
@@ -170,10 +170,17 @@ class Plan {
       this.#addKey({ isUnique, name: undefined, columns, condition: "" }, false);
     }
     const didKeep = this.#keepers.some((keeper) => isSame(keeper, name));
-    if (updatesTimestamp === didKeep) return;
-    if (didKeep) return this.#stopKeeping(name);
+    const former = tableText(this.#state.sql).columns.find((column) => isSame(column.name, name));
+    // The trigger must be replaced if the column's precision changes.
+    if (didKeep && updatesTimestamp && this.#now(former?.type ?? "") === this.#now(type)) return;
+    if (didKeep) this.#stopKeeping(name);
+    if (!updatesTimestamp) return;
     this.#keepers = [...this.#keepers, name];
-    this.#after.push(plain(timestampTrigger(this.#state.name, name)));
+    this.#after.push(plain(timestampTrigger(this.#state.name, name, this.#now(type))));
+  }
+
+  #now(declared: string): string {
+    return nowFor(declared, hasMarker(tableText(this.#state.sql).constraints));
   }
 
   #stopKeeping(column: string): void {
@@ -315,7 +322,7 @@ class Plan {
     for (const column of keepers) {
       this.#last.push(
         plain(`DROP TRIGGER ${quotedName(ownName(name, column.name))}`),
-        plain(timestampTrigger(to, column.name)),
+        plain(timestampTrigger(to, column.name, this.#now(column.type))),
       );
     }
     for (const index of [...this.#indexes, ...this.#prefixIndexes]) {

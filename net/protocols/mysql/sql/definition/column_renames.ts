@@ -3,7 +3,8 @@ import { MysqlFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import type { TableState } from "./alter_plan.ts";
 import { isSame } from "./definition_tokens.ts";
-import { ownName, timestampTrigger } from "./names.ts";
+import { hasMarker } from "./marker.ts";
+import { nowFor, ownName, timestampTrigger } from "./names.ts";
 import { unknownColumn } from "./table_draft.ts";
 import type { TableChange } from "./table_change.ts";
 import { columnText, tableText } from "./table_text.ts";
@@ -20,7 +21,8 @@ interface Renamed {
  * column.
  */
 export function withColumnNames(state: TableState, changes: readonly TableChange[]): Renamed {
-  const columns = tableText(state.sql).columns.map(({ name }) => name);
+  const table = tableText(state.sql);
+  const columns = table.columns.map(({ name }) => name);
   /** The current name of each column, keyed by its original name. */
   const present = new Map(columns.map((name) => [name.toLowerCase(), name]));
   const statements: string[] = [];
@@ -32,7 +34,10 @@ export function withColumnNames(state: TableState, changes: readonly TableChange
     statements.push(
       `ALTER TABLE ${quotedName(state.name)} RENAME COLUMN ${quotedName(from)} TO ${quotedName(to)}`,
     );
-    if (keeper !== undefined && isFinal) statements.push(timestampTrigger(state.name, to));
+    if (keeper !== undefined && isFinal) {
+      const { type } = table.columns.find(({ name }) => isSame(name, former))!;
+      statements.push(timestampTrigger(state.name, to, nowFor(type, hasMarker(table.constraints))));
+    }
     present.set(former.toLowerCase(), to);
   };
   const names = changes.flatMap((change) => {

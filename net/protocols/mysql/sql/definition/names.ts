@@ -18,16 +18,26 @@ export function keyNameOf(table: string, index: string): string {
   return isSame(index.slice(0, start.length), start) ? index.slice(start.length) : index;
 }
 
+/** The translation of NOW(3) through NOW(6). */
+export const NOW_WITH_FRACTION = "replace(strftime('%Y-%m-%d %H:%M:%f', 'now'), '.000', '')";
+
+/** Returns the current time for the default or ON UPDATE of a column. Only marked tables store milliseconds. */
+export function nowFor(declared: string, isMarked: boolean): string {
+  const hasFraction = isMarked && /^(?:datetime|timestamp)\s*\(\s*[3-6]/i.test(declared);
+  return hasFraction ? NOW_WITH_FRACTION : "CURRENT_TIMESTAMP";
+}
+
 /**
  * Returns the trigger that implements `ON UPDATE CURRENT_TIMESTAMP`.
+ * @param now the result of `nowFor`
  * @param condition `IF NOT EXISTS ` or an empty string
  */
-export function timestampTrigger(table: string, column: string, condition = ""): string {
+export function timestampTrigger(table: string, column: string, now: string, condition = ""): string {
   const [own, changed] = [inBackticks(table), inBackticks(column)];
   return `CREATE TRIGGER ${condition}${
     inBackticks(ownName(table, column))
   } AFTER UPDATE ON ${own} WHEN new.${changed} IS old.${changed}
-    BEGIN UPDATE ${own} SET ${changed} = CURRENT_TIMESTAMP WHERE rowid = new.rowid; END`;
+    BEGIN UPDATE ${own} SET ${changed} = ${now} WHERE rowid = new.rowid; END`;
 }
 
 /** Returns the first unused name among `name`, `name_2`, `name_3` and so on. */

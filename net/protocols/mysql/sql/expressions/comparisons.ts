@@ -87,19 +87,24 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
   return withRange(context, exact, left, isAbove ? right : undefined, isAbove ? undefined : right);
 }
 
-/** Rejects a literal or parameter that is compared with a date but is not one. Unmarked tables may hold any string. */
-function checkedDate(context: Context, value: Value, { type, column }: Value): Value {
+/**
+ * Rejects a literal or parameter that is compared with a date but is not one. Unmarked tables may hold any string.
+ * @param isBound whether the value is a bound of BETWEEN, which MySQL replaces with the zero date instead
+ */
+function checkedDate(context: Context, value: Value, { type }: Value, isBound = false): Value {
   if (value.type.kind !== "text" || !isTemporal(type) || type.kind === "time") return value;
-  if (column?.isMarked !== true || context.isDefinition) return value;
+  if (hasAnyForm(type) || context.isDefinition) return value;
   return precomputed(context, value, value.type, (given) => {
     if (given === null || dateTimeOf(given) !== undefined) return given;
+    if (isBound) return "0000-00-00";
     const shown = textOf(given).slice(0, 128);
     throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
   }) ?? value;
 }
 
 export function between(context: Context, value: Value, low: Value, high: Value): Value {
-  const [subject, from, to] = comparable(context, withoutJson(context, [value, low, high]), true).map((
+  const bounds = [low, high].map((bound) => checkedDate(context, bound, value, true));
+  const [subject, from, to] = comparable(context, withoutJson(context, [value, ...bounds]), true).map((
     each,
   ) => operand(each, Level.bitwise));
   const exact = { sql: `${subject} BETWEEN ${from} AND ${to}`, type: BOOLEAN, level: Level.comparison };

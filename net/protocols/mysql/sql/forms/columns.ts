@@ -3,6 +3,7 @@ import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { mysqlTypeOf } from "../../functions/schema_functions.ts";
 import { convertValue } from "../../values/convert.ts";
 import { digitsType, typeOfDeclared } from "../../values/types.ts";
+import { NOW_WITH_FRACTION, nowFor } from "../definition/names.ts";
 import { columnText as parsedColumn } from "../definition/table_text.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import type { ColumnDefinition, ColumnPart, ColumnType } from "../grammar/column_definition.ts";
@@ -184,6 +185,12 @@ function partText(writer: SqlWriter, { kind, tokens, value }: ColumnPart, column
 /** Translates the value after DEFAULT. SQLite needs parentheses around anything but a literal or the current time. */
 export function defaultText(writer: SqlWriter, tokens: readonly Token[], column: Column | undefined): string {
   const given = writer.value(tokens);
+  const isNow = given.type.kind === "datetime" &&
+    /^(?:CURRENT_TIMESTAMP|LOCALTIME(?:STAMP)?|NOW)$/.test(tokens[0]!.word);
+  if (isNow && column?.type.kind === "datetime") {
+    const now = nowFor(column.declared, column.isMarked && given.sql === NOW_WITH_FRACTION);
+    return now === NOW_WITH_FRACTION ? `DEFAULT (${now})` : `DEFAULT ${now}`;
+  }
   const { sql, constant } = column === undefined ? given : storedIn(writer, given, column);
   if (column?.isMarked === true && given.constant !== undefined && given.constant !== null) {
     const { type, name } = column;

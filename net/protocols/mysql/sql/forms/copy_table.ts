@@ -11,7 +11,9 @@ import { timestampTrigger } from "../definition/names.ts";
 const QUOTED = '(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\\[[^\\]]*\\]|[\\w$\\x80-\\uffff]+)';
 const TABLE = new RegExp(`^CREATE\\s+TABLE\\s+${QUOTED}\\s*`, "i");
 const INDEX = new RegExp(`^CREATE\\s+(UNIQUE\\s+)?INDEX\\s+${QUOTED}\\s+ON\\s+${QUOTED}\\s*`, "i");
-const TIMESTAMP_TRIGGER = new RegExp(`\\sSET\\s+(${QUOTED}) = CURRENT_TIMESTAMP WHERE rowid = new\\.rowid`);
+const TIMESTAMP_TRIGGER = new RegExp(
+  `\\sSET\\s+(${QUOTED}) = (CURRENT_TIMESTAMP|replace\\(strftime[^;]*) WHERE rowid = new\\.rowid`,
+);
 const FOREIGN_KEY = new RegExp(`^(?:CONSTRAINT\\s+${QUOTED}\\s+)?FOREIGN\\s+KEY\\b`, "i");
 
 export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isConditional: boolean): void {
@@ -30,9 +32,9 @@ export function copyTable(writer: SqlWriter, to: TableName, from: TableName, isC
       const own = inBackticks(`${plainName(to.table.text)}.${key}`);
       writer.add(`CREATE ${unique}INDEX ${condition}${own} ON ${to.table.text} ${text.slice(head.length)}`);
     } else {
-      const column = TIMESTAMP_TRIGGER.exec(text)?.[1];
+      const [, column, now] = TIMESTAMP_TRIGGER.exec(text) ?? [];
       if (column !== undefined) {
-        writer.add(timestampTrigger(plainName(to.table.text), plainName(column), condition));
+        writer.add(timestampTrigger(plainName(to.table.text), plainName(column), now!, condition));
       }
     }
   }

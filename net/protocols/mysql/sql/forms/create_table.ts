@@ -1,7 +1,7 @@
 import { syntaxFailure, unsupported } from "../../failure.ts";
 import { CASE_SENSITIVE, isHidden, markersOf } from "../definition/marker.ts";
 import { columnText as parsedColumn, partText } from "../definition/table_text.ts";
-import { finds, freeName, timestampTrigger } from "../definition/names.ts";
+import { finds, freeName, nowFor, timestampTrigger } from "../definition/names.ts";
 import { clausesOf, NO_TOKENS } from "../grammar/clauses.ts";
 import type { KeyDefinition } from "../grammar/key_definition.ts";
 import { columnOf } from "../grammar/column_definition.ts";
@@ -66,8 +66,9 @@ export function createTable(
   if (primary !== undefined) all.push({ ...primary, name: made("word", "PRIMARY") });
   const stored = traits.isMarked ? own.map(({ text }) => parsedColumn(text)) : [];
   for (const index of indexTexts(writer, table, all, condition, stored)) writer.add(index);
-  for (const { updatesTimestamp, name } of own) {
-    if (updatesTimestamp) writer.add(timestampTrigger(plainName(table.text), name, condition));
+  for (const { name, text } of own.filter(({ updatesTimestamp }) => updatesTimestamp)) {
+    const now = nowFor(parsedColumn(text).type, traits.isMarked);
+    writer.add(timestampTrigger(plainName(table.text), name, now, condition));
   }
   const first = definition.options.findLast(({ name }) => name === "AUTO_INCREMENT");
   if (first !== undefined && own.some(({ counts }) => counts)) {

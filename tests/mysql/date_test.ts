@@ -38,6 +38,8 @@ async function checkResults(client: PacketClient): Promise<void> {
       : "";
   }
   deepStrictEqual(results, RESULTS);
+  const invalid = await client.execute("SELECT at > ? FROM e", ["2026-13-01"]);
+  deepStrictEqual("rows" in invalid && invalid.rows, [[null]]);
 }
 
 async function checkTimeRanges(client: PacketClient): Promise<void> {

@@ -88,7 +88,8 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
 }
 
 /**
- * Rejects a literal or parameter that is compared with a date but is not one. Unmarked tables may hold any string.
+ * Handles a string that is compared with a date but is not one. A literal is an error, and a parameter becomes NULL.
+ * Unmarked tables are exempt, because they may hold any string.
  * @param isBound whether the value is a bound of BETWEEN, which MySQL replaces with the zero date instead
  */
 function checkedDate(context: Context, value: Value, { type }: Value, isBound = false): Value {
@@ -97,6 +98,7 @@ function checkedDate(context: Context, value: Value, { type }: Value, isBound = 
   return precomputed(context, value, value.type, (given) => {
     if (given === null || dateTimeOf(given) !== undefined) return given;
     if (isBound) return "0000-00-00";
+    if (value.parameter !== undefined) return null;
     const shown = textOf(given).slice(0, 128);
     throw new MysqlFailure(1525, "HY000", `Incorrect ${type.kind.toUpperCase()} value: '${shown}'`);
   }) ?? value;

@@ -23,9 +23,9 @@ export const ACTIVITY = clientCommand({
   }, JSON_OPTION],
   examples: ["walraft activity shop", "walraft activity shop --cancel 1-7"],
   notes:
-    `The longest-running entries come first, and values are shown as ?. An idle transaction holds the database's
-write lock, so it blocks other writes until its client continues. Canceling a transaction rolls it back, and
-its client receives a "cancelled" error.`,
+    `The longest-running entries come first, and values are shown as ?. A transaction that holds the database's
+write lock blocks other writes, even while it is idle. Canceling a transaction rolls it back, and its client
+receives a "cancelled" error.`,
   async run({ database, cancel, json }, { client, output, signal }) {
     if (cancel === undefined) {
       const activity = await client.database(database).activity({ signal });

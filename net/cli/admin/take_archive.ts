@@ -9,10 +9,10 @@ export const TAKE_ARCHIVE = clientCommand({
   options: [],
   examples: ["walraft take-archive --url http://127.0.0.1:4001"],
   notes:
-    `A cluster stops archiving when its archive contains changes from a copied data directory, or was taken over by
-a cluster that was recovered or restored from it. Run this command on the cluster that you want to keep. It
-uploads every database again in full and deletes nothing. The cluster can still read its own history and skips
-the other cluster's files. The other cluster stops archiving.
+    `A cluster stops archiving if a copy of the cluster wrote to its archive, or if a recovered or restored cluster
+took over the archive. Run this command on the cluster that you want to keep. That cluster uploads every
+database again and deletes nothing. It can still read its own history and skips the other cluster's files. The
+other cluster stops archiving.
 
 If this cluster is archiving normally, the command changes nothing.`,
   async run(_options, { client, output, signal }) {

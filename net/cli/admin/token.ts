@@ -58,7 +58,7 @@ export const TOKEN = clientCommand({
       default: "0",
       min: 0,
       max: 3_650 * DAY_MS,
-      help: "lifetime of the token, such as 30d; 0 never expires",
+      help: "lifetime of the token, such as 30d; 0 means no expiry",
     },
     { kind: "text", name: "note", value: "TEXT", help: "description shown by walraft token list" },
     JSON_OPTION,

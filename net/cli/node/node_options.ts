@@ -37,7 +37,7 @@ export const STORAGE = [
     default: "0",
     min: 0,
     max: 3_650 * DAY_MS,
-    help: "how long to keep history for point-in-time queries, such as 24h; 0 keeps only what the node needs",
+    help: "how long to keep history for point-in-time queries, such as 24h; 0 keeps no extra history",
   },
   {
     kind: "size",
@@ -123,7 +123,7 @@ const TUNING = [
     name: "jwt-key-file",
     value: "FILE",
     help:
-      "Ed25519 public keys for libSQL's signed tokens; a token without a p or id claim can access every database",
+      'Ed25519 public keys for libSQL\'s signed tokens; a token without a "p" or "id" claim can access every database',
   },
   {
     kind: "list",
@@ -136,7 +136,7 @@ const TUNING = [
     name: "insecure",
     value: "PROTOCOL",
     help:
-      "allow unencrypted remote clients for http or a --listen protocol, and unauthenticated ones if it has no tokens",
+      "accept unencrypted remote clients for http or a --listen protocol; for dqlite, or if no token is set, also accept unauthenticated clients",
   },
   {
     kind: "boolean",
@@ -149,7 +149,7 @@ const TUNING = [
     name: "mysql-snapshot-isolation",
     default: true,
     help:
-      "default innodb_snapshot_isolation for MySQL clients; false avoids error 1213 but allows lost updates",
+      "initial value of innodb_snapshot_isolation for MySQL clients; false avoids error 1213 but allows lost updates",
   },
   {
     kind: "integer",
@@ -186,7 +186,7 @@ const TUNING = [
     min: 1,
     max: 256,
     defaultText: "CPU cores minus 1, from 2 to 16",
-    help: "additional executor processes for short statements; long statements get extra ones",
+    help: "number of executor processes for short statements; long statements run in additional ones",
   },
   ...STORAGE,
   ...ARCHIVE,

@@ -84,8 +84,7 @@ export const SERVE_OPTIONS = [
   },
   ...memberTraits({
     defaultText: "the role of the node it replaces, otherwise voter",
-    help:
-      "role when joining an existing cluster with an empty data directory; initial nodes are always voters",
+    help: "role of a new node that joins an existing cluster; initial nodes are always voters",
   }),
   {
     kind: "boolean",
@@ -110,14 +109,14 @@ export const SERVE = command({
     "walraft serve --data ./node-2 --http 127.0.0.1:4002 --raft 127.0.0.1:7002 --join 127.0.0.1:7001",
   ],
   notes:
-    `A node with existing data resumes from it and ignores --bootstrap and --join. A node with an empty data
-directory joins the cluster at the --join addresses. If all of those nodes are empty and have the same --join
-list, they bootstrap a cluster together. A node with no --bootstrap, --join, cluster secret or --raft-tls
-starts a single-node cluster.
+    `A node with existing data resumes as the same member. It ignores --bootstrap, and uses --join only to find
+other nodes. A node with an empty data directory joins the cluster at the --join addresses. If all of those
+nodes are empty and have the same --join list, they bootstrap a cluster together. A node with no --bootstrap,
+--join, cluster secret or --raft-tls starts a single-node cluster.
 
-Listening on an address other than 127.0.0.1, localhost or ::1 requires protection. --raft needs a cluster
-secret or --raft-tls. Client listeners need --tls-cert and --tls-key, plus a token (or --tls-ca for a protocol
-without tokens). --insecure relaxes the rules for client listeners.
+Listening on an address other than 127.0.0.1, localhost or ::1 requires encryption and authentication. --raft
+needs a cluster secret or --raft-tls. Client listeners need --tls-cert and --tls-key, plus a token (or --tls-ca
+for dqlite). --insecure relaxes the rules for client listeners.
 
 Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
   endsBySignal: true,

@@ -14,7 +14,7 @@ export const VERIFY = command({
   examples: ["walraft verify --data /var/lib/walraft"],
   notes:
     `The check changes nothing. Exits with code 1 if anything is corrupt. If the node stopped because its Raft log
-diverged from the cluster's, the output explains that report.`,
+diverged from the cluster's, the output also explains the divergence.`,
   async run({ data, json }, context) {
     const [{ withDataOf }, { verifyData }] = await Promise.all([
       import("./stopped_node.ts"),

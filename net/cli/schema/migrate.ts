@@ -39,7 +39,7 @@ export const MIGRATE = clientCommand({
       kind: "text",
       name: "baseline",
       value: "FILE",
-      help: "run nothing; record the migrations up to and including this file as applied",
+      help: "mark the migrations up to and including this file as applied, without running them",
     },
     {
       kind: "integer",

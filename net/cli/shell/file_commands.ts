@@ -44,9 +44,9 @@ export const FILE_COMMANDS: DotCommands = [
     run: backup,
   }],
   ["cd", {
-    usage: ".cd FOLDER",
+    usage: ".cd DIRECTORY",
     help: "change the working directory",
-    run: (_, args) => Deno.chdir(required(args, ".cd FOLDER")),
+    run: (_, args) => Deno.chdir(required(args, ".cd DIRECTORY")),
   }],
 ];
 

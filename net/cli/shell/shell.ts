@@ -41,7 +41,7 @@ export const SHELL = clientCommand({
       value: "MODE",
       default: "table",
       choices: OUTPUT_MODES,
-      help: "output format; spreadsheet is csv with a ' before text that would run as a formula",
+      help: "output format; spreadsheet is CSV with formulas escaped",
     },
     {
       kind: "text",

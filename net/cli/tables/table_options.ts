@@ -48,7 +48,7 @@ export const READ_OPTIONS = [
   {
     kind: "text",
     name: "decimal",
-    value: "SIGN",
+    value: "CHARACTER",
     choices: [".", ","],
     defaultText: "auto-detected",
     help: "decimal separator",
@@ -64,14 +64,14 @@ export const READ_OPTIONS = [
   {
     kind: "text",
     name: "uneven",
-    value: "WHAT",
+    value: "MODE",
     choices: ["fit", "skip"],
-    help: "whether to pad or truncate (fit) or to skip rows with the wrong number of cells",
+    help: "how to load rows with the wrong number of cells; fit pads or truncates them",
   },
   {
     kind: "text",
     name: "blank",
-    value: "WHAT",
+    value: "MODE",
     choices: ["keep", "skip"],
     defaultText: "keep for a single column or an export of the table, otherwise skip",
     help: "whether to load blank CSV rows as NULLs",
@@ -80,7 +80,7 @@ export const READ_OPTIONS = [
   {
     kind: "text",
     name: "empty",
-    value: "WHAT",
+    value: "MODE",
     choices: ["null", "text"],
     default: "null",
     help: 'how to load an empty cell; a quoted "" is always text',
@@ -102,7 +102,7 @@ export const READ_OPTIONS = [
     kind: "text",
     name: "key",
     value: "NAME",
-    help: "key of the table to load from a JSON file that has several",
+    help: "key to load from a JSON file that contains several tables",
   },
   {
     kind: "texts",

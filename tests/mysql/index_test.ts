@@ -73,6 +73,11 @@ async function checkColumns(lookups: Lookups): Promise<void> {
   await lookups.check("t WHERE price = ROUND(?, 2)", [19.991]);
   await lookups.client.run("UPDATE t SET name = 'Émile'");
   await lookups.check("t WHERE name = CONCAT(?, ?)", ["é", "mile"], false);
+  await lookups.client.run("UPDATE t SET name = 'Mélanie'");
+  await lookups.check("t WHERE name < ?", ["Mia"]);
+  await lookups.check("t WHERE name BETWEEN 'Ma' AND 'Mia'");
+  await lookups.client.run("UPDATE t SET name = 'Anna-Maria Müller'");
+  await lookups.check("t WHERE name <= 'Anna-Maria Myers'");
   await lookups.client.run("DROP TABLE t, u");
 }
 

@@ -27,7 +27,10 @@ function withoutAccents(folded: string): string {
   // The Cyrillic й is a letter of its own, although Unicode decomposes it.
   return folded.replace(
     /[^\0-\x7fй]+/g,
-    (run) => run.normalize("NFD").replace(/\p{Mn}|[ßæœøđðłı]/gu, (each) => BASES[each] ?? ""),
+    (run) =>
+      run.normalize("NFD").replace(/\p{Mn}|[ßæœøđðłı]/gu, (each) => BASES[each] ?? "")
+        // Symbols such as emoji sort before digits and letters.
+        .replace(/[\p{P}\p{S}\p{Z}]/gu, "/$&"),
   );
 }
 

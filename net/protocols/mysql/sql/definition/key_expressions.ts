@@ -11,12 +11,16 @@ export interface KeyExpression {
   /** See `normalForm`. */
   readonly normal: string;
   readonly ignoresCase: boolean;
+  /** Whether the index can be searched by this expression alone. */
+  readonly isLeading: boolean;
 }
 
 export function keyExpressionsOf(createIndex: string): readonly KeyExpression[] {
   const text = toBinary(createIndex);
-  const list = definitionTokens(text).find(({ inner }) => inner !== undefined)?.inner ?? [];
-  return partsOf(list).flatMap((part) => {
+  const statement = definitionTokens(text);
+  const isPartial = statement.some(({ word }) => word === "WHERE");
+  const list = statement.find(({ inner }) => inner !== undefined)?.inner ?? [];
+  return partsOf(list).flatMap((part, at) => {
     let tokens = unwrapped(/^(?:ASC|DESC)$/.test(part.at(-1)!.word) ? part.slice(0, -1) : part);
     let collation: string | undefined;
     while (tokens.at(-2)?.word === "COLLATE") {
@@ -24,7 +28,12 @@ export function keyExpressionsOf(createIndex: string): readonly KeyExpression[] 
       tokens = unwrapped(tokens.slice(0, -2));
     }
     if (tokens.length < 2 || collation === "RTRIM") return [];
-    return { sql: textOf(text, tokens), normal: normalTokens(tokens), ignoresCase: collation === "NOCASE" };
+    return {
+      sql: textOf(text, tokens),
+      normal: normalTokens(tokens),
+      ignoresCase: collation === "NOCASE",
+      isLeading: at === 0 && !isPartial,
+    };
   });
 }
 

@@ -286,10 +286,7 @@ function collate(value: Value, name: string): Value {
   return { sql: `${operand(value, Level.collate)} COLLATE ${name}`, type: value.type, level: Level.collate };
 }
 
-/**
- * Lets an index narrow a range of case-insensitive strings. The index has NOCASE order, in which accented letters
- * follow `z`. The added condition therefore also accepts every string that begins with such a letter.
- */
+/** Lets an index narrow a range of case-insensitive strings. */
 function withRange(
   context: Context,
   exact: Value,
@@ -305,35 +302,29 @@ function withRange(
       type.kind === "text" && type.isAscii === true && type.collation === "insensitive"
     );
   if (!isUsable) return exact;
-  const tests = [low && condition(subject, ">=", low), high && condition(subject, "<=", high)];
-  const range = tests.flatMap((test) => test?.sql ?? []).join(" AND ");
-  const indexed = high === undefined ? range : `(${range} OR ${subject.sql} >= char(128))`;
-  return { sql: `${indexed} AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
+  const [from, to] = [low, high].map((bound) => bound && operand(bound));
+  return { sql: `(${foldedRange(subject.sql, from, to)}) AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
 }
 
+/** Each of these positions in an upper bound costs one index lookup. After them, the range is widened instead. */
+const ACCENT_POSITIONS = 8;
+
 /**
- * Lets an index narrow a range of times. The index has string order, in which negative times come first but are
- * reversed, and three-digit hours are mixed with two-digit hours. The added condition is wide enough for both.
+ * Returns a condition that accepts at least the strings between two ASCII bounds, and that a NOCASE index can answer.
+ * Accented letters follow `z` in such an index, so `Mélanie` is beyond the upper bound `Mia`. The condition therefore
+ * also accepts every string in which a prefix of the upper bound is followed by a non-ASCII character.
  */
-function withTimeRange(
-  context: Context,
-  exact: Value,
-  subject: Value,
-  ...bounds: readonly [low: Value | undefined, high: Value | undefined]
-): Value {
-  const isUsable = subject.column?.isIndexed === true &&
-    bounds.every((bound) => bound === undefined || domainOf([subject, bound]) === "time");
-  if (!isUsable) return exact;
-  const [low, high] = bounds.map((bound) =>
-    bound && operand(convert(context, bound, { ...TIME, isCompared: true }))
+export function foldedRange(subject: string, low: string | undefined, high: string | undefined): string {
+  const from = low === undefined ? "" : `${subject} >= ${low}`;
+  if (high === undefined) return from;
+  const after = (length: number, code: number): string => `substr(${high}, 1, ${length}) || char(${code})`;
+  const end = `iif(length(${high}) > ${ACCENT_POSITIONS}, ${after(ACCENT_POSITIONS, 0x10ffff)}, ${high})`;
+  const accented = Array.from(
+    { length: ACCENT_POSITIONS },
+    (_, at) =>
+      ` OR likelihood(${subject} >= ${after(at, 0x80)}, 0.01) AND ${subject} <= ${after(at, 0x10ffff)}`,
   );
-  const isHighUsual = high === undefined ? "0" : `${high} GLOB '[0-9][0-9]:*'`;
-  const tests = [
-    low && `${subject.sql} >= iif(${low} GLOB '-*', '-', iif(${isHighUsual}, ${low}, min(${low}, '100:')))`,
-    high && `${subject.sql} <= iif(${isHighUsual}, ${high}, ':')`,
-    exact.sql,
-  ];
-  return { sql: tests.filter((test) => test !== undefined).join(" AND "), type: BOOLEAN, level: Level.and };
+  return `${from && `${from} AND `}${subject} <= ${end}${accented.join("")}`;
 }
 
 /** Returns an expression that SQLite groups and deduplicates as MySQL does the value. Both yield the same result. */

@@ -9,6 +9,7 @@ import { type KeyExpression, normalForm, withColumns } from "../definition/key_e
 import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, keyOf, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import { foldedRange } from "./comparisons.ts";
 import { asCondition, compile, operation } from "./compiler.ts";
 import { asSqliteNumber, asString, convert, textTypeOf } from "./conversions.ts";
 import { infix, isGiven, isGivenUnicode, Level, operand, type Value } from "./value.ts";
@@ -141,11 +142,18 @@ function textTest(
     !/^(?:cast|substr|lower|upper|trim) /.test(key.normal);
   if (sign !== "=" && sign !== "IN") {
     if (ignoresCase !== (key.ignoresCase || (isCall && fold === "lower"))) return undefined;
-    // Numbers precede all strings in the index, and accented letters follow `z`.
-    return test(own, sign, texts) + (isJson ? ` OR ${own} < '' OR ${own} IS NULL` : "") +
-      (ignoresCase && !sign.startsWith(">") ? ` OR ${own} >= char(128)` : "");
+    const [low, high] = [
+      sign.startsWith("<") ? undefined : texts[0],
+      sign.startsWith(">") ? undefined : texts.at(-1),
+    ];
+    // Numbers precede all strings in the index.
+    return (ignoresCase ? foldedRange(own, low, high) : test(own, sign, texts)) +
+      (isJson ? ` OR ${own} < '' OR ${own} IS NULL` : "");
   }
-  if (ignoresCase && !key.ignoresCase && !isCall) return `${own} IN (${caseVariants(key, texts)})`;
+  if (ignoresCase && !key.ignoresCase && !isCall) {
+    if (key.isLeading) return `${own} IN (${caseVariants(key, texts)})`;
+    return texts.length === 1 ? `${own} BETWEEN upper(${texts[0]}) AND lower(${texts[0]})` : undefined;
+  }
   if (!isJson) return test(own, "IN", texts);
   // The key may hold a JSON value as JSON text or as a SQL value.
   const forms = texts.flatMap((

@@ -97,6 +97,20 @@ const KEYS: readonly (readonly [key: string, ...conditions: string[]])[] = [
   ["j->>'$.n'", "j->>'$.n' = '5'", "j->>'$.n' = 5"],
 ];
 
+/** Keys as earlier releases and SQLite programs store them, each with a condition that holds for row 1. */
+const SQLITE_KEYS: readonly (readonly [key: string, condition: string])[] = [
+  ["Lower(`email`)", "LOWER(email) = 'ZOE@x.org'"],
+  ["substr(email, 1,  3)", "LEFT(email, 3) IN ('anna', 'zOE')"],
+  ["n, trim(email)", "n = 3 AND TRIM(email) = 'ZOE@x.org'"],
+  ["price*n", "price * n = 0.3"],
+  ["floor(price * 0.7 * 100)", "FLOOR(price * 0.7 * 100) = 7"],
+  ["n * 1.0 / 2", "n / 2 = 1.5"],
+  ["iif(n > CAST(1 AS NUMERIC), n, NULL)", "IF(n > 1, n, NULL) = 3"],
+  ["date(at)", "DATE(at) = '2026-01-02'"],
+  ["json_extract(j, '$.n')", "JSON_EXTRACT(j, '$.n') = 5"],
+  ["j ->> '$.n'", "j->>'$.n' = '5'"],
+];
+
 async function checkFunctionalKeys(lookups: Lookups): Promise<void> {
   await lookups.client.run(
     "CREATE TABLE t (id INT PRIMARY KEY, email VARCHAR(40), n INT, price DECIMAL(10,2), at DATETIME, j JSON)",
@@ -105,6 +119,15 @@ async function checkFunctionalKeys(lookups: Lookups): Promise<void> {
   for (const [key, ...conditions] of KEYS) {
     await lookups.client.run(`CREATE INDEX k ON t ((${key}))`);
     for (const condition of conditions) await lookups.check(`t WHERE ${condition}`);
+    await lookups.client.run("DROP INDEX k ON t");
+  }
+  for (const [key, condition] of SQLITE_KEYS) {
+    await lookups.client.run(
+      "SET walraft_dialect = sqlite",
+      `CREATE INDEX k ON t (${key})`,
+      "SET walraft_dialect = mysql",
+    );
+    await lookups.check(`t WHERE ${condition}`);
     await lookups.client.run("DROP INDEX k ON t");
   }
   await lookups.client.run("CREATE INDEX k ON t ((LOWER(email)))");

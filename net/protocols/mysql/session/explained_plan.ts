@@ -32,7 +32,7 @@ export function planText(details: readonly string[]): string {
       continue;
     }
     const key = index ?? (primary === undefined ? null : "PRIMARY");
-    const isRange = condition !== undefined && /[<>]/.test(condition);
+    const isRange = condition !== undefined && /[<>]/.test(condition.replaceAll("<expr>", ""));
     const type = how === "SCAN"
       ? key === null ? "ALL" : "index"
       : isRange

@@ -42,6 +42,9 @@ export function normalForm(sql: string): string {
   return normalTokens(definitionTokens(sql));
 }
 
+/** Matches the cast that earlier releases put around a number in a comparison. */
+const CAST_NUMBER = /\bcast \(([\d.]+) as numeric\)/g;
+
 function normalTokens(all: Tokens): string {
   const tokens = unwrapped(all);
   return tokens.flatMap(({ text, inner }, at) => {
@@ -53,7 +56,7 @@ function normalTokens(all: Tokens): string {
     if (/^['\d]/.test(text)) return text;
     if (text.endsWith(".") || tokens[at + 1]?.text === ".") return [];
     return nameOf(text.replace(/^\w+\./, "")).toLowerCase();
-  }).join(" ");
+  }).join(" ").replace(CAST_NUMBER, "$1");
 }
 
 function unwrapped(tokens: Tokens): Tokens {

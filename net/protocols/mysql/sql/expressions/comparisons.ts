@@ -306,6 +306,31 @@ function withRange(
   return { sql: `(${foldedRange(subject.sql, from, to)}) AND ${exact.sql}`, type: BOOLEAN, level: Level.and };
 }
 
+/**
+ * Lets an index narrow a range of times. The index has string order, in which negative times come first but are
+ * reversed, and three-digit hours are mixed with two-digit hours. The added condition is wide enough for both.
+ */
+function withTimeRange(
+  context: Context,
+  exact: Value,
+  subject: Value,
+  ...bounds: readonly [low: Value | undefined, high: Value | undefined]
+): Value {
+  const isUsable = subject.column?.isIndexed === true &&
+    bounds.every((bound) => bound === undefined || domainOf([subject, bound]) === "time");
+  if (!isUsable) return exact;
+  const [low, high] = bounds.map((bound) =>
+    bound && operand(convert(context, bound, { ...TIME, isCompared: true }))
+  );
+  const isHighUsual = high === undefined ? "0" : `${high} GLOB '[0-9][0-9]:*'`;
+  const tests = [
+    low && `${subject.sql} >= iif(${low} GLOB '-*', '-', iif(${isHighUsual}, ${low}, min(${low}, '100:')))`,
+    high && `${subject.sql} <= iif(${isHighUsual}, ${high}, ':')`,
+    exact.sql,
+  ];
+  return { sql: tests.filter((test) => test !== undefined).join(" AND "), type: BOOLEAN, level: Level.and };
+}
+
 /** Each of these positions in an upper bound costs one index lookup. After them, the range is widened instead. */
 const ACCENT_POSITIONS = 8;
 

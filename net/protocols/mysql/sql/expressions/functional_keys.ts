@@ -25,6 +25,8 @@ interface Key extends KeyExpression {
 const SWAPPED: Readonly<Record<string, string>> = { "=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" };
 /** A longer expression is not compared with keys, which bounds the time that matching takes. */
 const NODES_MAX = 32;
+/** Every SQLite build accepts a call with this many arguments. */
+const ARGUMENTS_MAX = 100;
 /** SQL that must not be evaluated twice. */
 const VOLATILE = /rand|sleep/;
 
@@ -78,7 +80,9 @@ function keyTest(
   }
   if (isNumeric(type) || others.every((each) => isNumeric(each.type))) {
     const numbers = others.map((each) => operand(comparedNumber(writer, each)));
-    if (type.kind === "decimal") return nearTest(own, sign, numbers, 10 ** -scaleOf(type));
+    const isRounded = isNumeric(type) && /\b(?:floor|ceil|round) \(/.test(key.normal) &&
+      !key.normal.includes("typeof");
+    if (type.kind === "decimal" || isRounded) return nearTest(own, sign, numbers, 2 * 10 ** -scaleOf(type));
     // A key on a JSON value holds both numbers and strings, and MySQL converts the strings to numbers.
     const isExact = type.kind === "json" && sign === "=" && !/- > '/.test(key.normal);
     return test(own, sign, numbers) +
@@ -120,7 +124,8 @@ function test(own: string, sign: string, values: readonly string[]): string {
 }
 
 /** A key computes decimals with doubles, so its values may be off by up to `margin`. */
-function nearTest(own: string, sign: string, values: readonly string[], margin: number): string {
+function nearTest(own: string, sign: string, values: readonly string[], margin: number): string | undefined {
+  if (values.length > ARGUMENTS_MAX) return undefined;
   const [low, high] = [`min(${values.join(", ")}, 9e999)`, `max(${values.join(", ")}, -9e999)`];
   return [
     ...sign.startsWith("<") ? [] : [`${own} >= coalesce(${low} - ${margin}, -9e999)`],
@@ -254,14 +259,20 @@ const SPELLINGS: Readonly<Record<string, readonly string[]>> = {
   CHAR_LENGTH: ["length($1)"],
   DATE: ["date($1)"],
   DAY: part("%d"),
+  "DECIMAL()": [
+    "iif(typeof(CAST($1 AS NUMERIC)) = 'real', round(CAST($1 AS NUMERIC), $3), CAST($1 AS NUMERIC))",
+  ],
   HOUR: part("%H"),
+  IF: ["iif($*)"],
   LCASE: ["lower($1)"],
   LEFT: ["substr($1, 1, $2)"],
   LENGTH: ["octet_length($1)"],
   MONTH: part("%m"),
   RIGHT: ["substr($1, -$2, $2)"],
   SIGNED: WHOLE,
+  SUBSTRING: ["substr($*)", "iif($2 = 0 OR $2 < -length($1), '', substr($*))"],
   UCASE: ["upper($1)"],
+  UNIX_TIMESTAMP: ["unixepoch($1)"],
   UNSIGNED: WHOLE,
   YEAR: part("%Y"),
 };
@@ -273,14 +284,21 @@ const SPELLINGS: Readonly<Record<string, readonly string[]>> = {
 function spelled(writer: SqlWriter, node: Expression, style: number): string {
   const write = (each: Expression): string => spelled(writer, each, style);
   const named = (name: string, values: readonly string[]): string =>
-    (SPELLINGS[name]?.[style] ?? SPELLINGS[name]?.[0])?.replace(/\$(\d)/g, (_, at) => values[at - 1] ?? "") ??
-      `${name === "SUBSTRING" ? "substr" : name}(${values.join(", ")})`;
+    (SPELLINGS[name]?.[style] ?? SPELLINGS[name]?.[0] ?? `${name}($*)`)
+      .replace(/\$([\d*])/g, (_, at) => at === "*" ? values.join(", ") : values[at - 1] ?? "");
   if (node.kind === "cast") {
-    const [, name = "", size] = /^(\w+)(?:\((\d+)\))?/.exec(node.type) ?? [];
-    return named(size === undefined ? name : `${name}()`, [write(node.value), size ?? ""]);
+    const [, name = "", size, scale = "0"] = /^(\w+)(?:\((\d+)(?:,(\d+))?\))?/.exec(node.type) ?? [];
+    return named(size === undefined ? name : `${name}()`, [write(node.value), size ?? "", scale]);
   }
   if (node.kind === "operator" && node.operands.length === 2) {
-    return `(${node.operands.map(write).join(` ${node.name} `)})`;
+    // Programs write `a * b * c` and `a * b + c` without parentheses.
+    const isLeftChain = (each: Expression, at: number): boolean =>
+      at === 0 && each.kind === "operator" && /^(?:[*/%][-+*/%]|[-+][-+])$/.test(each.name + node.name);
+    return `(${
+      node.operands.map((each, at) => isLeftChain(each, at) ? write(each).slice(1, -1) : write(each)).join(
+        node.name === "/" ? " * 1.0 / " : ` ${node.name} `,
+      )
+    })`;
   }
   if (node.kind !== "call") return portable(writer, node)?.sql ?? "?";
   const [first] = node.values;

@@ -23,6 +23,7 @@ import { checksum, maintain } from "./forms/maintenance.ts";
 import { query, withText } from "./forms/query.ts";
 import { create, drop, renameTables, truncate } from "./forms/schema.ts";
 import { set } from "./forms/set.ts";
+import { requireTimelyValues } from "./forms/trigger.ts";
 import { update } from "./forms/update.ts";
 import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
@@ -188,6 +189,7 @@ function write(writer: SqlWriter, tokens: Tokens): void {
   const [word = "", next = ""] = tokens.map((token) => token.word).slice(0, 2);
   const missing = MISSING.get(word);
   if (missing !== undefined) throw unsupported(missing);
+  if (word === "INSERT" || word === "REPLACE") requireTimelyValues(writer, tokens);
   // Distinguish MySQL's ANALYZE TABLE from SQLite's ANALYZE.
   const isAnalyze = word === "ANALYZE" && /^(?:LOCAL|NO_WRITE_TO_BINLOG|TABLES?)$/.test(next);
   const form = isAnalyze ? maintain : ACCOUNT_FORMS.get(`${word} ${next}`);

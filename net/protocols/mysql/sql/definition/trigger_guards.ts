@@ -3,9 +3,7 @@
  * second write must not fire the table's update triggers. The writing trigger therefore sets `last_insert_rowid()` to
  * a sentinel, which the other triggers check. SQLite restores the value when the writing trigger ends.
  */
-import { unsupported } from "../../failure.ts";
-import { inBackticks, toBinary } from "../literals.ts";
-import type { TableFacts } from "../table_facts.ts";
+import { inBackticks } from "../literals.ts";
 import { definitionTokens } from "./definition_tokens.ts";
 import { HIDDEN } from "./marker.ts";
 import { noteOf } from "./notes.ts";
@@ -49,19 +47,4 @@ export function guardedTimestamps(triggers: readonly StoredTrigger[]): readonly 
       : `${sql.slice(0, when)} ${GUARD} AND${sql.slice(when, begin)} ${SUSPEND};${sql.slice(begin)}`;
     return [CREATE_SCRATCH, `DROP TRIGGER ${inBackticks(name)}`, guarded];
   });
-}
-
-/**
- * Rejects an INSERT that handles duplicates if its result depends on a value that a trigger sets too late.
- * @param isUpsert true for ON DUPLICATE KEY UPDATE, and false for IGNORE and REPLACE
- */
-export function requireTimelyValues(facts: TableFacts, isUpsert: boolean): void {
-  for (const { type, name, sql } of facts.schema) {
-    const assigns = type === "trigger" ? noteOf(sql)?.assigns ?? [] : [];
-    if (assigns.length === 0 || eventOf(sql) !== "INSERT") continue;
-    if (isUpsert || assigns.some((key) => facts.source.get(toBinary(key))?.column?.isIndexed)) {
-      const form = isUpsert ? "ON DUPLICATE KEY UPDATE" : "INSERT IGNORE or REPLACE";
-      throw unsupported(`${form} together with SET NEW in the BEFORE INSERT trigger ${name}`);
-    }
-  }
 }

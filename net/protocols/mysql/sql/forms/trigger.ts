@@ -194,6 +194,26 @@ function requireIndependent(triggers: readonly StoredTrigger[]): void {
 
 const NEW_COLUMN = /\bNEW`?\s*\.\s*(`(?:[^`]|``)+`|[\w$\x80-\xff]+)/gi;
 
+const INSERT_HEAD =
+  /^(?:INSERT|REPLACE|LOW_PRIORITY|DELAYED|HIGH_PRIORITY|OR|IGNORE|ABORT|FAIL|ROLLBACK|INTO)$/;
+
+/** Rejects an INSERT or REPLACE whose handling of duplicates depends on a value that a trigger sets too late. */
+export function requireTimelyValues(writer: SqlWriter, tokens: Tokens): void {
+  const start = tokens.findIndex(({ word }) => !INSERT_HEAD.test(word));
+  const isUpsert = tokens.some(({ word }, at) => word === "DUPLICATE" && tokens[at - 1]?.word === "ON");
+  const isLenient = tokens.slice(0, start).some(({ word }) => word === "IGNORE" || word === "REPLACE");
+  if (start < 0 || !(isUpsert || isLenient)) return;
+  const { schema, source } = writer.tableFacts(tableNameAt(tokens, start));
+  for (const { type, name, sql } of schema) {
+    const assigns = type === "trigger" ? noteOf(sql)?.assigns ?? [] : [];
+    if (assigns.length === 0 || eventOf(sql) !== "INSERT") continue;
+    if (isUpsert || assigns.some((key) => source.get(toBinary(key))?.column?.isIndexed)) {
+      const form = isUpsert ? "ON DUPLICATE KEY UPDATE" : "INSERT IGNORE or REPLACE";
+      throw unsupported(`${form} together with SET NEW in the BEFORE INSERT trigger ${name}`);
+    }
+  }
+}
+
 /** Returns the columns of NEW. An assigned column is read from the stored row, which has the latest value. */
 function newRow({ facts, table }: Trigger, assigns: readonly string[], when: string): TableFacts["source"] {
   return new Map([...facts.source].map(([key, source]) => {

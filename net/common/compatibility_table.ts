@@ -1,9 +1,15 @@
-/** The table in the settings database that makes databases behave as they did in an earlier release. */
+/**
+ * Defines the compatibility table, which is stored in the settings database. Its settings make a database
+ * behave as it did in an earlier release.
+ */
 
 export const MYSQL_DIALECTS = ["mysql", "sqlite"] as const;
 export const LIBSQL_UNIQUE_CODES = ["SQLITE_CONSTRAINT_UNIQUE", "SQLITE_CONSTRAINT"] as const;
 
-/** A database's compatibility settings. Null selects the default for all databases, or else the built-in default. */
+/**
+ * A database's compatibility settings. If a setting is null, the default for all databases applies. If that
+ * default is not set either, the built-in default applies.
+ */
 export interface Compatibility {
   /** The SQL dialect of MySQL clients. `sqlite` is the dialect of version 0.2. */
   readonly mysqlDialect: typeof MYSQL_DIALECTS[number] | null;

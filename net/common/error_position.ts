@@ -1,7 +1,10 @@
 import { isCall } from "../../core/base/call_statement.ts";
 import { NodeError } from "../../core/base/errors.ts";
 
-/** Errors in longer statements get no position. Searching this many characters takes about a millisecond. */
+/**
+ * If a statement is longer than this, its errors get no position. Searching a statement of this length takes
+ * about a millisecond.
+ */
 const CHARACTERS_MAX = 256 * 1024;
 
 /**

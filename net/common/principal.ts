@@ -14,8 +14,8 @@ export interface Grant {
   /** A database name, or a pattern in which `*` matches any text. */
   readonly database: string;
   /**
-   * `call` allows only running procedures, including procedures that write. Older walraft versions treat
-   * `call` as granting no permission.
+   * With `call`, the client may run procedures, even those that write, but may do nothing else. In older
+   * walraft versions, a `call` grant allows nothing.
    */
   readonly right: Right | "call";
   /** The modules that a `call` grant covers. Defaults to all user modules. */

@@ -400,7 +400,10 @@ class Draft {
     return kindOf(this.keyword, this.#words, this.#mainWord);
   }
 
-  /** Whether a token can be skipped. This covers leading semicolons and most tokens of a long statement. */
+  /**
+   * Whether the scanner can skip a token. It skips leading semicolons and most of the tokens in a long
+   * statement.
+   */
   canSkip(kind: TokenKind): boolean {
     return this.start === undefined ? kind === "semicolon" : kind === "other" && !this.#isTrigger;
   }
@@ -419,8 +422,8 @@ class Draft {
   }
 
   /**
-   * Whether a word could affect the classification. Only such words are converted to uppercase. After the
-   * leading words, only `MAIN_WORDS` and END matter, so the length alone rules out many words.
+   * Whether a word could affect the statement's type. Only such words are converted to uppercase. After the
+   * first few words, only `MAIN_WORDS` and END matter, so a length check rules out many words.
    */
   #mayMatter({ length }: string): boolean {
     return this.#words.length < WORDS_KEPT || (length >= 3 && length <= 7);

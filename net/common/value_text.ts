@@ -1,4 +1,7 @@
-/** Formats SQL values for display, as SQL literals and as JSON. A number is a REAL and a bigint is an INTEGER. */
+/**
+ * Formats SQL values in three ways: as display text, as SQL literals and as JSON. A JavaScript number
+ * represents a REAL, and a bigint represents an INTEGER.
+ */
 import type { SqlValue } from "../../core/sql/values.ts";
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));

@@ -60,9 +60,11 @@ export interface EmbeddedNode extends Client {
 }
 
 /**
- * Starts a cluster node inside this program. Resolves once the node belongs to a cluster. With `join`, that
- * requires a majority of the nodes to have started. If the promise rejects, exit the process, because the
- * data directory stays locked until then. If the node later cannot write to its disk, it terminates the
- * process to avoid acknowledging any more writes.
+ * Starts a cluster node inside this program. Resolves when the node belongs to a cluster. If `join` is set, a
+ * majority of the nodes must start before the promise can resolve.
+ *
+ * If the promise rejects, exit the process. The data directory stays locked until the process exits. If a
+ * running node cannot write to its disk, the node terminates the process so that no more writes are
+ * acknowledged.
  */
 export declare function open(options: OpenOptions): Promise<EmbeddedNode>;

@@ -14,8 +14,8 @@ import type { Traffic } from "./traffic.ts";
 import type { EncodedFrame } from "./wire/frame.ts";
 
 /**
- * The maximum size of a batched write, which limits how long an urgent frame waits. A larger frame is written
- * alone.
+ * The maximum size of a write that combines several frames. The limit bounds how long an urgent frame waits.
+ * A frame that exceeds the limit gets a write of its own.
  */
 const WRITE_BYTES_MAX = 256 * 1024;
 

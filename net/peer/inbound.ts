@@ -65,8 +65,8 @@ export class Inbound {
   }
 
   /**
-   * Records a peer's address. Peers older than protocol version 4 send their address in a call instead of the
-   * handshake. The address is valid while the peer stays connected.
+   * Records a peer's address. Before protocol version 4, a peer sends its address in a separate call, not
+   * during the handshake. The address is valid while the peer stays connected.
    */
   introduced({ id, raftAddress }: PeerAddress): void {
     if (!this.#members.has(keyOf("raft", id))) return;

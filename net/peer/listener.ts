@@ -17,8 +17,8 @@ const ACCEPT_PAUSE_MS = 100;
 /** The delay after evicting a socket. It lets pending handshakes make progress before more sockets are evicted. */
 const CROWDED_PAUSE_MS = 1;
 /**
- * The minimum interval between log events about unauthenticated connections, so that they cannot flood the
- * server log.
+ * The minimum interval between log events about unauthenticated connections. The interval prevents these
+ * events from flooding the server log.
  */
 const REPORT_MS = 1_000;
 const REPORT_REJECTION_MS = 60_000;

@@ -29,8 +29,8 @@ export async function openConnection(
   } catch (error) {
     cancel();
     const rejection = toRejection(error);
-    // If this side sends a rejection, await the write. The socket then keeps counting as a pending handshake
-    // until it is closed.
+    // If this side sends a rejection, await the write. This way, the socket counts toward the limit on
+    // pending handshakes until it is closed.
     if (rejection === undefined || rejection.byPeer || isLate) closeSocket(socket);
     else await writeLast(socket, frameBytes(rejection.frame()), clock, timing.lingerMs);
     if (isLate) throw new Error(`The handshake timed out after ${timing.openMs} ms`, { cause: error });

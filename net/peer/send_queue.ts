@@ -10,10 +10,7 @@ export type Lane = "urgent" | "bulk";
 export interface QueuedFrame {
   readonly frame: EncodedFrame;
   readonly lane: Lane;
-  /**
-   * If a frame with the same slot is already queued, the new frame replaces it and keeps its position in the
-   * queue.
-   */
+  /** An optional key. If a queued frame has the same key, the new frame takes that frame's place in the queue. */
   readonly slot?: string;
   /**
    * Called just before the frame is written. Returning `false` skips the frame, for example because its call

@@ -1,6 +1,6 @@
 /**
- * Parses a certificate to check whether it allows server authentication, which node:crypto does not expose.
- * Only node certificates allow server authentication.
+ * Checks whether a certificate allows server authentication. node:crypto does not expose this information, so
+ * this module parses the certificate. Only node certificates allow server authentication.
  */
 
 /** The OIDs of the extended key usage extension (RFC 5280, 4.2.1.12) and of its serverAuth value. */

@@ -27,8 +27,8 @@ export interface TcpTransportOptions {
   /** Omitted if this node does not belong to a cluster yet. */
   readonly identity?: Identity;
   /**
-   * The cluster secrets. Either all nodes must have a secret, or none of them. Two nodes can connect if they
-   * have any secret in common, which allows secrets to be rotated.
+   * The cluster secrets. If one node has a secret, every node must have one. Two nodes can connect if they
+   * have any secret in common, so operators can rotate secrets.
    */
   readonly secrets?: readonly string[];
   /**

@@ -25,7 +25,8 @@ Deno.test("advertisedAddresses() picks the local --join entry for a wildcard lis
   const three = options(SERVE, `${line} a:7001 b:7001 c:7001`);
   const again = (own: string[], last: string) =>
     advertisedAddresses(three, (host) => own.includes(host), last).raftAddress;
-  // A single local address takes precedence over the previous address, because machines may swap addresses.
+  // If exactly one `--join` entry is local, the node prefers that entry to its previous address, because
+  // machines may swap addresses.
   assert.deepEqual([again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")], [
     "b:7001",
     "b:7001",

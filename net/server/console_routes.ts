@@ -33,7 +33,8 @@ export class ConsolePages implements HttpExtension {
   /** Returns undefined if the path does not belong to the console. */
   serve({ method, path, headers }: ConsoleRequest): Promise<HttpResponse> | undefined {
     if (method !== "GET" && method !== "HEAD") return undefined;
-    // Redirect browsers, which ask for HTML. Other clients get the API's root response.
+    // If the client accepts HTML, treat it as a browser and redirect it. Other clients get the API's root
+    // response.
     const isVisit = path === "/" && (headers.get("accept") ?? "").includes("text/html");
     if (isVisit || path === "/console") return Promise.resolve(TO_CONSOLE);
     if (!path.startsWith(PATH)) return undefined;

@@ -34,8 +34,9 @@ export class LocalSites implements Sites {
     if (found?.directory === other.directory && found.device === other.device) {
       return unlessFailing(() => DataDirLock.isTaken(other.path));
     }
-    // The directory was not found at its path, so it was probably removed or replaced. Return undefined if
-    // this process cannot tell, because the path belongs to another container or is unreadable.
+    // The directory was not found at its path, so it was probably removed or replaced. However, if the path
+    // belongs to another container or is unreadable, this process cannot be sure. Return undefined in that
+    // case.
     const isVisible = other.host === own.host && other.mounts === own.mounts;
     return isVisible && (found !== undefined || isMissing(other.path)) ? false : undefined;
   }

@@ -84,8 +84,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
 }
 
 /**
- * A marker file that means that version 0.1 created the data directory. Version 0.1 does not write the
- * marker; later versions add it when they start in such a directory.
+ * The name of a marker file. If the file exists, version 0.1 created the data directory. Version 0.1 does not
+ * write the marker; later versions add it when they start in such a directory.
  */
 export const OLDER_DIRECTORY_MARK = "options-as-in-0.1";
 export const OLDER_DIRECTORY_TEXT =

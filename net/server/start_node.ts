@@ -54,8 +54,8 @@ import { listen } from "../common/tcp/listen.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 
 /**
- * The maximum default number of readers. Each reader uses about 50 MiB. Without this cap, a container with no
- * CPU limit would size the pool for all of its host's cores.
+ * The upper limit for the default number of readers. Each reader uses about 50 MiB. Without this limit, a
+ * node in a container with no CPU quota would size its reader pool for all of the host's cores.
  */
 const READERS_DEFAULT_MAX = 16;
 const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
@@ -217,7 +217,10 @@ function markOlderDirectory(directory: string): void {
   }
 }
 
-/** @returns a function that gives a protocol's TLS settings, or undefined if TLS is not configured */
+/**
+ * @returns a function that returns a protocol's TLS settings. If TLS is not configured, that function returns
+ * undefined.
+ */
 async function openTls(
   { tls: files, insecure }: ServeOptions,
   clock: SystemClock,

@@ -58,8 +58,8 @@ export class DatabaseDirectories {
   async #hasExactly(name: string): Promise<boolean> {
     if (!await this.#exists(name)) return false;
     const other = name === name.toLowerCase() ? name.toUpperCase() : name.toLowerCase();
-    // If the name does not also exist in another capitalization, the file system is case-sensitive and the
-    // match is exact. This avoids listing a directory that may have 100,000 entries.
+    // If the same name in a different case does not exist, the file system is case-sensitive, so the match
+    // above was exact. This shortcut avoids listing a directory that may have 100,000 entries.
     if (other === name || !await this.#exists(other)) return true;
     const readMs = this.#clock.wallMs();
     const known = this.#listing;

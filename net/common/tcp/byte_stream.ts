@@ -1,4 +1,4 @@
-/** The socket operations that protocols need. Both `Deno.TcpConn` and `TlsStream` implement it. */
+/** The socket operations that protocols need. Both `Deno.TcpConn` and `TlsStream` implement this interface. */
 export interface ByteStream {
   /** The common name (CN) in the client's certificate. */
   readonly clientName?: string | undefined;

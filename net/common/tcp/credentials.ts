@@ -20,7 +20,10 @@ export interface TlsOptions {
   readonly origins?: TlsFiles;
   readonly clock: Clock;
   readonly events: EventSink;
-  /** An extra check for a valid certificate. Returns the reason if the certificate is unsuitable. */
+  /**
+   * An extra check that runs after the certificate has been validated. If the certificate is unsuitable, the
+   * check returns the reason.
+   */
   readonly problem?: (certificate: X509Certificate) => string | undefined;
 }
 

@@ -1,12 +1,12 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
 
 /**
- * A signal that aborts a query when the client disconnects or sends a cancel message. It replaces an
- * AbortController, which would cost more than a short query.
+ * A signal that aborts a query when the client disconnects or sends a cancel message. This class is used
+ * instead of an AbortController, which would cost more than a short query.
  *
  * The signal starts watching the connection only when a caller reads `aborted` or adds a listener. Most
- * queries finish before that happens. As a result, the first read of `aborted` always returns false. To
- * detect a message that has already arrived, add a listener.
+ * queries finish before that happens. Because the signal has seen nothing yet, the first read of `aborted`
+ * always returns false. To detect a message that has already arrived, add a listener.
  */
 export class Interruption<Message> implements CancelSignal {
   readonly #read: () => Promise<Message | undefined>;

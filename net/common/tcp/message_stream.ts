@@ -12,7 +12,7 @@ export interface ByteBudget {
 }
 
 export interface MessageStreamLimits {
-  /** The timeout for the opening handshake, and between reads within a message. */
+  /** The timeout for the opening handshake. It also limits the wait between two reads of the same message. */
   readonly readMsMax: Milliseconds;
   /** The maximum time for which a response write may make no progress. */
   readonly writeMsMax: Milliseconds;
@@ -135,8 +135,8 @@ export class MessageStream<T> {
   }
 
   /**
-   * Releases this connection's share of the memory budget, except for `bytes` bytes. Protocols use this
-   * instead of `release` if their messages overlap.
+   * Releases all but `bytes` bytes of this connection's share of the memory budget. If a protocol receives or
+   * serves several messages concurrently, it calls this method instead of `release`.
    */
   releaseAllBut(bytes: number): void {
     this.release(Math.max(0, this.#held - bytes));

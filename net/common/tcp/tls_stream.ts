@@ -5,8 +5,8 @@ import { type ByteStream, closeSocket, writeAll } from "./byte_stream.ts";
 
 const READ_BYTES = 16 * 1024;
 /**
- * The maximum number of bytes encrypted per write. The write deadline applies to each write, so small writes
- * keep a slow but working connection from timing out.
+ * The maximum number of bytes encrypted per write. Each write has its own deadline. With small writes, a slow
+ * connection does not time out as long as it makes progress.
  */
 const WRITE_BYTES_MAX = 64 * 1024;
 

@@ -19,7 +19,7 @@ export class FrameReader {
   readonly #frameBytesMax: number;
   readonly #chunk: Uint8Array<ArrayBuffer>;
   readonly #chunkView: DataView;
-  /** Bytes `start ..< end` of the chunk have been received but not yet consumed. */
+  /** The bytes of `#chunk` from `#start` up to `#end` (exclusive) have been received but not yet consumed. */
   #start = 0;
   #end = 0;
   /** The part of the current frame that follows its head. It is allocated once the length has been validated. */

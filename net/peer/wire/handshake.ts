@@ -163,8 +163,8 @@ export class DiallerHandshake implements Handshake {
   }
 
   /**
-   * Adds advice to a peer's version rejection. An older peer cannot explain the mismatch, because it does not
-   * know that this node requires encryption.
+   * If the peer rejected this node's protocol versions, adds advice to the error. An older peer cannot
+   * explain the mismatch, because it does not know that this node requires encryption.
    */
   #rejected({ code, text }: Rejection): HandshakeRejected {
     const isStrict = code === "version" && this.#versions.min > SPOKEN_VERSIONS.min;

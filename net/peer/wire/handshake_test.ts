@@ -217,7 +217,7 @@ Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
   const two = new ListenerHandshake(withSecret);
   const challenge = assertSent(two.onFrame(receive(assertSent(one.start().send))).send);
   const proof = receive(assertSent(one.onFrame(receive(challenge)).send));
-  // Forge an accept with the correct IDs and the proof that the dialer just sent.
+  // Forge an `accept` frame that has the correct IDs and reuses the dialer's own proof.
   const head = [0x93, 0xa4, ...new TextEncoder().encode("blue"), 2];
   const forged = encodeFrame(FrameKind.accept, new Uint8Array([...head, ...proof.control.subarray(1)]));
   throws(() => one.onFrame(receive(forged)), /Cannot verify the proof/);

@@ -1,6 +1,7 @@
 /**
- * Types for calls, walraft's extension to the dqlite protocol. A call is a self-contained request in one
- * message, with the same options as an HTTP request. See `call_codec.ts` for the encoding.
+ * Defines the message types of walraft's "call" extension to the dqlite protocol. A call is a self-contained
+ * request that is sent as one message. It has the same options as an HTTP request. See `call_codec.ts` for
+ * the encoding.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ErrorRecord } from "../../../core/base/errors.ts";

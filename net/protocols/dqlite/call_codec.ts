@@ -31,7 +31,7 @@ const REPLAYED = 1;
 const RETRIES = ["never", "with_key", "safe"] as const;
 const LEVELS = Object.keys(CallLevel) as CallLevel[];
 
-/** The types allowed in parameters. Time types and unknown codes are rejected. */
+/** The value types that a parameter may have. Timestamp types and unknown type codes are rejected. */
 const PARAMETER_TYPES: ReadonlySet<number> = new Set([
   ValueType.integer,
   ValueType.float,

@@ -7,15 +7,16 @@ import { ResponseType } from "./response.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 
 /**
- * Encodes the response to a call: one outcome per statement, followed by its rows if it has columns. Outcomes
- * without rows share a message, so a large batch needs only a few messages.
+ * Encodes the response to a call. Each statement produces one outcome. If the statement has result columns,
+ * its rows follow the outcome. Outcomes without rows share a message, so a large batch needs only a few
+ * messages.
  */
 export class CallResultWriter implements ResultWriter {
   readonly #writer = new TupleWriter();
   readonly #rows = new DqliteResultWriter();
   /**
-   * Maps each column list to a copy without declared types. Calls use the copy, so that a value's storage
-   * class alone determines its encoding.
+   * Maps each column list to a copy that has no declared types. The rows are encoded with the copy, so a
+   * value's encoding depends only on its storage class.
    */
   readonly #plainColumns = new WeakMap<readonly ResultColumn[], readonly ResultColumn[]>();
   /**

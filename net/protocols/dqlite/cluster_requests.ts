@@ -85,7 +85,7 @@ export class ClusterRequests {
     );
   }
 
-  /** Changes a member's role. A promotion to voter returns only once the member can vote. */
+  /** Changes a member's role. If the new role is voter, this method waits until the member can vote. */
   async assign({ nodeId, role }: AssignRequest): Promise<Result> {
     const { id, role: current } = findMember(await this.#requireLeader(), nodeId, "Resource not found");
     const wanted = WANTED_ROLES[role];

@@ -30,11 +30,11 @@ export const FailureCode = {
   /** dqlite's own range begins at 1000. */
   objectNotFound: 1_002,
   malformed: 1_005,
-  /** SQLITE_IOERR with dqlite's extension 40. go-dqlite connects to the leader and retries. */
+  /** SQLITE_IOERR with dqlite's subcode 40. On this code, go-dqlite connects to the leader and retries. */
   notLeader: 10 + (40 << 8),
   /**
-   * Reports a write that was logged but may or may not have committed. The code is SQLITE_IOERR with
-   * extension 200, which neither SQLite nor dqlite uses. Applications see an I/O error, and no client retries
+   * Reports a write that reached the Raft log but may not have committed. The code is SQLITE_IOERR with
+   * subcode 200, which neither SQLite nor dqlite uses. Applications see an I/O error, and no client retries
    * I/O errors automatically.
    */
   commitUnknown: 10 + (200 << 8),
@@ -176,8 +176,8 @@ export function failureOfRecord({ code, message, details }: ErrorRecord): Failur
 }
 
 /**
- * Returns the first of these codes that does not make go-dqlite retry: `sqliteCode`, its primary result code,
- * or `fallback`.
+ * Returns a code that go-dqlite does not retry. The function tries `sqliteCode` first, then its primary
+ * result code, and finally `fallback`.
  */
 function sqliteFailureCode(sqliteCode: number, fallback: number): number {
   if (!Number.isSafeInteger(sqliteCode) || sqliteCode < 0) return fallback;

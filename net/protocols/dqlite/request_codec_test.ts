@@ -171,7 +171,8 @@ Deno.test("decodeRequest() rejects calls with invalid fields", () => {
   equal(decodeRequest({ type: RequestType.read, schema: 0, body }).kind, "read");
   assertRejected(spoiled(0, 6), /no such level/);
   assertRejected(spoiled(15, 1), /beyond 2\^53/);
-  // Offsets: 16 database, 24 count and flags, 32 SQL, 40 header, 48 value.
+  // The database name is at offset 16, the count and flags at 24, the SQL at 32, the parameter header at 40
+  // and the value at 48.
   assertRejected(spoiled(26, 1), /more than the bytes left/);
   assertRejected(spoiled(28, 4), /4 has no meaning/);
   assertRejected(spoiled(28, 2), /there is none before it/);

@@ -34,9 +34,9 @@ interface Opening {
 }
 
 /**
- * Encodes a result as a sequence of Rows messages, called parts. A part ends with the first row that brings
- * its size to `partBytes`. The result does not include change counts, because the protocol sends those in a
- * separate response type.
+ * Encodes a result as a sequence of Rows messages, called parts. When a part's size reaches `partBytes`, the
+ * part ends after the current row. The result does not include change counts, because the protocol sends
+ * those in a separate response type.
  */
 export class DqliteResultWriter implements ResultWriter {
   readonly #partBytes: number;

@@ -32,13 +32,14 @@ interface PointInTime {
  */
 class Process extends Client {
   /**
-   * The log index of the last read from each database. A request for the file size carries no index, so it
-   * uses this one. A newly opened database has no entry until its first read.
+   * The log index of the last read from each database. A file size request carries no index, so the server
+   * uses the index stored here. A newly opened database has no entry until its first read.
    */
   readonly lastRead = new RecentMap<string, LogIndex>(DATABASES_MAX);
   /**
-   * The database and log index of a file size request that arrived before any read. The next read uses the
-   * same index. Clients send requests in this order in the first transaction after opening a database.
+   * If a file size request arrives before any read, this field records the request's database and log index.
+   * The next read then uses the same index. Clients ask for the size first in their first transaction after
+   * opening a database.
    */
   sized: PointInTime | undefined;
   /** The version of page 1 that the process has cached. The process keeps this page even after its lease ends. */

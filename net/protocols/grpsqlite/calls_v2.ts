@@ -93,9 +93,9 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   /**
-   * Rejects the writes unless they match the existing data. Matching writes occur when SQLite restores pages
-   * during a rollback. Writes that differ are based on stale data. A client's data becomes stale when its
-   * commit times out but later succeeds.
+   * Rejects the writes unless they are identical to the existing data. SQLite sends identical writes when it
+   * restores pages during a rollback. Any other write is based on stale data. If a commit times out but later
+   * succeeds, the client's data becomes stale.
    */
   async #requireUnchanged(client: Client, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {

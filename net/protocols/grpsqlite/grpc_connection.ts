@@ -26,7 +26,7 @@ import { type Http2Event, Http2Reader, PREFIX_BYTES } from "./http2_reader.ts";
 /** The remote end of a connection. */
 export interface Caller {
   readonly address: string;
-  /** Whether the client presented a valid token or the node requires none. */
+  /** True if the client presented a valid token, or if the node does not require a token. */
   isAdmitted: boolean;
 }
 
@@ -160,8 +160,8 @@ export class GrpcConnection implements ServedConnection {
       case "call": {
         if (event.streamId > this.#lastStreamId) return;
         const served = this.#serve(event);
-        // A call over the concurrency limit is rejected. Wait until the rejection is sent, or rejections
-        // would pile up for a client that has stopped reading.
+        // If the call exceeds the concurrency limit, it is rejected. Wait until the rejection has been sent.
+        // Otherwise, rejections would pile up for a client that has stopped reading.
         return this.#servedCount > CALLS_MAX ? await served : undefined;
       }
       case "ping":

@@ -191,8 +191,8 @@ export class Http2Reader implements MessageReader<Http2Event> {
     if (streamId > this.lastStreamId) {
       if (streamId % 2 === 0 || this.#calls.size === CALLS_MAX) throw rejected("too many concurrent calls");
       this.lastStreamId = streamId;
-      // Require the gRPC content type to block cross-origin requests. Browsers let any web page send such
-      // requests with certain other content types.
+      // Block cross-origin requests by requiring the gRPC content type. A browser lets any web page send a
+      // cross-origin request, but only with certain other content types.
       const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
       const path = isGrpc ? headers.get(":path") ?? "" : "without content-type: application/grpc";
       this.#calls.set(streamId, { path, body: NOTHING, length: 0 });

@@ -1,4 +1,7 @@
-/** The messages of gRPSQLite protocol version 2 that clients send to a server with atomic commits. */
+/**
+ * The messages of gRPSQLite protocol version 2. This file covers only the calls that clients make when the
+ * server supports atomic commits.
+ */
 import type { MessageOf } from "./protobuf.ts";
 
 export const SERVICE_V2 = "/grpsqlite.v2.Grpsqlite/";

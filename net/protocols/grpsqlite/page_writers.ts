@@ -44,8 +44,8 @@ export type WriterRequest = MessageOf<typeof REQUEST>;
 /** One or more whole pages to write to the database file. */
 export type FileWrite = WriterRequest["writes"][number];
 /**
- * The response to a writer call. It identifies the node that holds the writer. It also gives the log entry of
- * the requested commit or of the latest commit.
+ * The response to a writer call. It identifies the node that holds the writer. It also identifies the Raft
+ * log entry of a commit: either the commit that was requested or the latest commit.
  */
 export type WriterResponse = MessageOf<typeof RESPONSE>;
 

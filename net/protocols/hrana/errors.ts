@@ -62,8 +62,9 @@ export function isDuplicateKey(error: unknown): error is NodeError {
 }
 
 /**
- * Reports a duplicate key as SQLITE_CONSTRAINT. walraft's own client still receives the extended code. The `cause`
- * is for requests that fail as a whole, because only a NodeError can be passed between nodes.
+ * Reports a duplicate key as SQLITE_CONSTRAINT. walraft's own client still receives the extended code. If the
+ * whole request fails, the service throws the `cause` instead, because only a NodeError can be passed between
+ * nodes.
  */
 export function withPrimaryCode(error: NodeError): HranaFailure {
   const cause = new NodeError(error.code, error.message, { ...error.details, sqlite_code: 19 });

@@ -12,9 +12,9 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
     if (request.type === "store_sql") stored.set(request.sql_id, request.sql);
     for (const { sql, sql_id: id } of sqlOf(request)) {
       const text = sql ?? stored.get(id ?? -1);
-      // Unknown text is SQL that the client stored earlier, on the node that holds the stream. Assume that it
-      // is a write, which commits unless a transaction is open. Stored SQL cannot end an open transaction, as
-      // `isInTransaction` guarantees.
+      // If `text` is undefined, the client stored the SQL earlier on the node that holds the stream. Assume
+      // that the SQL is a write, which commits unless a transaction is open. The SQL cannot end that
+      // transaction: if any stored SQL could, `isInTransaction` would be false.
       if (text === undefined && !isInside) return true;
       for (const { kind, keyword } of statementsOf(text ?? "")) {
         if (kind === "commit") return true;

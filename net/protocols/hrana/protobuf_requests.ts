@@ -17,7 +17,7 @@ interface Source {
 type Json = Readonly<Record<string, unknown>>;
 /** Reads one field. */
 type Read = (source: Source) => unknown;
-/** Maps a field number to its name, its reader and whether it is a repeated field. */
+/** Maps each field number to the field's name, its reader and an optional marker for repeated fields. */
 type Fields = Readonly<Record<number, readonly [name: string, read: Read, isList?: "list"]>>;
 
 const text: Read = ({ bytes }) => bytes.string();

@@ -1,6 +1,6 @@
 /**
- * Transcodes JSON responses to Protocol Buffers. Starting from JSON keeps the two formats consistent. It also
- * handles responses from nodes that support only JSON.
+ * Transcodes JSON responses to Protocol Buffers. Because every response starts as JSON, the two formats stay
+ * consistent. Transcoding also works for responses from nodes that support only JSON.
  */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { HranaError } from "./errors.ts";

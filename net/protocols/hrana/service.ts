@@ -42,9 +42,9 @@ const NEVER: CancelSignal = { aborted: false, addEventListener: () => {}, remove
 const UTF8 = new TextEncoder();
 
 /**
- * Serves libSQL clients. A stream stays on the node where it started for as long as it only reads. A request
- * that does more than read is forwarded whole to the leader, which avoids a round trip per statement. From
- * then on, the stream stays on the leader.
+ * Serves libSQL clients. A read-only stream stays on the node where it started. If a request is not
+ * read-only, the node forwards the entire request to the leader, which avoids a round trip per statement.
+ * From then on, the stream stays on the leader.
  *
  * A client can send each request to any node. The receiving node forwards the request to the node that holds
  * the stream.

@@ -47,7 +47,7 @@ export class Stream {
     return this.#session.committedIndex;
   }
 
-  /** Whether a transaction is open. Returns false if any stored SQL string could end the transaction. */
+  /** True if a transaction is open and none of the stream's stored SQL could end that transaction. */
   get isInTransaction(): boolean {
     return !this.#session.isAutocommit && this.#endings.size === 0;
   }

@@ -71,7 +71,10 @@ const NUMBERS = new Set(["commitcount", "timeout"]);
 const UTF8 = new TextEncoder();
 const STRICT_UTF8 = new TextDecoder("utf-8", { fatal: true });
 
-/** @throws NodeError bad_request, including for an unknown header, which may be a typo such as `Databse: test` */
+/**
+ * Validates a request. An unknown header is an error, because it may be a typo such as `Databse: test`.
+ * @throws NodeError bad_request
+ */
 export function readRequest({ headers, problem, body }: RequestText): LineRequest {
   if (problem !== undefined) throw badRequest(problem);
   const fields: Record<string, unknown> = {};

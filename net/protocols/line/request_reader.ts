@@ -186,8 +186,9 @@ function bodyLength(text: string | undefined, bytesMax: number): number {
 }
 
 /**
- * Returns the error for a client that uses another protocol. This error must close the connection. A web page
- * can send HTTP to any port, and on an open connection the HTTP body would run as a request.
+ * Returns the error for a client that uses another protocol. This error must close the connection, because a
+ * web page can send an HTTP request to any port. If the connection stayed open, the server would run the HTTP
+ * body as a request.
  */
 function wrongProtocol(): RequestRejected {
   return new RequestRejected(

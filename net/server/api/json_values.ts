@@ -1,12 +1,14 @@
 /**
- * The JSON encoding of SQL values. A value that JSON cannot represent exactly is a tagged object with one key:
+ * The JSON encoding of SQL values. If JSON cannot represent a value exactly, the value is written as an
+ * object whose only key names the type:
  *
  * - integers outside ±(2^53−1): `{"int64":"-9223372036854775808"}`
  * - blobs: `{"base64":"AAEC"}` (RFC 4648 section 4, with padding)
  * - infinities: `{"real":"Infinity"}`, `{"real":"-Infinity"}` (SQLite stores NaN as NULL)
  *
- * An integral REAL is written with a fraction (`3.0`, `-0.0`), so that a parser that preserves number literals can distinguish it
- * from an INTEGER. Parameters accept the same forms, and also `{"real":3}` for encoders that cannot control the literal.
+ * If a REAL is a whole number, it is written with a decimal point (`3.0`, `-0.0`). A parser that preserves
+ * number literals can then distinguish the REAL from an INTEGER. Parameters accept the same forms. They also
+ * accept `{"real":3}`, because some encoders cannot write `3.0`.
  */
 
 export const INT64_MIN = -(2n ** 63n);

@@ -99,7 +99,10 @@ function fromTagged(tagged: Record<string, unknown>, at: PropertyKey): SqlParame
   throw new ParameterRejected([at, tag], "must be base64 with padding");
 }
 
-/** Tags an integral value as a REAL. -0 and infinities need no tag, because they always bind as REAL. */
+/**
+ * Wraps a whole number in `{ real }`, so that it binds as a REAL. -0 and the infinities need no wrapper,
+ * because they always bind as REAL.
+ */
 function toReal(value: number): SqlParameter {
   return Number.isInteger(value) && !Object.is(value, -0) ? { real: value } : value;
 }

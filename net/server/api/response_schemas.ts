@@ -123,7 +123,7 @@ export const Link = z.strictObject({ path: z.string(), expires: z.string() });
 export const CheckpointAnswer = z.strictObject({
   /** The responding node's `.db` file contains all changes up to this index. */
   checkpoint_index: Index,
-  /** Whether the checkpoint includes everything that was published when the request arrived. */
+  /** Whether the checkpoint includes every change that was visible to readers when the request arrived. */
   complete: z.boolean(),
 });
 export const Activity = z.strictObject({
@@ -170,8 +170,8 @@ export const History = z.strictObject({
     /** Null for changes that were never in this cluster's Raft log. */
     index: Index.nullable(),
     /**
-     * The number of bytes written. Changes from the Raft log count whole pages, and changes from the archive
-     * count compressed pages.
+     * The number of bytes written. If `source` is `log`, this is the full size of the pages. If `source` is
+     * `archive`, this is their compressed size.
      */
     bytes: Count,
     source: z.enum(["log", "archive"]),
@@ -199,7 +199,10 @@ export const RollbackAnswer = z.strictObject({
 });
 
 const DiffSide = RestoreAsOfAnswer.shape.shows.extend({ damaged_files: z.array(z.string()) });
-/** A row in a diff. An integral REAL is always tagged, and long strings and blobs are truncated. */
+/**
+ * A row in a diff. If a REAL could be mistaken for an INTEGER, it is written as `{ real }`. Long strings and
+ * blobs are truncated.
+ */
 const DiffRow = z.array(z.union([Value, z.strictObject({ begins: Value, bytes: Count })])).nullable();
 export const Diff = z.strictObject({
   /** `from` and `to` identify the last change in each of the two compared states. */
@@ -211,7 +214,7 @@ export const Diff = z.strictObject({
     before: z.string().nullable(),
     after: z.string().nullable(),
   })),
-  /** The tables whose rows differ. `key` and `differs` are positions in `columns`. */
+  /** The tables whose rows differ. The arrays `key` and `differs` contain indexes into `columns`. */
   tables: z.array(TableChanges.extend({
     columns: Columns,
     key: z.array(Count),
@@ -326,7 +329,7 @@ export const Traffic = z.strictObject({
     until: z.string(),
     /** Queries, including those inside transactions. */
     reads: Calls,
-    /** Writes. A statement, a batch and a transaction commit each count as one. */
+    /** Writes. Each standalone statement, batch or transaction commit counts as one write. */
     writes: Calls,
     /** The total size of the node's Raft log and databases. */
     data_bytes: Count,
@@ -342,7 +345,7 @@ export const Traffic = z.strictObject({
    * omitted.
    */
   databases: z.array(z.strictObject({ name: z.string(), reads: z.number(), writes: z.number() })),
-  /** The IDs of the nodes that did not respond in time or run an older version. */
+  /** The IDs of the nodes that either did not respond in time or are running an older version. */
   silent_members: z.array(z.int()),
 });
 export const MemberId = z.strictObject({ id: z.int() });
@@ -392,7 +395,10 @@ export const Quota = z.strictObject({
 export const QuotaList = z.strictObject({ quotas: z.array(Quota) });
 export const SetQuotaAnswer = z.strictObject({ index: Index });
 
-/** Null means that the default for all databases applies, or else the built-in default. */
+/**
+ * If a setting is null, the default for all databases applies. If that default is not set either, the
+ * built-in default applies.
+ */
 export const Compatibility = z.strictObject({
   database: z.string(),
   mysql_dialect: z.string().nullable(),

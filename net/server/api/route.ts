@@ -51,8 +51,8 @@ type SchemaName<Table> = Extract<keyof Table, string>;
 
 /**
  * The minimum access that a route requires: `nothing`, a single-use `link`, any `token`, the `monitor` or
- * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces it, and a test
- * checks every route against this table.
+ * `admin` role, or a permission on the database. `net/server/service/granted_node.ts` enforces access. A test
+ * checks that the enforced access matches each route's `needs` field.
  */
 export type Need = "nothing" | "link" | "token" | "monitor" | "call" | "read" | "write" | "schema" | "admin";
 
@@ -71,7 +71,10 @@ export interface Route {
   readonly request?: SchemaName<typeof REQUEST_SCHEMAS>;
   /** The schema of the query string, for routes that take their options there. */
   readonly query?: SchemaName<typeof QUERY_SCHEMAS>;
-  /** Whether the route accepts `Idempotency-Key`. An `"asks"` route uses it to look up an earlier write. */
+  /**
+   * Whether the route accepts an `Idempotency-Key` header. If the value is `"asks"`, the route uses the key
+   * to look up an earlier write.
+   */
   readonly idempotencyKey?: true | "asks";
   /** Whether the route may respond 202 with a `QueuedAnswer`. */
   readonly mayQueue?: true;

@@ -323,8 +323,8 @@ export const CallQuery = TimeoutQuery.extend({
 export const RestoreQuery = TimeoutQuery.extend({
   if_unchanged_since: Index.optional(),
   /**
-   * Marks the database as a copy of the data that a rollback replaced. The copy's timers are paused, and name
-   * patterns never match the copy.
+   * Marks the database as a copy of the data that a rollback replaced. The copy's timers are paused, and
+   * database name patterns such as `customer-*` skip the copy.
    */
   undone: z.enum(["true", "false"]).optional(),
 });

@@ -32,9 +32,9 @@ export function validate<S extends Schema>(schema: S, body: unknown, at: Path = 
 }
 
 /**
- * Converts REAL literals to plain numbers, as in `{"timeout_ms": 1e3}`. REAL and INTEGER need to be
- * distinguished only inside `params`. Nested objects are skipped, because all other numeric fields are at the
- * top level.
+ * Converts each RealLiteral to a plain number, so that `{"timeout_ms": 1e3}` is valid. The difference between
+ * REAL and INTEGER matters only inside `params`. All other numeric fields are at the top level, so this
+ * function skips nested objects.
  */
 function plainNumbers(body: unknown): unknown {
   if (typeof body !== "object" || body === null || Array.isArray(body)) return body;

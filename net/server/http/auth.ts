@@ -36,8 +36,8 @@ const PROXY_HEADERS = [
 /**
  * Throws NodeError if a request came from a proxy or a third-party web page. A node without a token listens
  * on loopback and grants full access. Only local programs should be able to use such a node.
- * @param allowsProxies whether to accept proxied requests, and any IP address in the host header. Domain
- * names are still rejected.
+ * @param allowsProxies if true, proxied requests are accepted and the host header may contain any IP address.
+ * Domain names are still rejected.
  */
 export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
   // Treat HTTP/1.0 as a sign of a proxy. By default, nginx uses that version and adds no proxy header. Other

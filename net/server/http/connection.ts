@@ -48,8 +48,8 @@ export const LINGER_MS = 2_000;
 const LINGER_BYTES = 256 * 1024;
 /**
  * The time and byte limits for discarding an unread request body. Many clients send the whole body before
- * they read the response, so closing early would lose the response. The byte limit covers most oversized
- * bodies, which exceed the size limit only slightly.
+ * they read the response. If the server closed early, those clients would lose the response. Most oversized
+ * bodies are only slightly too large, so they fit within the byte limit.
  */
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;

@@ -74,8 +74,8 @@ export class ConnectionIo {
   }
 
   /**
-   * Waits for more input or for its end. This may compact or grow the buffer, which invalidates earlier
-   * views. Rejects with ReadExpired.
+   * Waits until more input arrives or the input ends. This method may compact or grow the buffer, which
+   * invalidates earlier views. Rejects with ReadExpired on timeout.
    */
   fill(): Promise<void> {
     if (this.hasEnded) return DONE;

@@ -39,9 +39,9 @@ export class CrossOrigin {
   }
 
   /**
-   * Throws NodeError bad_request if the request comes from a web page whose origin is not allowed. Browsers
-   * send some requests without a preflight, such as a POST with no body, so this check is needed too.
-   * Browsers always include the origin header in those requests, and other clients omit it.
+   * Throws NodeError bad_request if the request comes from a web page whose origin is not allowed. A
+   * preflight check is not enough, because browsers skip the preflight for some requests, such as a POST with
+   * no body. Browsers always include the origin header in those requests. Other clients omit the header.
    */
   requireOwnPage(request: HttpRequest): void {
     const origin = request.headers.get("origin");

@@ -50,7 +50,7 @@ const TOKEN_CHARACTERS = "!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabc
 const IS_TOKEN = new Uint8Array(256);
 for (const character of TOKEN_CHARACTERS) IS_TOKEN[character.charCodeAt(0)] = 1;
 
-/** A lookup table of the bytes allowed in a header value: visible ASCII, space, tab and bytes from 0x80. */
+/** A lookup table of the bytes allowed in a header value: visible ASCII, space, tab and 0x80 to 0xff. */
 const IS_VALUE = new Uint8Array(256).fill(1, SPACE);
 IS_VALUE[TAB] = 1;
 IS_VALUE[0x7f] = 0;
@@ -70,8 +70,8 @@ const SINGLE_HEADERS = new Set([
 /**
  * Finds the empty line that ends a request head.
  * @param from the start of the head, or the `resume` value from the previous call
- * @returns `end`, the position after the empty line, or -1 if that line has not arrived. `resume` is the
- * start of the first incomplete line.
+ * @returns two positions. `end` is the position after the empty line, or -1 if that line has not arrived.
+ * `resume` is the start of the first incomplete line.
  */
 export function findHeadEnd(
   bytes: Uint8Array,

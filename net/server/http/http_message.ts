@@ -39,7 +39,10 @@ export interface HttpRequest {
    * signal is aborted.
    */
   readonly signal: CancelSignal;
-  /** The application calls this once the client is authenticated, which protects the connection from eviction. */
+  /**
+   * The application calls this method after it authenticates the client. The connection can then no longer be
+   * evicted.
+   */
   admit?(): void;
 }
 
@@ -82,8 +85,8 @@ export interface HttpResponse {
    */
   readonly upgrade?: (connection: UpgradedConnection) => Promise<void>;
   /**
-   * When the write was committed, if known. It is used to measure the delay between the commit and sending
-   * the response.
+   * The time at which the write was committed, if known. The server uses this time to measure the delay from
+   * the commit to the response.
    */
   readonly committedMs?: Milliseconds | undefined;
 }

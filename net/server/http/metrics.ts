@@ -29,8 +29,8 @@ export class HttpMetrics {
   /** The memory held for this node's clients, across all protocols. */
   readonly memory: ClientMemory;
   /**
-   * The total time from the arrival of a request head to the start of its write. Only writes that this node
-   * committed as leader are counted.
+   * The total time between receiving a request head and starting the database write. Only writes that this
+   * node committed as leader are counted.
    */
   writeParseMs = 0;
   /**

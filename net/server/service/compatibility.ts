@@ -12,7 +12,7 @@ import {
   SELECT_COMPATIBILITY,
 } from "../../common/compatibility_table.ts";
 
-/** How long a node without a current copy of the settings database uses the settings that it last read. */
+/** If a node has no current copy of the settings database, it caches the settings for this long. */
 const REMOTE_KNOWN_MS = 1_000;
 
 export async function readCompatibility(

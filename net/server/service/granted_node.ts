@@ -24,10 +24,11 @@ export type CheckToken = () => void | Promise<void>;
  * The access that a method requires:
  * - `nothing`: none
  * - `token`: any valid token
- * - `name`: `state` access to the named database, or permission to call its procedures
- * - `statement`: depends on the statement, which `Client` checks
  * - `state`: the monitor role, or read permission on the named database
- * - otherwise, a permission on the named database or a role
+ * - `name`: the same as `state`, but permission to call the database's procedures is also enough
+ * - `statement`: the access depends on the SQL statement, and `Client` checks it
+ * - a `Right`: that permission on the named database
+ * - a `RoleNeed`: that role
  */
 type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
 

@@ -31,8 +31,8 @@ interface WatchedDatabase {
 /** The interval between checks of timeouts and change indexes. These checks are cheap. */
 const TICK_MS = 10;
 /**
- * After polling a database, the node pauses for this many times the duration of the poll. The next two
- * constants are the minimum and maximum pause.
+ * After each poll of a database, the node pauses for the poll's duration multiplied by this factor. The next
+ * two constants are the minimum and maximum pause.
  */
 const POLL_PAUSE_FACTOR = 20;
 const POLL_PAUSE_MS = 20;

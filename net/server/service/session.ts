@@ -20,8 +20,8 @@ import { callsOneOf, type StatementText } from "../../common/sql_text.ts";
 /**
  * The state of a session's transaction:
  * - `none`: each statement runs in its own transaction.
- * - `lost`: the server rolled the transaction back. Statements are rejected until the client sends ROLLBACK, COMMIT or BEGIN, so
- *   that part of a transaction is never committed alone.
+ * - `lost`: the server rolled the transaction back. The session rejects statements until the client sends
+ * ROLLBACK, COMMIT or BEGIN. Otherwise, the remaining statements would commit without the earlier ones.
  */
 type TransactionState =
   | { readonly kind: "none" }
@@ -136,11 +136,11 @@ export class Session {
   }
 
   /**
-   * Runs a statement. Depending on its kind, the statement runs in the open transaction, as a query, as a
-   * write, or on the session itself. A query returns synchronously when possible.
-   * @param signal cancels a query or a statement in a transaction, including a wait for the write lock.
-   * Writes outside a transaction ignore the signal, because it also aborts on a disconnect. Use `cancelWrite`
-   * to cancel such a write.
+   * Runs a statement. The statement's kind determines whether it runs in the open transaction, as a query, as
+   * a write, or on the session itself. A query returns synchronously when possible.
+   * @param signal cancels a query. It also cancels a statement inside a transaction, even while the statement
+   * waits for the write lock. A write outside a transaction ignores the signal, because a disconnect also
+   * triggers the signal. Use `cancelWrite` to cancel such a write.
    * @returns the result, or undefined for BEGIN, COMMIT, ROLLBACK and settings
    */
   run(
@@ -224,8 +224,8 @@ export class Session {
   }
 
   /**
-   * Takes the write lock for the rest of the open transaction. Outside a transaction, only waits until all
-   * earlier holders of the lock have committed or rolled back.
+   * If a transaction is open, takes the write lock and holds it until the transaction ends. Otherwise, this
+   * method only waits until all earlier holders of the lock have committed or rolled back.
    */
   async lock(wait: LockWait): Promise<void> {
     const options = { ...AS_ROWS, ...wait, needsWriter: true };

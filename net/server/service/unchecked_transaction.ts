@@ -9,8 +9,9 @@ import type {
 import type { EncodedFields, Statement } from "../../../core/sql/values.ts";
 
 /**
- * What a transaction's queries see until it takes the write lock. Afterward, they see the latest data.
- * - `serializable`: a snapshot. Taking the lock fails if their results have changed in the meantime.
+ * The isolation level determines what a transaction's queries see before the transaction takes the write
+ * lock. With the lock held, queries always see the latest data.
+ * - `serializable`: a snapshot. If the query results have changed since then, taking the lock fails.
  * - `repeatable_read`: a snapshot, which is never validated.
  * - `read_committed`: the latest committed data.
  */
@@ -22,8 +23,9 @@ export function readsTables(sql: string): boolean {
 }
 
 /**
- * A transaction whose queries are not validated when it takes the write lock, so it never conflicts. The
- * queries run on this node, and the first write begins a separate write transaction on the leader.
+ * A transaction that takes the write lock without revalidating its earlier queries. It therefore never
+ * conflicts. Its queries run on this node, and its first write begins a separate write transaction on the
+ * leader.
  */
 export class UncheckedTransaction implements Transaction {
   readonly #node: Pick<Sql, "query" | "beginTransaction">;

@@ -2,8 +2,8 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { ObjectChunks } from "../../../../core/archive/object_store.ts";
 
 /**
- * The part size increases after this many parts. S3 allows only 10,000 parts, and they must hold the largest
- * database (1 TiB).
+ * After this many parts, the part size increases. S3 limits an upload to 10,000 parts, and the largest
+ * database (1 TiB) must fit within that limit.
  */
 const SMALL_PARTS = 5_000;
 const LARGER = 26;

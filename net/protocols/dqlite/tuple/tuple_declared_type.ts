@@ -24,8 +24,9 @@ export function declaredTypeOf(text: string | null | undefined): DeclaredType {
 }
 
 /**
- * Returns the wire type for a value. A value that does not match its declared type is sent with its own
- * storage class, whereas dqlite crashes. NULL is always sent as NULL, whereas dqlite sends "" or false.
+ * Returns the wire type for a value. If the value does not match its declared type, the storage class
+ * determines the wire type; dqlite crashes in this case. NULL is always sent as NULL, although dqlite sends
+ * "" or false.
  */
 export function wireTypeOf(storageClass: StorageClass, declaredType: DeclaredType): ValueType {
   if (declaredType === "plain") return storageClass;

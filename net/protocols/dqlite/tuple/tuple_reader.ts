@@ -71,8 +71,8 @@ export class TupleReader {
   }
 
   /**
-   * Reads a u64 count of items that each take at least `bytesEach` bytes. The count is checked against the
-   * remaining input, so it is safe to use as an allocation size.
+   * Reads an item count (u64) and checks that the remaining input can hold that many items. Each item takes
+   * at least `bytesEach` bytes. The checked count is safe to use as an allocation size.
    */
   count(bytesEach: number, field: string): number {
     const offset = this.#offset;

@@ -54,7 +54,10 @@ function requireJson({ format, request }: Exchange): void {
   throw new NodeError("bad_request", message, { field: "json" });
 }
 
-/** Waits for a job without taking it. The wait ends early if the client disconnects. */
+/**
+ * Waits until a job may be available, but does not claim the job. If the client disconnects, the wait ends
+ * early.
+ */
 async function waitForJobs(exchange: Exchange, sql: string, input: string, waitMs: number): Promise<void> {
   if (sql !== callText("jobs", "take") && sql !== callText("jobs", "next")) {
     throw new NodeError("bad_request", "Cannot wait: only jobs.take and jobs.next support wait_ms", {

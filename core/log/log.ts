@@ -335,14 +335,14 @@ export class Log implements LogReader {
 
   /**
    * Removes the segments that contain only entries before `index`, and resolves when they are deleted.
-   * Recovery must be able to tell that a removal was intentional, so one of two conditions must hold. Either
-   * the snapshot metadata for `index` is saved, or a synced record shows that the next segment is durable.
-   * `firstIndex` advances immediately. The files are deleted oldest first, so that a crash leaves no gap.
+   * `firstIndex` advances immediately. The oldest file is deleted first, so that a crash leaves no gap.
+   * Recovery must recognize the removal as intentional. A segment is therefore removed only if the snapshot
+   * metadata for `index` is saved, or if a synced record shows that the next segment is durable.
    */
   removeBefore(index: LogIndex, isBaseSaved = false): Promise<void> {
     this.#checkUsable("shorten");
-    // A segment may become the first one only if it is known to be durable. If it is not, recovery would
-    // conclude that the node crashed while creating it.
+    // Do not make a segment the first in the log until it is known to be durable. Recovery would otherwise
+    // conclude that the node crashed while creating that segment.
     const mayBeFirst = ({ firstIndex, startPosition }: SegmentInfo): boolean =>
       firstIndex <= index &&
       (firstIndex <= this.#notedIndex || (isBaseSaved && startPosition < this.#durablePosition));
@@ -532,7 +532,7 @@ export class Log implements LogReader {
       await Promise.all(syncs);
     } catch (error) {
       if (!isDiskFull(error)) throw error;
-      // A permanent failure takes precedence over a full disk, whichever was reported first.
+      // If any other sync failed permanently, report that failure instead of the full disk.
       for (const sync of syncs) await sync.catch((other) => isDiskFull(other) || Promise.reject(other));
       for (const file of files) this.#dirty.add(file);
       for (const file of retired) this.#retired.add(file);

@@ -25,8 +25,8 @@ class LogModel {
    */
   #versions: Version[] = [[]];
   /**
-   * After a truncating append fails, a crash can still restore older versions of the log. A sync rules them
-   * out only if `#versions` had at least this length when the sync began.
+   * If an append truncates the log and then fails, a crash can still restore older versions of the log. The
+   * model discards those versions only after a sync that began with at least this many items in `#versions`.
    */
   #forgetFrom = 0;
   /** The highest acknowledged index that has not been truncated since. */
@@ -306,8 +306,8 @@ Deno.test("Log keeps its guarantees through a power failure at every operation",
 });
 
 /**
- * Runs that exposed real or injected bugs. The bugs restored dead segments, lost the first segment, or
- * involved failed truncations.
+ * Runs that exposed real or injected bugs. Those bugs brought back truncated segments, lost the first
+ * segment, or mishandled a failed truncation.
  */
 const REGRESSIONS = [
   [2073, 44],

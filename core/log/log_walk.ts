@@ -87,9 +87,9 @@ export class LogWalk {
   }
 
   /**
-   * Must be called after the last segment.
-   * @param syncedIndex an index known to have been durable, even if the walk found no record of that
-   * @param baseIsKnown false if the start of the log is missing in a way that a crash cannot explain
+   * Completes the scan. Call this method after the last segment.
+   * @param syncedIndex an index that is known to have been durable, even if no log record confirms it
+   * @param baseIsKnown false if the start of the log is missing and a crash cannot be the cause
    */
   finish(syncedIndex: LogIndex, baseIsKnown: boolean, path = "no segment"): void {
     this.syncedIndex = Math.max(this.syncedIndex, syncedIndex);

@@ -46,8 +46,8 @@ export interface RecordHeader {
   readonly commitIndex: LogIndex;
   readonly hash: number;
   /**
-   * The header's own position in the log. Checking it detects a write that went to the wrong place. It also
-   * prevents a record copy inside another record's body from being mistaken for a real record.
+   * The header's own position in the log. Recovery checks this value to detect a write that went to the wrong
+   * place. The check also rejects a copy of a record that is embedded in another record's body.
    */
   readonly position: LogPosition;
 }

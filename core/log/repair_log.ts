@@ -17,8 +17,8 @@ import { SegmentScanner } from "./segment_scanner.ts";
 import { type SegmentInfo, SegmentTable } from "./segment_table.ts";
 
 /**
- * Evidence that a peer's copy of a corrupt range is correct. It comes from intact local data and verifies the
- * last entry of the range.
+ * Intact local data that can verify a peer's copy of a corrupt range. The data is checked against the last
+ * entry of the range.
  */
 type Proof =
   /** The entry's running hash. */

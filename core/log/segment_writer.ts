@@ -190,7 +190,7 @@ export class SegmentWriter {
       this.#filled = to;
     } catch (error) {
       if (!isDiskFull(error)) throw error;
-      // Preallocation is only an optimization, so release the space on a full disk.
+      // The disk is full. Preallocation is only an optimization, so release the preallocated space.
       this.#file.truncate(from);
       this.#fill = NO_FILL;
     }

@@ -161,7 +161,7 @@ Deno.test("Node.cancel() stops a retried write while another write from its batc
     await cluster.finish(first);
     cluster.network.partition([1], [2, 3]);
     strictEqual(await cancel(), "stopping");
-    // Both endless writes are stopped. The last write finishes before it can be stopped.
+    // Cancellation stops both nonterminating writes. The last write finishes before it can be cancelled.
     pass();
     await cluster.finish(Promise.any(endless));
     strictEqual(await cancel(), "stopping");

@@ -30,13 +30,13 @@ export class Branches {
 
   /** See `Databases.branch`. */
   async make(from: string, options: BranchOptions): Promise<RestoreAsOfResponse> {
-    // The settings database cannot be created by copying files. Every node reads it as soon as it is
-    // published, and cannot wait for the copy to finish.
+    // The settings database cannot be created by copying files. Every node reads that database as soon as it
+    // is published, so there is no time to finish a copy.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
     const { name, asOf, timeoutMs } = options;
-    // Idempotency keys are normally stored in the settings database. The typed client sends a key with every
-    // branch of the current state, and that alone must not create the settings database. If it does not
-    // exist, record the key only in the Raft log.
+    // Idempotency keys are normally stored in the settings database. The typed client sends a key whenever it
+    // branches from the current state, and storing that key must not create the settings database. If the
+    // settings database does not exist, record the key only in the Raft log.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
     const request = ["branch", from, asOf && pointInTimeOf(asOf)];

@@ -11,7 +11,10 @@ function usedBytes(disk: SimDisk): number {
   return disk.contentOf(newestSegment(disk)).findLastIndex((byte) => byte !== 0);
 }
 
-/** Flips one bit in the newest log segment. @param part the position, as a fraction of the used bytes */
+/**
+ * Flips one bit in the newest log segment.
+ * @param part the position, as a fraction of the used bytes
+ */
 function corruptLog(disk: SimDisk, part: number, used = usedBytes(disk)): void {
   disk.flipBit(newestSegment(disk), Math.floor(used * part), 0);
 }
@@ -161,7 +164,10 @@ Deno.test("one of two voters rebuilds a log with a corrupt segment header from t
   await cluster.close();
 });
 
-/** Writes 10 KB at a time until the disk is full. @returns the number of rows written */
+/**
+ * Writes 10 KB at a time until the disk is full.
+ * @returns the number of rows written
+ */
 async function fill(cluster: NodeCluster, table = "t", database = "main"): Promise<number> {
   for (let count = 0;; count++) {
     const write = cluster.write(1, `INSERT INTO ${table} (bytes) VALUES (randomblob(10000))`, { database });

@@ -28,8 +28,8 @@ export async function hiddenStates(
   tokenCreatedMs: Milliseconds | undefined,
 ): Promise<HiddenStates> {
   if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
-  // A drop is remembered in memory only until its note reaches the archive. Read the memory before listing
-  // the notes, so that no drop is missed.
+  // This node keeps a drop in memory only until the archive has a record of it (a drop note). Check the
+  // in-memory drops before listing the drop notes, so that no drop is missed.
   const recent = changed?.drops.get(files.database);
   const current = store.find(files.database);
   const notes = await files.dropNotes();

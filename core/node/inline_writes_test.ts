@@ -135,8 +135,8 @@ Deno.test("a write qualifies to run inline under only one schema version", async
     await cluster.untilInline(1, "writes", () => run(other, [1]));
     await run("CREATE TABLE gone (id)");
     await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (old.id); END");
-    // The insert brings the session back to the main thread. The delete ran inline earlier, but the new
-    // trigger must send it to an executor.
+    // The inserts move the session back to the main thread. The DELETE statement ran inline earlier, but now
+    // that it fires a trigger, it must run in an executor.
     await warm(cluster, run, "again");
     ok(!await isShort(cluster, () => run(other, [3])));
     deepStrictEqual(await cluster.rows(1, "SELECT id FROM gone"), [[3]]);

@@ -21,8 +21,8 @@ export interface Change {
   readonly database: string;
   readonly idempotencyKey: string | undefined;
   /**
-   * The operation and its arguments, which must be identical in a retry. They are stored as JSON, so do not
-   * change their order.
+   * The operation and its arguments, which must be identical in a retry. They are stored as a JSON array, so
+   * do not change their order.
    */
   readonly request: readonly unknown[];
   readonly timeoutMs: Milliseconds;
@@ -39,9 +39,9 @@ interface Holder {
 }
 
 /**
- * Describes the final call of a change, which is the call that makes the change take effect. The plan is
- * stored under the idempotency key first. After that, any attempt may safely make the call, because the call
- * can succeed only once.
+ * Describes the final call that makes a change take effect. The plan is stored under the idempotency key
+ * before the call is made. The call cannot succeed twice, so any attempt may safely make it after the plan is
+ * stored.
  */
 interface Plan {
   /** A random id that distinguishes otherwise identical plans made by concurrent attempts. */
@@ -170,8 +170,8 @@ export class KeyedChanges {
     }
     if (call.method === "import_finish" || call.method === "import_finish_unchanged") return plan;
     if (call.method === "create_database" || plan.afterId !== undefined) return plan;
-    // The calls above can succeed only once by nature. The remaining calls need the `expectedId` precondition
-    // to get the same guarantee.
+    // The calls handled above cannot succeed twice. The remaining calls need the `expectedId` precondition to
+    // get the same guarantee.
     if (before === undefined) throw notFound(name);
     const conditional = { ...call, request: { ...call.request, expectedId: before.id } } as FinalCall;
     const to = call.method === "rollback" ? call.request.to : undefined;

@@ -68,7 +68,10 @@ async function rowsOf(cluster: RollbackCluster, database: string): Promise<unkno
   return (await cluster.rows(cluster.leaderId, "SELECT a FROM t ORDER BY rowid", { database })).flat();
 }
 
-/** Suspends `run` permanently after `count` calls to the leader. @returns false if it finished first */
+/**
+ * Suspends `run` permanently after `count` calls to the leader.
+ * @returns false if `run` finished before it could be suspended
+ */
 async function interrupt(
   cluster: RollbackCluster,
   count: number,

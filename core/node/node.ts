@@ -436,8 +436,8 @@ export class Node implements NodeService {
     const deadlineMs = this.#deadline(timeoutMs);
     await this.#atLeader("change_member", { id, ...change }, timeoutMs);
     if (id !== this.nodeId || this.#group.known.isSpare) return;
-    // Catch up, so that a change that affects this node is visible here immediately. The change has succeeded
-    // even if catching up fails.
+    // If the change affects this node, catching up makes it visible here immediately. The change has already
+    // succeeded, so ignore a failure to catch up.
     await this.#group.reads.catchUp(deadlineMs).catch(() => {});
   }
 

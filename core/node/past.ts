@@ -90,7 +90,10 @@ export class Past {
     }
   }
 
-  /** Embeds shared module code in a file that is exported from the cluster. @returns the new page count */
+  /**
+   * Embeds shared module code in a file that is exported from the cluster.
+   * @returns the new page count
+   */
   async #addCode(path: string, { index, pageSize, pageCount }: RestoredDatabase): Promise<number> {
     const { disk, pool, store } = this.#deps;
     const settings = store.find(SETTINGS_DATABASE)?.openView();
@@ -204,7 +207,8 @@ export class Past {
     const copy = async (pages: PageView): Promise<RestoreAsOfResponse> => {
       const shows = this.#loggedPointInTime(from, pages.index);
       const chunks = fileChunks(pages);
-      // Always close the chunks. If the upload is rejected before it reads them, their view would stay open.
+      // Always close the chunk iterator. If the upload were rejected before reading any chunk, the underlying
+      // view would otherwise stay open.
       return await uploads.restore(name, chunks, timeoutMs, replacing, showing(() => shows))
         .finally(() => chunks.return?.());
     };
@@ -225,8 +229,8 @@ export class Past {
   }
 
   /**
-   * Rejects an index beyond the end of the log. This node has already caught up, so such an index is a
-   * mistake, such as a Unix timestamp. Waiting for the index would only time out.
+   * Rejects an index beyond the end of the log. This node has already caught up, so the index must be a
+   * mistake (for example, a Unix timestamp). Waiting for the index would only time out.
    */
   #requireLoggedIndex(asOf: AsOf): void {
     const { publishedIndex } = this.#deps.store;
@@ -239,8 +243,9 @@ export class Past {
   }
 
   /**
-   * @returns the error, instead of throwing it, if the log does not reach back far enough or the database was
-   * dropped
+   * Opens a past state from the Raft log. If the log no longer has that state or the database was dropped,
+   * the error is returned instead of thrown.
+   * @returns the opened pages and their index, or the error
    */
   async #openInLog<Pages>(
     name: string,
@@ -257,7 +262,10 @@ export class Past {
     }
   }
 
-  /** Fetches a state from the archive into a file. @param reason why the Raft log could not provide the state */
+  /**
+   * Fetches a state from the archive into a file.
+   * @param reason why the Raft log could not provide the state
+   */
   async #fetch(database: string, asOf: AsOf, into: string, reason: NodeError): Promise<RestoredDatabase> {
     const { archive, disk, pool, store, clusterId } = this.#deps;
     if (archive === undefined) throw reason;
@@ -340,8 +348,8 @@ function archivedPointInTime({ index, timeMs, damaged }: RestoredDatabase): Poin
 }
 
 /**
- * Error codes for a point in time that is missing from the Raft log or from the archive. The other of the two
- * may still have it.
+ * Error codes that mean that one source (the Raft log or the archive) lacks a point in time. The other source
+ * may still have that state.
  */
 const IS_PAST: ReadonlySet<string> = new Set(["view_expired", "database_not_found"]);
 

@@ -17,8 +17,8 @@ export interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" 
 
 const STEP_MS_MIN = 1_000;
 /**
- * The length of a time step, as a fraction of how long ago the step was. Changes within one step are merged.
- * A month of history has about 200 steps.
+ * The length of a time step, as a fraction of the step's age. Changes within one step are merged. A month of
+ * history has about 200 steps.
  */
 const STEP_PART = 0.07;
 /** Ten years. */

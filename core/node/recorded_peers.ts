@@ -22,8 +22,8 @@ export class RecordedPeers {
     const isRecorded = raftAddress === this.#identity.raftAddress &&
       JSON.stringify(peers) === JSON.stringify(this.#identity.peers);
     if (isRecorded) return;
-    // Only log a failure. The addresses are needed only for recovery. If the disk is failing, the next write
-    // to the Raft log will fail too.
+    // If this write fails, log the error and continue, because the addresses are needed only for recovery. A
+    // failing disk will also make the next write to the Raft log fail.
     this.#write({ peers, raftAddress }).catch((error) => {
       events.event("members_not_recorded", { reason: String(error) });
     });

@@ -1,6 +1,6 @@
 /**
  * Moves four names between databases while nodes crash, stop, checkpoint and fall behind. Three of the names
- * differ only in case. Runs with an odd seed use case-insensitive disks.
+ * differ only in case. If the seed is odd, the disks are case-insensitive.
  */
 import { RollbackCluster } from "../../tests/support/rollback_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";

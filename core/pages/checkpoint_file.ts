@@ -92,8 +92,8 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
 }
 
 /**
- * Releases the disk space of an incomplete copy. The Raft log needs that space, as do writes that shrink a
- * database.
+ * Releases the disk space that an incomplete copy used. The space is needed for the Raft log and for writes
+ * that shrink a database.
  */
 function giveBack(file: DiskFile, { record, pageSize }: CheckpointCopy, sums: SumsCopy | undefined): void {
   const size = (record?.pageCount ?? 0) * pageSize;

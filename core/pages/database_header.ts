@@ -78,8 +78,9 @@ export function presentAsWal(page: Uint8Array): void {
 }
 
 /**
- * Makes the header's page count valid. Old SQLite versions did not maintain the count. In files that they
- * wrote, the two change counters differ and the file size is authoritative.
+ * Makes the header's page count valid. Old SQLite versions did not maintain the count. If such a version
+ * wrote the file, the change counter differs from the version-valid-for field, and the file size determines
+ * the page count.
  */
 export function settlePageCount(page: Uint8Array, pageCount: number): void {
   const view = new DataView(page.buffer, page.byteOffset, HEADER_BYTES);
@@ -91,8 +92,8 @@ export function settlePageCount(page: Uint8Array, pageCount: number): void {
 
 /**
  * Changes the header to describe a plain file in rollback journal mode. The change counter is set to the
- * view's index, so SQLite drops its cache exactly when the view moves. The version-valid-for field gets the
- * same value, so that SQLite trusts the header's page count.
+ * view's log index, so SQLite discards its page cache if and only if that index changes. The
+ * version-valid-for field gets the same value, so that SQLite trusts the header's page count.
  */
 export function presentAsView(page: Uint8Array, index: number, pageCount: number): void {
   settlePageCount(page, pageCount);

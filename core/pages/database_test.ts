@@ -101,8 +101,8 @@ Deno.test("Database: the log may begin in the middle of a checkpointed transacti
   const continued = { ...body([1], 0), first: false, last: false };
   database.append(4, continued, 400);
   database.append(5, { ...continued, last: true }, 500);
-  // The first entry of this transaction is missing. That is harmless if the transaction was abandoned, so
-  // only its last entry causes an error.
+  // The first entry of this transaction is missing. That is harmless if the transaction was abandoned, so the
+  // error is thrown only when the transaction's last entry arrives.
   database.append(6, continued, 600);
   strictEqual(database.oldestPosition, undefined);
   throws(() => database.append(7, { ...continued, last: true }, 700), /whose beginning is missing/);

@@ -4,7 +4,7 @@ import type { PagesBody } from "./entry_body.ts";
 
 /** Receives database changes in log order, for the archive. */
 export interface PageChanges {
-  /** Called at startup for logged changes that the `.db` file already contains. */
+  /** Called at startup for changes in the Raft log that the `.db` file already contains. */
   read(id: DatabaseId, index: LogIndex, body: PagesBody): void;
   /**
    * Called with newly published page versions.

@@ -34,9 +34,9 @@ export class PageIndex {
   #sizes: number[];
   /**
    * Flattened (index, page count) pairs for the entries that shrank the database. A database can shrink and
-   * then grow again without writing every new page, because SQLite skips pages that one transaction both
-   * allocates and frees. These pairs make such a page read as zeros on every node, even where no checkpoint
-   * has truncated the file (promise 4).
+   * then grow again without writing every new page, because SQLite does not write a page that is allocated
+   * and freed in the same transaction. With these pairs, every node reads such a page as zeros, whether or
+   * not a checkpoint has truncated its file (promise 4).
    */
   #shrinks: number[] = [];
   /** The checkpoint index. Versions at or before this index are ignored, because the `.db` file has them. */

@@ -240,8 +240,8 @@ Deno.test("PageStore: the log may begin inside a transaction of a dropped databa
   bench.store.publish(dropped);
   strictEqual(bench.store.find("a"), undefined);
 
-  // Only the first transaction in the log may lack its beginning. After a complete transaction, a missing
-  // first entry is an error.
+  // Only the first transaction in the log may be missing its first entry. After a complete transaction, a
+  // missing first entry is an error.
   const other = new Bench(new PageStore([], catalog));
   other.index = 3;
   other.append(first);

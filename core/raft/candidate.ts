@@ -85,7 +85,7 @@ export function onVoteReply(state: RaftState, message: VoteReply): void {
   countVotes(state);
 }
 
-/** Counts the candidate's own vote, which like any other vote must be durable first. */
+/** Counts the candidate's own vote. Like any other vote, it counts only after it is durable. */
 export function onVotePersisted(state: RaftState): void {
   const { candidacy, durability } = state;
   if (candidacy === undefined || candidacy.campaign === "pre_vote") return;

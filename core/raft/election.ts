@@ -15,7 +15,7 @@ export function admit(state: RaftState, message: Message): boolean {
 function admitNewer(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     case "vote":
-      // A node that promised a lease must not vote, even during a leadership transfer, because the leader
+      // While this node is bound by a lease, it must not vote, even during a leadership transfer. The leader
       // relies on that promise.
       if (state.promise.isBinding || (!message.transfer && hadRecentLeaderContact(state))) return false;
       // A pre-vote never raises the term.
@@ -52,8 +52,8 @@ function handleOlder(state: RaftState, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      // The sender leads an older term than this node's. Reply with the newer term, so that the sender steps
-      // down and one election reunites the cluster. Without the reply, this node would be stuck: it cannot
+      // The sender is the leader of an older term. Reply with the newer term, so that the sender steps down
+      // and a single election reunites the cluster. Without the reply, this node would be stuck: it cannot
       // follow the old leader, and its own pre-votes would fail.
       outbox.sendAfterSync({
         kind: "append_reply",

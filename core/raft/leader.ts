@@ -25,7 +25,10 @@ export type ProposedChange =
       | ChangeRejection
       | "not_leader"
       | "transferring"
-      /** No entry of this term is committed yet, which single-server membership changes require (Ongaro 2015). */
+      /**
+       * The leader has not committed an entry in this term yet. Single-server membership changes require such
+       * an entry (Ongaro 2015).
+       */
       | "term_not_committed";
   };
 
@@ -46,7 +49,7 @@ export class Leader {
   #handOverWaits = false;
   /** Whether a read was served under the lease since the last output. */
   #renewalWanted = false;
-  /** Whether the lease was at least half over at the most recent lease read. */
+  /** Whether at least half of the lease had elapsed when a read last used it. */
   #mayBeDue = false;
   /** Index of the empty entry that began the term. */
   readonly #termStart: LogIndex;
@@ -208,8 +211,8 @@ export class Leader {
   }
 
   /**
-   * Serves a read once a quorum has confirmed, after this call, that this node is still the leader (thesis,
-   * 6.4).
+   * Queues a read. The read is served when a quorum confirms that this node is still the leader. Only
+   * confirmations requested after this call count (thesis, 6.4).
    */
   read(read: WaitingRead): void {
     if (!this.#reads.add(read)) this.#respond(read, 0, true);

@@ -86,8 +86,8 @@ export function isVoter(membership: Membership, id: NodeId): boolean {
 }
 
 /**
- * Whether the member receives only heartbeats. A voter that is being demoted to spare does not count yet,
- * because it needs the log until joint consensus ends.
+ * Whether the member is a spare, which receives only heartbeats. A voter that is being demoted needs the log
+ * until joint consensus ends, so it is not a spare until then.
  */
 export function isSpare(membership: Membership, id: NodeId): boolean {
   return membership.spares.includes(id) && !membership.votersOutgoing.includes(id);
@@ -159,8 +159,8 @@ const FORMATS: readonly unknown[] = [1, 2, 3, 4];
  * Encodes a membership as UTF-8 JSON: `{"format":1,"membership":{…},"previous":{…}}`. It uses the lowest
  * format that can represent the data, so older nodes keep working until a newer feature is used.
  *
- * @param previous the preceding membership, included in log entries. A node that truncates the entry reverts
- * to it, even if its log has no earlier membership entry
+ * @param previous the preceding membership, which log entries include. If a node truncates the entry, it
+ * restores this membership, even if its log has no earlier membership entry.
  */
 export function encodeMembership(membership: Membership, previous?: Membership): Uint8Array {
   const format = Math.max(formatOf(membership), previous === undefined ? 1 : formatOf(previous));

@@ -20,7 +20,10 @@ export interface RaftOptions {
   /** The minimum election timeout T, in ticks. Each timeout is chosen at random from `[T, 2T - 1]`. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Maximum entry data per append message. A larger entry is sent alone. */
+  /**
+   * Maximum bytes of entry data per append message. An entry that exceeds this limit is sent in a message of
+   * its own.
+   */
   readonly appendBytesMax: number;
   /** Maximum number of unacknowledged non-empty appends per follower. */
   readonly appendsInFlightMax: number;
@@ -48,7 +51,8 @@ export function checkRaftOptions(options: RaftOptions): RaftOptions {
       throw new RangeError(`Cannot start Raft with ${name} = ${options[name]}: use a positive integer`);
     }
   }
-  // Otherwise followers would time out between heartbeats and depose a healthy leader.
+  // The election timeout must exceed the heartbeat interval, or followers would time out between heartbeats
+  // and depose a healthy leader.
   if (options.electionTicks <= options.heartbeatTicks) {
     throw new RangeError(
       `Cannot start Raft with electionTicks = ${options.electionTicks}: must be above heartbeatTicks = ${options.heartbeatTicks}`,

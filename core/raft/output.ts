@@ -21,7 +21,10 @@ export interface LogReader {
   entries(from: LogIndex, to: LogIndex, bytesMax: number): Entry[];
 }
 
-/** A log mismatch that Raft's guarantees rule out. The message that revealed it was ignored (promise 4). */
+/**
+ * A log mismatch that should be impossible under Raft's guarantees. The node ignored the message that
+ * revealed the mismatch (promise 4).
+ */
 export interface Fork {
   readonly reason:
     /** The same index and term have different running hashes, so one of the logs is corrupt. */

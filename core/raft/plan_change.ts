@@ -37,8 +37,8 @@ export type MembershipChange =
   | { readonly kind: "assign"; readonly id: NodeId; readonly role: AssignableRole }
   | { readonly kind: "remove"; readonly id: NodeId }
   /**
-   * Changes a member's addresses. If the membership lists the new address for another member, `gone` is that
-   * other member's ID. That member is given this member's old address until it announces its real one.
+   * Changes a member's addresses. If another member is listed at the new address, `gone` is that other
+   * member's ID. The two members then swap addresses, until the other member announces its real address.
    */
   | MemberAddresses & {
     readonly kind: "set_addresses";
@@ -53,7 +53,7 @@ export type ChangeRejection =
   | "change_pending"
   | "member_not_found"
   | "already_voter"
-  /** Only a learner can be promoted, because the leader tracks its progress. */
+  /** Only a learner can be promoted, because the leader must know that the member has caught up. */
   | "not_a_learner"
   | "no_voter_left"
   | "address_taken"

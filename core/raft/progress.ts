@@ -79,8 +79,9 @@ export class Progress {
   }
 
   /**
-   * Starts making the follower a spare. A follower that is replicating first receives the remaining entries,
-   * including the entry with its new role. `becomeSpare` is called after that.
+   * Begins the follower's transition to the `spare` state. If the follower is in the `replicate` state, it
+   * first receives the remaining entries, including the entry with its new role. The leader then calls
+   * `becomeSpare`.
    */
   dismiss(): void {
     if (this.state !== "replicate") this.becomeSpare();

@@ -81,8 +81,8 @@ export class Raft {
   }
 
   /**
-   * On the leader, the last term in its log at the time that it was elected. Any leaders between that term
-   * and the current term committed nothing.
+   * On the leader, the term of the last entry that it had when it was elected. No leader between that term
+   * and the current term committed an entry.
    */
   get termBefore(): Term {
     return this.#state.leading?.termBefore ?? this.lastTerm;

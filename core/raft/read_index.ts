@@ -22,8 +22,8 @@ interface Round {
 const ROUNDS_IN_FLIGHT_MAX = 4;
 
 /**
- * A read round contacts only a minimal quorum once this many reads are pending. With fewer reads, it contacts
- * all followers, which minimizes latency and costs little.
+ * If at least this many reads are pending, a read round contacts only enough followers to form a quorum. With
+ * fewer reads, the round contacts all followers, which minimizes latency and costs little.
  */
 const MINIMAL_QUORUM_READS_MIN = 4;
 

@@ -28,7 +28,7 @@ export function replicate(state: RaftState, follower: Progress): void {
   }
 }
 
-/** Whether the follower has committed entries but has not been told that they are committed. */
+/** Whether the follower stores entries that are committed but does not yet know that they are. */
 export function needsCommitNotice(state: RaftState, follower: Progress): boolean {
   return follower.commitSent < Math.min(state.commitIndex, follower.match);
 }

@@ -8,7 +8,10 @@ export class Uncommitted {
   readonly #bytesMax: number;
   #indexes: number[] = [];
   #sizes: number[] = [];
-  /** The first unreleased item. The arrays are compacted once half of their items are released. */
+  /**
+   * The position of the first unreleased item. When half of the items have been released, the arrays are
+   * compacted.
+   */
   #head = 0;
   bytes = 0;
 

@@ -1,7 +1,7 @@
 /**
- * Describes the node's methods as data, so that another process can call them (`node_channel.ts`). Calls use
- * the methods' own names, arguments and results. All values are serialized, except for the arguments and
- * results that the tables below list.
+ * Describes the node's methods as data, so that another process can call them (`node_channel.ts`). A remote
+ * call has the same name, arguments and result as the method. All values are serialized, except for the
+ * arguments and results that are listed in the tables below.
  */
 import type { NodeService } from "./node_service.ts";
 import type { PageView, PageWriter } from "./pages.ts";
@@ -38,8 +38,8 @@ export interface Facts {
 }
 
 /**
- * Describes an interface as data. The values of properties and facts (synchronous getters) are pushed to the
- * other process at the start and after each change.
+ * Describes an interface as data. A `fact` member is a synchronous getter. The values of properties and facts
+ * are sent to the other process initially and after each change.
  */
 export interface ObjectKind {
   readonly members: { readonly [name: string]: "property" | "fact" | Facts | Call };
@@ -48,9 +48,12 @@ export interface ObjectKind {
    * the call is made automatically.
    */
   readonly end?: string;
-  /** Whether a call has ended the object. @param answer undefined if the call failed */
+  /**
+   * Whether a call has released the object.
+   * @param answer the result of the call, or undefined if the call failed
+   */
   readonly isOver?: (object: never, answer: never) => boolean;
-  /** Wraps a value that has no methods to call, such as a function or a promise, in an object. */
+  /** Converts a value into an object with callable methods. Functions and promises need this conversion. */
   readonly toObject?: (value: never) => object;
   readonly fromObject?: (object: never) => unknown;
 }

@@ -21,9 +21,10 @@ export interface Cluster {
   addMember(member: NewMember, timeoutMs: Milliseconds): Promise<{ id: NodeId }>;
   removeMember(id: NodeId, timeoutMs: Milliseconds): Promise<void>;
   /**
-   * Resolves when the change is committed. A promotion to `voter` resolves once the member has caught up and
-   * can vote. If that times out, the call fails with `commit_unknown`, and the member remains a learner until
-   * it catches up. A change that is already in effect does nothing.
+   * Changes a member and resolves when the change is committed. For a promotion to `voter`, the call waits
+   * until the member has caught up and can vote. If that wait times out, the call fails with
+   * `commit_unknown`, and the member remains a learner until it catches up. If the change is already in
+   * effect, the call does nothing.
    */
   changeMember(id: NodeId, change: MemberChange, timeoutMs: Milliseconds): Promise<void>;
   /** Transfers leadership. Without `to`, a voter is chosen by weight and failure domain (`succession.ts`). */
@@ -134,7 +135,7 @@ export interface ArchiveStatus {
   readonly flaw: string | undefined;
 }
 
-/** The role requested for a member. A member that requests `voter` can vote only once it has caught up. */
+/** The role requested for a member. A member that requests `voter` cannot vote until it has caught up. */
 export type WantedRole = "voter" | "stand_by" | "spare";
 
 export interface NewMember extends MemberAddresses, MemberTraits {

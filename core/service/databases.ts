@@ -20,10 +20,10 @@ export interface Databases {
   listDatabases(level?: BackupLevel, range?: NameRange): Promise<DatabaseDescription[]>;
   describeDatabase(name: string): Promise<DatabaseDescription>;
   /**
-   * Creates a database. `created` is false if it already existed and `mustBeNew` was not set.
+   * Creates a database. If the database already exists and `mustBeNew` is not set, `created` is false.
    *
-   * @param idempotencyKey as in the methods below, a retry with the same key returns the first result and
-   * changes nothing
+   * @param idempotencyKey a retry with the same key returns the first result and changes nothing. The methods
+   * below treat their keys the same way.
    */
   createDatabase(
     name: string,
@@ -194,7 +194,7 @@ export interface PointInTimeInfo {
 /** A change, merged with any changes shortly before it. */
 export interface PastChange extends Pick<PointInTimeInfo, "index" | "source"> {
   readonly wallMs: Milliseconds;
-  /** The amount written: whole pages for the log, and compressed pages for the archive. */
+  /** The number of bytes written. The log stores whole pages, whereas the archive stores compressed pages. */
   readonly bytes: number;
 }
 

@@ -34,8 +34,8 @@ export interface PageView {
   readonly pageSize: number;
   readonly pageCount: number;
   /**
-   * Reads `count` consecutive pages, all of which must be within the file. @throws NodeError `view_expired`,
-   * `data_damaged`
+   * Reads `count` consecutive pages, all of which must be within the file.
+   * @throws NodeError `view_expired`, `data_damaged`
    */
   read(first: PageNumber, count: number): Promise<Uint8Array>;
   close(): void;
@@ -56,8 +56,8 @@ export interface PageWriter {
   readonly term: Term;
   readonly pageSize: number;
   /**
-   * Commits the pages as one transaction, and resolves once the leader has logged it. It fails with the same
-   * errors as a write.
+   * Commits the pages as one transaction. Resolves when the leader has appended the transaction to its Raft
+   * log. The call fails with the same errors as a write.
    *
    * @param base the index that the transaction read from, which must equal `index`
    */

@@ -71,8 +71,8 @@ export class RequestKeys {
   }
 
   /**
-   * Runs the settings statements and stores the response in one transaction, unless the key is already in
-   * use. Returns the first attempt's response.
+   * If the key is unused, runs the statements on the settings database and stores the response in the same
+   * transaction. Returns the first attempt's response.
    */
   async writeOnce<Response>(
     request: KeyedRequest,
@@ -109,15 +109,18 @@ export class RequestKeys {
     );
   }
 
-  /** Stores the plan, unless the key is in use. @returns whether it was stored */
+  /**
+   * Stores the plan, unless the key is in use.
+   * @returns whether the plan was stored
+   */
   async claim(request: KeyedRequest, plan: string): Promise<boolean> {
     await this.#insert(request, { plan, response: null }, "ON CONFLICT DO NOTHING");
     return (await this.find(request))?.plan === plan;
   }
 
   /**
-   * Records that a second attempt is about to run the plan. @returns false if the plan has finished or was
-   * removed
+   * Records that a second attempt is about to run the plan.
+   * @returns false if the plan has finished or was removed
    */
   async share(request: KeyedRequest, plan: string): Promise<boolean> {
     const sql = `UPDATE ${TABLE} SET is_shared = 1 WHERE ${THIS_KEY} AND plan = ?3`;
@@ -126,7 +129,10 @@ export class RequestKeys {
     return stored?.plan === plan && stored.response === null;
   }
 
-  /** Frees the key of a failed plan. @returns whether the plan was removed */
+  /**
+   * Frees the key of a failed plan.
+   * @returns whether the plan was removed
+   */
   async release(request: KeyedRequest, plan: string, which: "any" | "unshared"): Promise<boolean> {
     const sql =
       `DELETE FROM ${TABLE} WHERE ${THIS_KEY} AND plan = ?3 AND response IS NULL AND is_shared <= ?4`;

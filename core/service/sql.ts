@@ -83,7 +83,10 @@ export interface QueryRequest {
   readonly signal?: CancelSignal | undefined;
   /** The id of the client's token, for `activity`. */
   readonly tokenId?: string | undefined;
-  /** Treats a missing database as empty, because programs check for tables before they create them. */
+  /**
+   * If true, a missing database is treated as empty. Applications often check whether a table exists before
+   * they create it.
+   */
   readonly mayBeMissing?: boolean | undefined;
   /**
    * Returns the statement's parameters and columns without running it (`core/sql/statement_description.ts`).
@@ -160,7 +163,8 @@ export interface WriteOutcomeRequest
 
 /**
  * - `committed`: includes the original response.
- * - `failed`: includes the error. It is available only while the same leader still remembers it.
+ * - `failed`: includes the error. This state is available only until the leader changes or discards the
+ * error.
  * - `waiting`: the write is queued, or is in the leader's log but not yet on a majority.
  * - `not_done`: the write changed nothing and never will, unless it is resent.
  */

@@ -61,7 +61,10 @@ class FileQueries {
     this.#deadlineMs = clock.nowMs() + LIMITS.requestMsMax;
   }
 
-  /** Returns the first column of each row. @throws NodeError database_file_invalid */
+  /**
+   * Returns the first column of each row.
+   * @throws NodeError database_file_invalid
+   */
   texts(what: string, sql: string, parameters: SqlParameters = []): string[] {
     try {
       const { fields } = this.#session.query({

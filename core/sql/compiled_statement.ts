@@ -10,7 +10,10 @@ const BEGINS_WITH_VACUUM = /^(?:[\s;]|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*vac
  * declare the types of the query's expressions.
  */
 const EXPRESSION_TYPES = /^(?:SELECT|WITH) \/\*([\w(),|]*)\*\//;
-/** With this leading comment, a protocol asks for the word `untyped` before each declared type. */
+/**
+ * If a statement starts with this comment, each declared type is reported with the prefix `untyped`.
+ * Protocols use this option.
+ */
 const UNTYPED = "/*untyped*/";
 
 /** A user statement that has been compiled and has passed the statement policy. */
@@ -25,7 +28,10 @@ export class CompiledStatement {
   readonly returnsRows: boolean;
   /** Whether the statement runs or parses triggers and views that may contain double-quoted string literals. */
   readonly needsQuotedTexts: boolean;
-  /** Counts successful runs. `SqlSession.isUsedAgain` increments this counter, so other runs are not counted. */
+  /**
+   * The number of successful runs that were reported through `SqlSession.isUsedAgain`. Other runs are not
+   * counted.
+   */
   runs = 0;
   /**
    * Whether the statement is in use. The cache must not finalize such a statement or give it to another
@@ -47,7 +53,8 @@ export class CompiledStatement {
     this.facts = facts;
     // SQLite compiles the whole schema when it renames a table or column.
     this.needsQuotedTexts = needsQuotedTexts || facts.altersTable;
-    // Never cache an EXPLAIN. Once it is compiled, its output does not reflect schema changes.
+    // Never cache an EXPLAIN statement. Its output is fixed at compile time and would not reflect later
+    // schema changes.
     this.isKept = isKept && !facts.isPragma && facts.savepoint === undefined && !engine.isExplain;
     this.mayFailHalfway = facts.hasInner || /fail/i.test(sql);
     this.returnsRows = engine.columnCount() > 0;
@@ -99,7 +106,7 @@ class CompiledColumn implements ResultColumn {
   readonly #column: number;
   #origin: ColumnOrigin | null | undefined;
 
-  /** @param expressionType the type to report in place of the declared type, unless it is empty */
+  /** @param expressionType if not empty, the type to report in place of the declared type */
   constructor(engine: EngineStatement, column: number, expressionType: string | undefined) {
     this.#engine = engine;
     this.#column = column;

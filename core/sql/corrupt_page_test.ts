@@ -154,7 +154,7 @@ Deno.test("a power failure at any step of a checkpoint leaves all pages readable
   whole.onOperation = (operation) => operations.push(operation);
   await counted.checkpoint();
   const first = operations[0]!.number;
-  // Choose a sample of the page writes, and every other kind of operation.
+  // Choose one in ten of the page writes, and all operations that are not page writes.
   const chosen = operations.filter(({ kind, path }, i) =>
     kind !== "write" || path !== "db/main.db" || i % 10 === 0
   );

@@ -236,8 +236,8 @@ export interface EngineConnection {
   isAutocommit(): boolean;
   setAuthorizer(authorizer: Authorizer): void;
   /**
-   * Polls `shouldStop` about every `operations` virtual machine operations. If it returns true, the statement
-   * fails with SQLITE_INTERRUPT.
+   * Calls `shouldStop` periodically. `operations` is the approximate number of virtual machine operations
+   * between calls. If `shouldStop` returns true, the statement fails with SQLITE_INTERRUPT.
    */
   setProgressHandler(operations: number, shouldStop: () => boolean): void;
   /** Returns the previous value, or -1 if the engine does not support the category. */
@@ -300,7 +300,10 @@ export interface EngineStatement {
   bindText(index: number, value: string): void;
   bindBlob(index: number, value: Uint8Array): void;
   clearBindings(): void;
-  /** Returns true if a row is available, and false when the statement is done. @throws SqliteError */
+  /**
+   * Returns true if a row is available, and false when the statement is done.
+   * @throws SqliteError
+   */
   step(): boolean;
   /** Ends the current run. Never throws, because `step` has already reported any error. */
   reset(): void;

@@ -36,8 +36,8 @@ function bindByName(statement: EngineStatement, parameters: { readonly [name: st
   for (let index = 0; index < statement.parameterCount; index += 1) {
     const name = statement.parameterName(index);
     if (name === "" || name.startsWith("?")) {
-      // Unused parameters also cause this error. For example, `?5` implicitly declares unnamed parameters 1
-      // to 4.
+      // Gaps in parameter numbering also cause this error. For example, `?5` implicitly declares unnamed
+      // parameters 1 to 4.
       throw mismatch(`parameter ${index + 1} has no name, but the values were given by name`);
     }
     const key = given.has(name) ? name : name.slice(1);

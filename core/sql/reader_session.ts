@@ -41,9 +41,9 @@ export interface QueryJob {
   readonly rowShape: RowShape;
   /** If set, the query is rejected unless the schema cookie still has this value. */
   readonly schemaCookie?: number | undefined;
-  /** If true, the statement is described rather than run, so it may be a write. */
-  readonly isDescribed?: boolean | undefined;
   /** If true, the statement is only described, not run. Write statements are allowed in that case. */
+  readonly isDescribed?: boolean | undefined;
+  /** Overrides the time that `datetime('now')` returns. Defaults to the wall clock. */
   readonly wallMs?: Milliseconds | undefined;
 }
 

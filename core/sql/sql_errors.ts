@@ -15,7 +15,12 @@ export interface FailureContext {
   readonly exceeded: { readonly name: string; readonly value: number } | undefined;
 }
 
-/** Converts a SQLite error to a `NodeError`. */
+/**
+ * Whether SQLite failed because it mistook a double-quoted string in a trigger or view for a column name.
+ * Such errors have no SQL offset, unlike most errors in the statement itself. An error in a RETURNING clause
+ * also lacks an offset, because SQLite implements that clause as a trigger. To exclude that case, this
+ * function also checks that the name does not occur in `sql`.
+ */
 export function toSqlError(error: SqliteError, context: FailureContext): NodeError {
   const details: ErrorDetails = {
     sqlite_code: error.resultCode,

@@ -195,7 +195,10 @@ export class SqlSession {
     );
   }
 
-  /** Returns an added collation that a schema change would store. `CREATE TABLE … AS` stores no collations. */
+  /**
+   * If this schema change would store a protocol's custom collation in the schema, returns the collation's
+   * name. `CREATE TABLE … AS` stores no collations.
+   */
   #addedCollationIn(sql: string): string | undefined {
     if (COPIES_QUERY.test(sql)) return undefined;
     const text = sql.toLowerCase();

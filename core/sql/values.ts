@@ -23,7 +23,10 @@ export interface Statement {
  */
 export interface ClientState {
   readonly foreignKeys: boolean;
-  /** If true, a batch that runs with foreign keys off is rejected when it leaves dangling references. */
+  /**
+   * If true, a batch that runs with foreign keys off is checked for dangling references, and is rejected if
+   * it leaves any.
+   */
   readonly checksForeignKeys?: boolean;
   /**
    * The values of `last_insert_rowid()` and `changes()`. They default to 0, because older nodes omit them

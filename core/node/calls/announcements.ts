@@ -33,10 +33,10 @@ export class Announcements {
   }
 
   /**
-   * Notifies the leader if this node's configured addresses or traits differ from those in the membership. It
-   * may be called repeatedly while a leader is known. The weight and failure domain are sent only once, so
-   * that they do not overwrite an operator's later changes. The other fields are resent whenever the
-   * membership lacks them, because a leader drops fields that older members do not support.
+   * Notifies the leader if this node's configured addresses or traits differ from those in the membership.
+   * This method may be called repeatedly while a leader is known. The weight and failure domain are sent only
+   * once, so that they do not overwrite an operator's later changes. A leader drops fields that older members
+   * do not support, so the other fields are resent whenever the membership lacks them.
    */
   toLeader(): void {
     const { clock, events, nodeId, addresses, known, calls } = this.#deps;

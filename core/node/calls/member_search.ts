@@ -54,8 +54,8 @@ export class MemberSearch {
     const met = responses.flatMap(({ address, nodeId }) =>
       nodeId === undefined ? [] : [{ id: nodeId, raftAddress: address }]
     );
-    // Prefer the address at which a node itself responded. Addresses reported by its peers may be stale,
-    // because a connection can outlive the machine at its other end.
+    // If a node responded directly, prefer the address at which it responded. Its peers may report a stale
+    // address, because a connection can stay open after the remote machine has failed.
     for (const [id, raftAddress] of new Map([...seen, ...met].map((peer) => [peer.id, peer.raftAddress]))) {
       if (missing.some((member) => member.id === id)) known.found({ id, raftAddress });
     }

@@ -8,8 +8,8 @@ import type { Statement } from "../../sql/values.ts";
  */
 export function explainCall(error: unknown, statements: readonly Statement[]): unknown {
   if (!(error instanceof NodeError)) return error;
-  // Released leaders have no error code for either case, so their messages are matched. Current leaders send
-  // neither message for a CALL statement.
+  // An older leader may lack support for CALL or for plain JSON arguments. Neither failure has its own error
+  // code, so match the error message. A current leader never sends these messages for a CALL statement.
   const at = statements.length > 1 ? error.details.statement_index : undefined;
   const failed = at === undefined ? statements : statements.slice(at, at + 1);
   // An older leader parses the two CALL arguments as one row value.

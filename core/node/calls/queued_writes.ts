@@ -35,7 +35,7 @@ export interface QueuedWriteState {
 /** The writes that this node reported as `isWaiting: false` during one term as leader. */
 interface Announced {
   readonly term: Term;
-  /** The value `all` means that there were too many to track. */
+  /** The value `all` means that there were too many writes to track individually. */
   names: Set<string> | "all";
 }
 
@@ -47,11 +47,13 @@ const NOTHING_YET = {
 
 /**
  * Tracks writes that were acknowledged as soon as they entered the leader's queue. Each write has an
- * idempotency key, so the database records whether it committed. If a write fails, this class remembers the
- * error. A write that was reported as `not_done` must never commit. A new leader therefore accepts a former
- * leader's write only if no leader can have made that report. This requires two conditions. First, the new
- * leader has not reported on that key. Second, no leader in between committed an entry, which a leader must
- * do before it reports.
+ * idempotency key, so the database records whether the write committed. If a write fails, this class
+ * remembers the error.
+ *
+ * After a leader reports a write as `not_done`, that write must never commit. A new leader therefore accepts
+ * a write from a former leader only if both of these conditions hold:
+ * - The new leader has not reported on the write's key.
+ * - No intervening leader committed an entry. A leader must commit an entry before it can report.
  */
 export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
@@ -96,7 +98,7 @@ export class QueuedWrites {
   #checkHandover({ database, idempotencyKey }: WriteRequest, fromTerm: Term): void {
     const { term, names } = this.#announcedInTerm();
     const isAnnounced = names === "all" || names.has(nameOf(database, idempotencyKey));
-    // Equal terms mean that this node forwarded the write to itself, just before a leadership transfer.
+    // If the terms are equal, this node forwarded the write to itself just before a leadership transfer.
     if (term === fromTerm || (this.#deps.raft.termBefore <= fromTerm && !isAnnounced)) return;
     throw new NodeError(
       "timeout",
@@ -178,7 +180,10 @@ export class QueuedWrites {
     cancel();
   }
 
-  /** Returns the state of a write. It runs on the leader. @throws NodeError if leadership cannot be confirmed */
+  /**
+   * Returns the state of a write. This method runs on the leader.
+   * @throws NodeError if leadership cannot be confirmed
+   */
   async stateOf(database: string, key: string, deadlineMs: Milliseconds): Promise<QueuedWriteState> {
     const { writes } = this.#deps;
     const name = nameOf(database, key);

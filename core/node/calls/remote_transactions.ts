@@ -115,8 +115,8 @@ export class HeldTransactions {
     const { remoteTransactionsMax: value } = LIMITS;
     const { tokenId } = own;
     const { size } = this.#held;
-    // A token cannot exceed its share while less than half of the capacity is in use. In that case, skip
-    // counting its transactions.
+    // If less than half of the capacity is in use, no token can exceed its share, so skip counting the
+    // token's transactions.
     const ownCount = tokenId === undefined || size < value / 2
       ? 0
       : this.#held.values().reduce((count, each) => count + (each.tokenId === tokenId ? 1 : 0), 0);

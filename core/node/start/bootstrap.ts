@@ -142,10 +142,10 @@ function stepOfEmpty(
 }
 
 /**
- * Decides the next step after this node has saved the initial membership. The cluster starts once every
- * initial node is known to have saved it. After that, these addresses cannot bootstrap a second cluster
- * unless every initial node loses its disk. Before a node starts, it notifies all the others of its save. The
- * others can therefore proceed even if that node fails.
+ * Decides the next step after this node has saved the initial membership. The cluster starts when every
+ * initial node is known to have saved that membership. From then on, the same addresses cannot bootstrap a
+ * second cluster unless every initial node loses its disk. Before a node starts, it notifies all the other
+ * nodes that it has saved the membership, so they can proceed even if it fails.
  */
 function bootstrapStep(
   first: FirstMembership,

@@ -126,8 +126,8 @@ function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
     const other = nodes.findIndex((_, each) => each !== at && node.responses[each] === undefined);
     if (other < 0) next.push(decide(nodes, at));
     else next.push(ask(nodes, at, other));
-    // Model a lost response only from a node in `savers`. For any other node, a lost response has the same
-    // effect as an unsent request.
+    // Simulate a lost response only if the responding node is in `savers`. For any other node, a lost
+    // response has the same effect as an unsent request.
     if (other >= 0 && node.savers.includes(birthOf(nodes, other))) {
       next.push(accept(nodes, at, other, "silent"));
     }
@@ -137,8 +137,8 @@ function successors(nodes: Nodes, { disks, crashes }: Scope): Nodes[] {
 }
 
 /**
- * Runs without further faults. @returns the clusters that the nodes end up in, ignoring the permanently
- * failed node `gone`
+ * Runs without further faults.
+ * @returns the clusters that the nodes end up in, ignoring the permanently failed node `gone`
  */
 function settle(start: Nodes, gone?: number): (string | undefined)[] {
   let nodes = start.map((node) => ({ ...node, ...NOTHING_HEARD })) as Nodes;

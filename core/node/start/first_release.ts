@@ -34,8 +34,8 @@ export function noteFirstRelease(disk: Disk): Promise<void> {
 }
 
 /**
- * Detects and records that only version 0.1 has used the data directory so far. Call this function before
- * anything else starts.
+ * Checks whether version 0.1 is the only version that has used the data directory, and records that fact if
+ * so. Call this function before anything else starts.
  */
 export async function recognizeFirstRelease(disk: Disk, events: EventSink): Promise<void> {
   const isLater = (readWholeFile(disk, EXECUTORS_PATH)?.length ?? 0) > 0;

@@ -82,8 +82,8 @@ export class FirstStart {
   }
 
   /**
-   * Resolves once this node is a member. There is no time limit. @param recorded the identity saved by an
-   * earlier attempt
+   * Resolves once this node is a member. There is no time limit.
+   * @param recorded the identity saved by an earlier attempt
    */
   async run(recorded: NodeIdentity | undefined): Promise<NodeIdentity> {
     const { random, clock } = this.#options;

@@ -1,8 +1,8 @@
 /**
- * Rebuilds a node whose Raft log is corrupt in its durable part. Such a node has lost entries that it
- * acknowledged, so it stays out of the cluster until it recovers them (promise 6). It fetches intact copies
- * from any member. If no member still has the entries, it fetches a later snapshot and starts a new log from
- * there.
+ * Rebuilds a node whose Raft log has corrupt durable entries. The node acknowledged those entries, so it must
+ * recover them before it rejoins the cluster (promise 6). The node fetches intact copies from any member. If
+ * no member still has the entries, the node fetches a later snapshot and starts a new log after that
+ * snapshot.
  */
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, NodeId } from "../../base/ids.ts";

@@ -43,8 +43,8 @@ export interface RecoveryPlan {
   readonly nodeId: NodeId;
   readonly role: MemberRole | undefined;
   /**
-   * The last entry known to have existed. Use it to choose among data directories: the highest term has the
-   * most data, and the highest index breaks a tie.
+   * The last entry known to have existed. Use it to choose among data directories. The directory with the
+   * highest term has the most data. If the terms are equal, choose the highest index.
    */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -65,9 +65,9 @@ export interface RecoveredDatabase {
   /** The index of the last change that is kept. */
   readonly index: LogIndex;
   /**
-   * - `cut`: later changes are or may be lost.
-   * - `torn`: the file contains part of the later changes, so SQLite may find it malformed.
-   * - `lost`: a branch that had not been copied yet, and whose source is cut before the branch point.
+   * - `cut`: changes after `index` are lost, or may be lost.
+   * - `torn`: the file contains only some of those changes, so SQLite may find it malformed.
+   * - `lost`: the database is an uncopied branch, and its source cannot be recovered up to the branch point.
    */
   readonly state: "complete" | "cut" | "torn" | "lost";
 }
@@ -146,8 +146,8 @@ export async function recoverData(disk: Disk, remains: Remains, random: Random):
   await writeNodeIdentity(disk, { ...identity, state: "recovering" });
   const log = new SegmentReader(disk, segments);
   try {
-    // Copy branches before checkpointing their sources. Go oldest first and include dropped branches, because
-    // one branch may be the source of a later branch.
+    // Copy branches before checkpointing their sources. One branch may be the source of a later branch, so
+    // copy the oldest first and include dropped branches.
     for (const [branch, { source }] of [...store.uncopied]) {
       if (source === undefined || branch.isStaged || remains.lost.has(branch)) continue;
       const order = orderBranch(branch, source);
@@ -262,8 +262,8 @@ class Salvage {
   }
 
   /**
-   * Marks a database as lost if it has no files and the log entry that created it as staged is missing. Such
-   * a database may be a branch, and only that entry would identify its source.
+   * Marks a database as lost if it was created in the staged state, has no files, and its creation entry is
+   * missing from the log. Such a database may be a branch, and only that entry would identify its source.
    */
   doubt({ id, visibleFrom }: CatalogDatabase): void {
     const database = this.#store.get(id);

@@ -63,8 +63,8 @@ Deno.test("recoverData() turns a surviving node into a single-node cluster with 
 });
 
 /**
- * Recovers a single node with a corrupt log. @param corruption receives the newest segment's path and used
- * size
+ * Recovers a single node with a corrupt log.
+ * @param corruption receives the newest segment's path and used size
  */
 async function recoveredAlone(
   corruption: (disk: SimDisk, path: string, used: number) => void,

@@ -28,7 +28,7 @@ const STEP_MS = 5_000;
 /** How long to wait for another node's response. A healthy node responds within milliseconds. */
 const ASK_TICKS_MAX = 10;
 /**
- * Under load, only one out of this many queries is timed, because reading the clock twice makes an inline
+ * Under load, only one in every `SAMPLE_EVERY` queries is timed. Reading the clock twice makes an inline
  * query 2% slower.
  */
 const SAMPLE_EVERY = 8;

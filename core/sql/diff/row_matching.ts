@@ -76,8 +76,9 @@ function columnsOf(shapes: readonly TableShape[]): string[] {
 }
 
 /**
- * Returns the key on which rows are matched, or undefined if the two tables have no common key. A key that
- * needs the rowid is unusable if ordinary columns have taken all of the rowid's aliases.
+ * Returns the key on which rows are matched, or undefined if the two tables have no common key. If ordinary
+ * columns use all of the rowid's alias names, the rowid cannot be selected, so a key that needs it is
+ * unusable.
  */
 function commonKey(
   shapes: readonly TableShape[],
@@ -97,9 +98,10 @@ function commonKey(
 }
 
 /**
- * Returns ORDER BY terms that sort the same way in UTF-16 and UTF-8 databases. BINARY alone does not, because
- * it compares the stored bytes. RTRIM always compares UTF-8, so it comes first. BINARY then breaks ties,
- * which is safe because the tied strings differ only in length.
+ * Returns ORDER BY terms that sort the same way in UTF-16 and UTF-8 databases. BINARY compares the stored
+ * bytes, so its order depends on the encoding. RTRIM always compares strings as UTF-8, so the first term uses
+ * RTRIM. A second term breaks ties with BINARY, which is safe because the tied strings differ only in
+ * trailing spaces.
  */
 function inUtf8Order(term: OrderTerm): OrderTerm[] {
   return term.collation === "BINARY" ? [{ ...term, collation: "RTRIM" }, term] : [term];

@@ -81,8 +81,8 @@ const SEPARATORS: ReadonlySet<string> = new Set([
 class Level {
   isCase = false;
   /**
-   * Lengths of consecutive operator runs, indexed by precedence. `#longest` holds the longest run in the
-   * expression so far, and `#running` holds the current run.
+   * The lengths of runs of consecutive operators, indexed by precedence. `#longest` holds the longest run in
+   * the expression so far, and `#running` holds the current run.
    */
   readonly #longest = new Uint32Array(STRENGTHS);
   readonly #running = new Uint32Array(STRENGTHS);

@@ -7,14 +7,14 @@ import type { SqlSession } from "../sql_session.ts";
 const TEXT_LENGTH_MAX = 1_000;
 const PROGRAM_LENGTH_MAX = 500;
 /**
- * Statements may run inline only if their database has at most this many schema objects. A session loads
- * about 100 objects per millisecond, and does so when it opens and after each schema change.
+ * Statements may run inline only if their database has at most this many schema objects. A session loads the
+ * schema when it opens and after each schema change, at about 100 objects per millisecond.
  */
 const SCHEMA_SIZE_MAX = 500;
 
 /**
- * The virtual machine operations (https://sqlite.org/opcode.html) that may run inline. Each takes only a few
- * microseconds, such as an index step, a comparison or a row change. The list excludes:
+ * The virtual machine operations (https://sqlite.org/opcode.html) that may run inline. Examples are an index
+ * step, a comparison and a row change. Each takes only a few microseconds. The list excludes:
  * - function calls, because most functions can run arbitrarily long
  * - `Count` and `Clear`, which scan a whole table in one step
  * - `RowData`, which drives recursive queries

@@ -3,7 +3,10 @@ import { ENGINE_NAMES } from "../engine.ts";
 import { settledPragma } from "./pragma_policy.ts";
 import { codeOf, errorOf, queryJson, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
-/** This PRAGMA is rejected on its own but honored in a batch (see writer/foreign_key_check_test.ts). */
+/**
+ * This PRAGMA is rejected as a single statement but accepted in a batch (see
+ * writer/foreign_key_check_test.ts).
+ */
 const ALONE = "PRAGMA foreign_keys = OFF";
 
 /** Rejected statements, each with a pattern that its error message must match. */

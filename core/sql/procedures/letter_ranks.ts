@@ -7,8 +7,8 @@
 export const ASCII_ORDER = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
 /**
- * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these scripts, each
- * letter has a fixed sort position. In a script such as Thai, the position depends on the preceding
+ * Unicode ranges for Latin, Greek through Arabic, additional Latin, kana and Han. In these writing systems,
+ * each letter has a fixed sort position. In others, such as Thai, the position depends on the preceding
  * character.
  */
 const BLOCKS = [[0xc0, 0x24f], [0x370, 0x6ff], [0x1e00, 0x1eff], [0x3041, 0x30ff], [0x4e00, 0x9fff]] as const;
@@ -39,8 +39,9 @@ function rankLetters(): Map<string, number> {
   let [previous, rank] = [" ", 0];
   for (const letter of [...ASCII_ORDER, ...letters].sort(compare)) {
     if (compare(previous, letter) !== 0) {
-      // Skip letters that sort as two letters, as ß sorts as "ss". Such a letter sorts before `previous`
-      // followed by U+FFFF, the last character in the collation.
+      // Skip any letter that sorts like a pair of letters (for example, ß sorts like "ss"). To detect such a
+      // letter, append U+FFFF, the last character in the collation, to `previous`. The letter sorts before
+      // that string.
       if (compare(`${previous}\uffff`, letter) > 0) continue;
       previous = letter;
       rank = ASCII_ORDER.includes(letter) ? ASCII_ORDER.indexOf(letter) : rank + STEP;

@@ -165,7 +165,8 @@ export class ProcedureRun implements ScriptHost {
   }
 
   ask(sql: string, values: string): string {
-    // A script runs for a few more steps after a fatal error, until it is interrupted. Ignore its statements.
+    // After a fatal error, the script runs for a few more steps before it is interrupted. Ignore any
+    // statements that it sends during that time.
     if (this.#failure !== undefined) return "{}";
     const { session, clock, writers } = this.#deps;
     const { connection } = session;

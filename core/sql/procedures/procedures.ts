@@ -254,8 +254,8 @@ export class Procedures {
       batch: (statements: readonly UserStatement[]) => rowsOfBatch(statements, runBatch),
     };
     const result = JSON.stringify(found.run(tables, readCallInput(call, input, false).value, host) ?? null);
-    // Escape malformed JSON tags in cached values. A module that an older version deployed would throw on
-    // such tags.
+    // Escape malformed JSON tags in cached values. A module that was deployed by an older version would throw
+    // on such tags.
     const escapes = this.#modules.isRunning && call.module === "cache";
     return writeCallResult(call, escapes ? JSON.stringify(readStoredJson(result, true)) : result);
   }

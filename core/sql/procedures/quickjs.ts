@@ -45,8 +45,8 @@ interface Heap {
 
 /**
  * Loads the QuickJS build and replaces its string and allocation helpers. The new string helpers use the
- * host's encoder, which is faster than the original loops. The new allocator throws on failure. The original
- * returns 0, and the build would then write to that address.
+ * host's encoder, which is faster than the original loops. If an allocation fails, the new allocator throws.
+ * The original allocator returns 0 in that case, and QuickJS would then write to address 0.
  */
 async function loadHeap(options: object): Promise<Heap> {
   const quiet = { print: () => {}, printErr: () => {} };
@@ -203,8 +203,8 @@ class QuickJsScript implements Script {
   #installLocaleMethods(context: QuickJSContext): void {
     using install = this.#take(context.evalCode(INSTALL_LOCALE_METHODS, "walraft"));
     using run = context.newFunction("intl", (settings, values) => {
-      // Check the time limit on every call to a locale method. QuickJS checks it only once per few thousand
-      // calls, and that many locale calls can take seconds.
+      // Check the time limit on every call to a locale method. QuickJS checks the limit only every few
+      // thousand calls, and a few thousand locale calls can take seconds.
       if (this.#shouldStop()) throw new Error("interrupted");
       return context.newString(runLocaleMethod(context.getString(settings), context.getString(values)));
     });

@@ -36,8 +36,8 @@ export interface Script {
    */
   readonly isClosed: boolean;
   /**
-   * Calls `walraft(name, input)`, runs the queued promise jobs, and returns the call's output. The output is
-   * `!` followed by an error if a promise rejection is unhandled or asynchronous work cannot finish.
+   * Calls `walraft(name, input)`, runs the queued promise jobs, and returns the call's output. If a promise
+   * rejection is unhandled or asynchronous work cannot finish, the output is `!` followed by the error.
    * @throws ScriptError, ScriptStopped
    */
   run(name: string, input: string): string;

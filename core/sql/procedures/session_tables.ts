@@ -11,8 +11,8 @@ const RENAME =
   WHERE tbl_name = ?1`;
 
 /**
- * Called before each write to a system table, and may throw to reject the write. The exception is
- * `rows_for_leader`, which is reported after the write.
+ * Called for each write to a system table. The call normally precedes the write, and may throw to reject it.
+ * For `rows_for_leader`, the call follows the write.
  */
 export type OnSystemTableWrite = (what: "rows" | "rows_for_leader" | "new_table" | "old_table") => void;
 

@@ -105,7 +105,8 @@ Deno.test("a module with corrupt stored code reports an error and can be redeplo
 Deno.test("a user trigger fired by a built-in procedure cannot write to system tables", async () => {
   const database = await shop();
   database.execute("INSERT INTO item VALUES (1, 1)", [], { idempotencyKey: "k", keyTable: "hidden" });
-  // Removing the module cascades to the referencing row, which fires the user's trigger.
+  // When the module is removed, the foreign key cascade deletes the referencing row. That deletion fires the
+  // user's trigger.
   database.batch([
     "CREATE TABLE own(module REFERENCES sqlite_walraft_modules(name) ON DELETE CASCADE)",
     "INSERT INTO own VALUES ('shop')",

@@ -30,8 +30,8 @@ export interface ValueSink {
 
 /**
  * Encodes responses in a protocol's wire format. The writer runs on the same thread as the SQL, so each row
- * is encoded only once. For each statement, the rows come first, if the statement has columns. The outcome
- * follows, if the statement may have changed data. The writer must be cleared after an error.
+ * is encoded only once. If a statement has columns, its rows are written first. If it may have changed data,
+ * its outcome is written next. The writer must be cleared after an error.
  */
 export interface ResultWriter extends ValueSink {
   /** The number of bytes written so far. */

@@ -9,11 +9,11 @@ const RELAY_NAME = /^_[iv]p[pij]+$/;
 type Callback = (...values: number[]) => number;
 
 /**
- * Replaces the relay functions through which wa-sqlite calls JavaScript with faster versions.
+ * Speeds up wa-sqlite's calls into JavaScript by replacing the relay functions that carry those calls.
  *
  * On every VFS call, the original relays decode the method name from C memory and spread their arguments
  * twice. An autocommit insert makes about eight VFS calls, and would spend half of its time in those relays.
- * The replacements cache the method names, which are constants, by address.
+ * The method names are constants, so the replacements cache them by address.
  *
  * The relays are found by their Emscripten function names. If a build strips those names, the engine keeps
  * the slower original relays.

@@ -4,8 +4,9 @@ const TABLE_SECTION = 4;
 const HAS_MAXIMUM = 1;
 
 /**
- * Raises the maximum size of a module's function table, in place. wa-sqlite's table is full, but a collation
- * needs an entry of its own. The new maximum is the largest number that fits in the bytes of the old one.
+ * Raises the maximum size of a module's function table by patching the binary in place. wa-sqlite's table is
+ * full, but each collation needs its own entry. The new maximum is the largest number that can be encoded in
+ * as many bytes as the old maximum.
  */
 export function letTableGrow<Bytes extends Uint8Array>(wasm: Bytes): Bytes {
   for (let position = HEADER_BYTES; position < wasm.length;) {

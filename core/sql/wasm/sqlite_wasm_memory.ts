@@ -18,7 +18,10 @@ export class SqliteWasmMemory {
   bytes: Uint8Array;
   words: Int32Array;
 
-  /** @param bytesMax the limit including the module's stack and constants, rounded up to whole pages */
+  /**
+   * @param bytesMax the memory limit, which includes the module's stack and constants. It is rounded up to
+   * whole pages.
+   */
   constructor(bytesMax: number) {
     const maximum = Math.max(INITIAL_PAGES, Math.ceil(bytesMax / PAGE_BYTES));
     this.memory = new WebAssembly.Memory({ initial: INITIAL_PAGES, maximum });
@@ -42,8 +45,8 @@ export class SqliteWasmMemory {
   }
 
   /**
-   * Reads a NUL-terminated UTF-8 string, optimized for short ASCII names. @throws Error if the string runs
-   * past the end of memory
+   * Reads a NUL-terminated UTF-8 string, optimized for short ASCII names.
+   * @throws Error if the string runs past the end of memory
    */
   textAt(pointer: number): string {
     const { bytes } = this;

@@ -36,8 +36,8 @@ export class WasmConnection implements EngineConnection {
   readonly #scratch: number;
   #authorizerFailure: unknown = undefined;
   /**
-   * The `value` that `changes()` returns after `setChanges`. The override ends when SQLite's total change
-   * count moves past `total`.
+   * After `setChanges`, the SQL function `changes()` returns `value`. This override ends when SQLite's total
+   * change count exceeds `total`.
    */
   #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
 

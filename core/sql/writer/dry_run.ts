@@ -136,8 +136,8 @@ export class DryRun {
     const result = work();
     const after = counted.length === 0 ? schema : this.#readSchema();
     for (const { name, rows, removedBefore } of counted) {
-      // Subtract the rows that were already reported. SQLite deletes and reports each row before it drops a
-      // table that foreign keys reference.
+      // Subtract the rows that were already reported. If foreign keys reference the table, SQLite deletes and
+      // reports each row before dropping the table.
       const left = rows - (removed(name) - removedBefore);
       if (!isThere(name, after) && left > 0) this.#add("removed", name, left);
     }

@@ -82,7 +82,10 @@ export class ForeignKeys {
     this.#check?.beforeChange(changedTables, altersTable);
   }
 
-  /** Must be called after the batch's last statement. @throws NodeError */
+  /**
+   * Must be called after the batch's last statement.
+   * @throws NodeError
+   */
   endBatch(): void {
     this.#check?.finish();
   }

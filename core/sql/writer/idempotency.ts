@@ -80,9 +80,8 @@ export class IdempotencyStore {
   }
 
   /**
-   * Returns the timestamp for a new key. Timestamps never decrease, even if the wall clock steps back or lags
-   * the previous leader's clock. In that case, the result is the newest key's timestamp plus the elapsed
-   * monotonic time.
+   * Returns the timestamp for a new key. Timestamps never decrease. If the wall clock steps back or is behind
+   * the previous leader's clock, the result is the newest key's timestamp plus the elapsed monotonic time.
    */
   #nextTime(table: string): number {
     const atMs = this.#clock.nowMs();
@@ -96,9 +95,9 @@ export class IdempotencyStore {
   }
 
   /**
-   * Deletes expired keys. A key's age counts only periods in which other keys were written: any gap between
-   * two keys counts as at most one hour. A long gap could be a forward clock jump rather than an idle period,
-   * and a clock jump must not expire keys early.
+   * Deletes expired keys. When a key's age is computed, any gap between two consecutive keys counts as at
+   * most one hour. A long gap could be a forward clock jump rather than an idle period, and a clock jump must
+   * not expire keys early.
    */
   #removeOld(table: string, nowMs: number): void {
     const newestMs =

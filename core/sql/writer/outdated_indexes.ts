@@ -1,7 +1,8 @@
 /**
- * Rebuilds outdated indexes, which are indexes that a different SQLite build or version computed. Builds may
- * evaluate the same expression differently, such as JSON with real numbers or LIKE on blobs. A build may then
- * fail to find a row's entry in an index that another build created. SQLite reports this as a corrupt index.
+ * Rebuilds outdated indexes. An index is outdated if it was computed by a different SQLite build or version.
+ * Two builds may evaluate the same expression differently (for example, JSON with real numbers, or LIKE on
+ * blobs). One build may then fail to find a row's entry in an index that the other build created. SQLite
+ * reports this as a corrupt index.
  */
 import { NodeError } from "../../base/errors.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";

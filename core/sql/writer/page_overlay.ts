@@ -5,7 +5,7 @@ export type BatchNumber = number;
 
 interface OverlayPage {
   readonly bytes: Uint8Array;
-  /** The page source can serve this page once it has received this batch. */
+  /** The batch that the page source must receive before it can serve this page. */
   readonly batch: BatchNumber;
 }
 

@@ -117,8 +117,9 @@ function isStoredAlike(old: StoredTable, draft: StoredTable, sources: readonly C
 }
 
 /**
- * Changes only the table's SQL in `sqlite_schema`. This can change existing values: rows that predate an ADD
- * COLUMN store no value for that column, so they read as its current default.
+ * Changes only the table's SQL in `sqlite_schema`. Even this can change existing values. If a row was written
+ * before a column was added, the row stores no value for that column, and SQLite returns the column's current
+ * default.
  * @returns false if the new SQL changes existing values
  */
 function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): boolean {

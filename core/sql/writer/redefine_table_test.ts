@@ -4,7 +4,10 @@ import { ENGINE_NAMES, type EngineName } from "../engine.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import type { SqlParameters } from "../values.ts";
 
-/** Runs one statement in an interactive transaction. @returns the number of pages written */
+/**
+ * Runs one statement in an interactive transaction.
+ * @returns the number of pages written
+ */
 function change(
   database: SqlDatabase,
   sql: string,

@@ -12,7 +12,8 @@ import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
  * Named parameters are sorted by name. Positional parameters are named "0", "1" and so on. A string is
  * encoded as its length followed by its UTF-16 code units, two per word.
  *
- * Never change this encoding. Hashes are stored in databases, so valid retries would look like key reuse.
+ * Never change this encoding. Databases store the hashes, so a change would make valid retries look like key
+ * reuse.
  */
 export function hashRequest(kind: "execute" | "batch", statements: readonly Statement[]): Uint8Array {
   const hash = new Hash64();

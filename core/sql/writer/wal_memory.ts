@@ -193,8 +193,8 @@ export class WalMemory implements EngineFile {
 
   /**
    * Adds zero-filled pages for any new pages that SQLite did not write, such as the lock-byte page at 1 GiB.
-   * If the database was once larger, a node may still have an older version of such a page. Writing zeros
-   * ensures that all nodes see the same bytes (promise 4).
+   * If the database was larger in the past, a node may still have an older version of such a page. Writing
+   * zeros ensures that all nodes see the same bytes (promise 4).
    */
   #addPagesWithoutFrame(newest: Map<PageNumber, Uint8Array>): void {
     if (this.#committedFrames === this.#deliveredFrames) return;

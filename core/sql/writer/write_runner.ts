@@ -35,8 +35,8 @@ interface Response {
 const MSGPACK_FIXED_MAP = 0x80;
 
 /**
- * A request that only deletes is exempt from the quota, unless its stored response exceeds this size. The
- * limit allows a batch of about 100 statements, but not a large RETURNING result.
+ * A delete-only request is exempt from the quota, unless its stored response exceeds this size. The limit
+ * allows a batch of about 100 statements, but not a large RETURNING result.
  */
 const DELETE_RESPONSE_BYTES_MAX = 4 * 1024;
 /** The savepoint for statements that could fail after they have made changes. */

@@ -31,9 +31,9 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
   /**
-   * If true, the session also checks for a timeout or cancellation before each page read, and rolls back a
-   * request that it stops. Such a session never rebuilds indexes that another SQLite build wrote. If a
-   * rebuild is needed, the session returns an empty batch, and another session runs the requests.
+   * If true, the session also checks for a timeout or cancellation before each page read. If either has
+   * occurred, the request is rolled back. Such a session never rebuilds indexes that another SQLite build
+   * wrote. If a rebuild is needed, the session returns an empty batch, and another session runs the requests.
    */
   readonly stopsAtPages?: boolean;
 }
@@ -115,8 +115,8 @@ export class WriterSession {
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
   /**
-   * The SQLite version that last wrote the database, for as long as an index rebuild may be pending. It
-   * becomes undefined once the indexes match this build or the initial rebuild is skipped.
+   * The SQLite version that last wrote the database. This field is set only while an index rebuild may be
+   * pending. It is cleared when the indexes match this build, or when the initial rebuild is skipped.
    */
   #foreignVersion: number | undefined;
 
@@ -188,7 +188,10 @@ export class WriterSession {
     this.#files.wal.pageCountMax = Math.floor(bytes / this.#files.wal.pageSize);
   }
 
-  /** Copies shared module code into this database. See `Procedures.embedCode`. @throws NodeError */
+  /**
+   * Copies shared module code into this database. See `Procedures.embedCode`.
+   * @throws NodeError
+   */
   embedCode(missing: readonly string[]): Pick<WriteBatch, "pages" | "pageCount"> {
     this.#session.guard(() => this.#runner.procedures.embedCode(missing));
     return this.#takeChanges(1);

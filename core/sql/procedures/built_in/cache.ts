@@ -16,7 +16,7 @@ const { name: TABLE } = CACHE_TABLE;
 
 /** The bytes that an entry occupies in the table and its index, excluding the key and value. */
 const ENTRY_SIZE = 64;
-/** To avoid a write, `touch` skips an entry if its last use is more recent than this. */
+/** If an entry was used within this many milliseconds, `touch` skips it to avoid a write. */
 const USED_MS = 60_000;
 const REMOVAL_BATCH_SIZE = 100;
 const TTL_MS_MAX = 100 * 365 * 24 * 3_600_000;

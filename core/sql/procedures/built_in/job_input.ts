@@ -26,7 +26,7 @@ export interface Fields {
 }
 
 /**
- * The default retry count. The retries span enough time to survive a three-hour outage of, for example, a
+ * The default retry count. The retries span enough time to survive a three-hour outage of a service such as a
  * mail server.
  */
 const RETRIES = 10;
@@ -157,7 +157,11 @@ export function parseId(fields: Fields): number {
   return numberOf(fields, "id", undefined, 1);
 }
 
-/** @returns an integer, or `preset` if the field is missing; milliseconds are rounded @throws NodeError */
+/**
+ * Reads an integer field. Values in milliseconds are rounded.
+ * @returns the value, or `preset` if the field is missing
+ * @throws NodeError
+ */
 export function numberOf(
   fields: Fields,
   field: string,
@@ -175,7 +179,10 @@ export function numberOf(
   throw wrong(field, `must be a whole number ${range}, not ${JSON.stringify(value) ?? "missing"}`);
 }
 
-/** Also accepts 0 and 1, which is how SQL writes booleans. @throws NodeError */
+/**
+ * Reads a boolean field. Also accepts 0 and 1, because SQL represents booleans that way.
+ * @throws NodeError
+ */
 export function flagOf(fields: Fields, field: string): boolean {
   const value = fields[field] ?? false;
   if (typeof value === "boolean" || value === 0 || value === 1) return Boolean(value);

@@ -190,7 +190,7 @@ function takeJobs(tables: SystemTables, input: unknown): unknown {
   const leaseMs = leaseMsOf(fields);
   const givenLease = fields.lease === undefined ? undefined : numberOf(fields, "lease", undefined, 1);
   // Only the typed client sends `again`. Older versions of that client throw on malformed JSON tags, which
-  // would crash the worker, so escape such tags.
+  // would crash the worker. Escape such tags for that client.
   const escapes = fields.again !== undefined;
   if (flagOf(fields, "again") && givenLease !== undefined) {
     const jobs = takenBefore(tables, scopes, givenLease, leaseMs);
@@ -371,8 +371,8 @@ function changeHeld(
 }
 
 /**
- * Checks that the call is a retry of a call that already released the job. The check fails if a worker has
- * taken the job since then.
+ * Checks that this call is a retry, meaning that an earlier attempt already released the job. The check fails
+ * if a worker has taken the job since then.
  * @throws NodeError
  */
 function checkIsRetry(tables: SystemTables, job: HeldJob): void {

@@ -17,8 +17,8 @@ export interface ModuleMigration {
 }
 
 /**
- * Applies the pending migrations. The client's `Database.migrate` records migrations in the same table, so
- * each can resume the other's work.
+ * Applies the pending migrations. This function and the client's `Database.migrate` record migrations in the
+ * same table, so either can resume where the other stopped.
  * @returns the number of migrations applied
  * @throws NodeError if a migration fails, or if the SQL of an applied migration has changed
  */

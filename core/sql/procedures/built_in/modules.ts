@@ -7,8 +7,8 @@ import { parseFacts, parseStoredFacts, type StoredFacts } from "./module_facts.t
 import { setTimers } from "./timers.ts";
 
 /**
- * The modules deployed to a database. This is a rowid table, so that a lookup by key does not have to read
- * the modules' code, as it would with WITHOUT ROWID.
+ * The modules deployed to a database. This is a rowid table, because a key lookup in a WITHOUT ROWID table
+ * would have to read the modules' code.
  */
 export const MODULE_TABLE: SystemTable = {
   name: "sqlite_walraft_modules",

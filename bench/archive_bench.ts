@@ -91,7 +91,10 @@ async function metricsOf(cluster: ProcessCluster): Promise<string> {
   return (await (await cluster.leader()).request("GET", "/metrics")).body;
 }
 
-/** Returns the number of writes per cluster, and the samples of the last cluster's archive lag. */
+/**
+ * Writes to all clusters at the given rate. Returns the number of writes per cluster and the archive lag
+ * samples from the last cluster.
+ */
 async function load(
   clusters: readonly ProcessCluster[],
   { seconds, rate, databases }: ArchiveBenchOptions,

@@ -121,7 +121,10 @@ async function startCluster(
   };
 }
 
-/** Checks that exactly the acknowledged rows exist, because results are meaningless if the work was not done. */
+/**
+ * Checks that the database contains all acknowledged rows and no others. The benchmark results are
+ * meaningless if the writes were not applied.
+ */
 async function checkRows({ follower: node, acknowledged }: Running): Promise<void> {
   const many = (acknowledged.get("batch") ?? 0) + (acknowledged.get("bulk") ?? 0);
   const expected = [acknowledged.get("insert_append") ?? 0, acknowledged.get("update_hot") ?? 0, many];

@@ -1,10 +1,11 @@
 /**
- * Measures the throughput of the HTTP layer alone, using the real server with a stub node that responds
- * immediately.
+ * Measures the throughput of the HTTP layer in isolation. The benchmark uses the real server with a stub node
+ * that responds immediately.
  *
  *     deno run -A bench/http_bench.ts [seconds]
  *
- * The server and the load generator are separate processes, so on two cores the server gets about one.
+ * The server and the load generator are separate processes. On a two-core machine, the server therefore gets
+ * about one core.
  */
 import type { NodeService } from "../core/service/node_service.ts";
 import type { QueryResponse, WriteResponse } from "../core/service/sql.ts";

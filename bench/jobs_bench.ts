@@ -1,6 +1,6 @@
 /**
- * Compares job throughput for 8 workers on three nodes with plain inserts from 8 clients, and measures the
- * overhead of idle workers.
+ * Compares the throughput of 8 job workers with the throughput of 8 clients that run plain inserts. Also
+ * measures the overhead of idle workers. The cluster has three nodes.
  *
  *     deno run -A bench/jobs_bench.ts [jobs]
  */

@@ -35,8 +35,8 @@ export type Step = keyof typeof STEPS;
 const CONNECTIONS = 32;
 const WRITES_PER_MINUTE = 1_000;
 /**
- * The step from one database number to the next. The step is prime, so all databases are visited before any
- * repeats.
+ * The distance from one database number to the next. The distance is prime, so the benchmark visits every
+ * database before it visits any database a second time.
  */
 const STRIDE = 7_919;
 const COLD_QUERIES = 300;

@@ -1,10 +1,11 @@
 /**
- * Measures a SQLite client that mounts a database from three nodes over gRPC: transactions, cold reads and
- * cached reads.
+ * Measures transactions, cold reads and cached reads in a SQLite client. The client mounts a database from a
+ * three-node cluster over gRPC.
  *
  *     deno run -A bench/mounted_bench.ts [--smoke]
  *
- * It uses the test suite's SQLite client, which blocks on another thread for each gRPC call.
+ * The client comes from the test suite. For each gRPC call, the client waits while another thread makes the
+ * call.
  */
 import { MountedSqlite } from "../tests/grpsqlite/mounted_sqlite.ts";
 import { ProcessCluster } from "../tests/cluster/process_cluster.ts";

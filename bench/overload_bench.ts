@@ -40,8 +40,8 @@ const BUSY_MAX = 64;
 const SECONDS_MAX = 300;
 
 /**
- * @param busyCount processes that compute during the measurement
- * @param program the node's `main.ts`; default: this source tree's
+ * @param busyCount the number of CPU-bound processes to run during the measurement
+ * @param program the node's `main.ts`; defaults to the `main.ts` in this source tree
  */
 export async function benchOverload(
   busyCount: number,

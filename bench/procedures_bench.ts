@@ -1,9 +1,9 @@
 /**
  * Compares three ways to run a read-modify-write transaction: a procedure, an interactive transaction and a
- * batch. Only the batch cannot branch on the data that it reads. The transaction is a purchase, which reads
- * an item's stock, decrements it and records the sale.
+ * batch. Unlike the other two, a batch cannot make decisions based on the data that it reads. The transaction
+ * is a purchase, which reads an item's stock, decrements the stock and records the sale.
  *
- *   deno run -A bench/procedures_bench.ts [--seconds 3] [--rounds 5] [--clients 1,32]
+ *     deno run -A bench/procedures_bench.ts [--seconds 3] [--rounds 5] [--clients 1,32]
  */
 import { parseArgs } from "node:util";
 import { connect, type Database, sql } from "../net/client/mod.ts";

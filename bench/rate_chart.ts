@@ -60,8 +60,8 @@ function isDurable(system: string): boolean {
 }
 
 /**
- * Whether the chart should show `line` rather than `than`. For a baseline, the higher rate wins. For walraft,
- * the connection count closest to CONNECTIONS wins.
+ * Whether the chart should prefer `line` to the other result. For a baseline, the higher rate wins. For
+ * walraft, the connection count closest to CONNECTIONS wins.
  */
 function isBetter(line: BenchLine, than: BenchLine): boolean {
   if (line.system !== "walraft") return line.rowsPerSecond > than.rowsPerSecond;

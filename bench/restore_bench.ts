@@ -1,6 +1,7 @@
 /**
- * Compares three ways to restore a Litestream archive: `litestream restore`, walraft into a file, and
- * `walraft restore` into a node. Requires `litestream`, `minio`, and Linux for CPU times.
+ * Compares three ways to restore a Litestream archive: with `litestream restore`, with walraft's restore code
+ * writing to a file, and with `walraft restore` writing to a node. Requires `litestream` and `minio`.
+ * Measuring CPU time also requires Linux.
  *
  *     deno run -A bench/restore_bench.ts [MiB] [rounds]
  */
@@ -17,7 +18,7 @@ import { markdownTable, whole } from "./report.ts";
 const [mebibytes = 200, rounds = 3] = Deno.args.map(Number);
 /** Approximate size of a row, including its index entry. */
 const ROW_BYTES = 200;
-/** The number of archive files after the first. Each of these files changes 1% of the rows. */
+/** The number of archive files that follow the initial file. Each of these files changes 1% of the rows. */
 const CHANGES = 3;
 
 using directory = temporaryDirectory();

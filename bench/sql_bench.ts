@@ -94,7 +94,8 @@ class EngineBench {
     if (batch.pages.length === 0) return;
     this.#index += 1;
     this.#pages.append(this.#index, batch.pages, batch.pageCount);
-    // Report that the previous batch has reached the log. A real node also reports this one batch late.
+    // Report that the previous batch has reached the log. On a real node, these reports also lag by one
+    // batch.
     this.#writer.pagesLocated(this.#batchNumber - 1);
   }
 

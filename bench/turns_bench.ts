@@ -9,7 +9,10 @@ import { type NodeProcess, ProcessCluster } from "../tests/cluster/process_clust
 import { markdownTable } from "./report.ts";
 import { versionsOf } from "./versions.ts";
 
-/** A cumulative histogram of timer delays, keyed by upper bound in seconds, and the longest delay. */
+/**
+ * Timer delay statistics: a cumulative histogram and the longest delay. The histogram's keys are upper bounds
+ * in seconds.
+ */
 interface Delays {
   readonly atMost: ReadonlyMap<string, number>;
   readonly longestMs: number;
@@ -70,8 +73,8 @@ export async function delaysOf(node: NodeProcess): Promise<Delays> {
 }
 
 /**
- * Returns the histogram of the delays between two samples. `longestMs` is an exception: it covers the whole
- * time since startup.
+ * Returns the histogram of the delays that occurred between two samples. Unlike the histogram, `longestMs`
+ * covers the whole time since startup.
  */
 function since(before: Delays, after: Delays): Delays {
   const atMost = [...after.atMost].map(([bound, count]) =>

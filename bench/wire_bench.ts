@@ -1,7 +1,7 @@
 /**
- * Measures encoding and decoding of append messages with one entry of 1, 16 or 64 KiB or with sixteen small
- * entries, and the cost of encrypting them with a cluster secret. Each result includes a hash, which shows
- * whether two runs did the same work.
+ * Measures the cost of encoding and decoding append messages, and of encrypting them with a cluster secret. A
+ * message holds either sixteen small entries or one entry of 1, 16 or 64 KiB. Each result includes a hash,
+ * which shows whether two runs did the same work.
  *
  *     deno run -A bench/wire_bench.ts [smoke]
  */

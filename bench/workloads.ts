@@ -114,7 +114,10 @@ export const INSERT_BULK_JSON = "INSERT INTO bulk (k, v) SELECT value ->> 0, val
 export const ANALYSIS = `WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ?1)
   SELECT sum(length(v)) FROM s JOIN point ON point.id = 1 + (s.i * 7919) % (SELECT max(id) FROM point)`;
 
-/** Number of reader connections in the workloads with and without the analytical query. */
+/**
+ * The number of reader connections. The same number is used whether or not the analytical query runs in the
+ * background.
+ */
 export const READER_CONNECTIONS = 64;
 const ANALYSIS_MS = 100;
 

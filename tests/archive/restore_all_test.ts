@@ -27,8 +27,8 @@ import {
 
 const TOKEN = "the-token-of-the-admin-of-both-clusters";
 /**
- * This module's code is so long that it is stored in the settings database. The user's database stores only
- * the code's hash.
+ * Because this module's code is very long, it is stored in the settings database. The user's database stores
+ * only the code's hash.
  */
 const MODULE = {
   name: "shop",

@@ -1,6 +1,6 @@
 /**
- * Tests reclaiming an archive from a second node, which started from a copied data directory and wrote to the
- * same archive.
+ * Tests `take-archive`. A copy of a node starts from a copied data directory and writes to the node's
+ * archive. The original node then reclaims the archive.
  */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { cpSync } from "node:fs";

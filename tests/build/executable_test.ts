@@ -43,7 +43,10 @@ async function call(url: string, path: string, sql: string): Promise<{ rows?: un
   return body;
 }
 
-/** Checks that deploying needs neither a registry nor an installed copy of the package that the module imports. */
+/**
+ * Deploys a module that imports a package. The deployment must work even though the package is not installed
+ * and no registry is reachable.
+ */
 async function deployOrders(executable: BuiltExecutable, url: string): Promise<void> {
   const file = `${executable.workDirectory}/orders.ts`;
   await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), file);

@@ -121,7 +121,7 @@ async function failedBuilds(user: NewUser, walraft: string, copy: string): Promi
   await Deno.remove(`${copy}/dist`, { recursive: true });
   await Deno.writeTextFile(script, `throw new Error("broken build");`);
   await fails(/Cannot build the program \(exit code 1\).*npm run prepare[^]*broken build/);
-  // Simulate a package that was installed from a Git URL, which contains no source code.
+  // Simulate an installation from a Git URL. A package that is installed this way contains no source code.
   await Deno.remove(script);
   await fails(/Reinstall it with --ignore-scripts=false/);
 }

@@ -1,6 +1,6 @@
 /**
- * Tests that clients that know only one address survive a node failure when they connect through HAProxy,
- * configured as in `docs/deployment.md`.
+ * Tests failover through HAProxy, using the configuration in `docs/deployment.md`. Each client knows only the
+ * proxy's address and must survive a node failure.
  */
 import { ok, strictEqual } from "node:assert/strict";
 import { createClient as createHttpClient } from "@libsql/client/http";

@@ -63,8 +63,8 @@ async function useClient(client: Client): Promise<void> {
 }
 
 /**
- * Checks that a transaction that reads and then writes does not block other clients, and that it fails only
- * if the data that it read has changed.
+ * Runs transactions that read and then write. Such a transaction must not block other clients. It may fail
+ * only if another client changed the data that it read.
  */
 async function assertNonBlocking(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";

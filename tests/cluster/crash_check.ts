@@ -59,8 +59,8 @@ async function queryNode(node: NodeProcess, database: string, sql: string): Prom
 }
 
 /**
- * All nodes must be running and ready.
- * @throws AssertionError listing the discrepancies
+ * Checks every database against the model. All nodes must be running and ready.
+ * @throws AssertionError that lists the discrepancies
  */
 export async function checkCluster(cluster: ProcessCluster, model: CrashModel): Promise<void> {
   for (const database of DATABASES) {

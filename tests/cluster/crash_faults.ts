@@ -3,7 +3,7 @@ import type { CrashLoad } from "./crash_load.ts";
 import type { RoundPlan } from "./crash_plan.ts";
 import { eventually, type NodeProcess, type ProcessCluster } from "./process_cluster.ts";
 
-/** The cluster is considered available once it has acknowledged this many writes. */
+/** The cluster is considered available after it has acknowledged this many writes. */
 const SERVING_WRITES = 10;
 /** A round stops waiting for a checkpoint after this many writes. */
 const CHECKPOINT_WRITES_MAX = 300;
@@ -52,7 +52,7 @@ export class CrashFaults {
     this.#load = load;
   }
 
-  /** Runs one round. All nodes are running again when it returns. */
+  /** Runs one round. When the round ends, all nodes are running again. */
   async run(plan: RoundPlan, round: number): Promise<void> {
     this.#round = round;
     await this.#load.moreAcknowledged(plan.writesBefore);
@@ -191,7 +191,10 @@ export class CrashFaults {
     await this.#startAgain({ ...plan, restart: "after_pause" }, victim);
   }
 
-  /** Pauses the leader until it is replaced, so that it resumes as a stale leader with requests in flight. */
+  /**
+   * Pauses the leader until another node is elected. The old leader then resumes as a stale leader with
+   * requests in flight.
+   */
   async #freeze(plan: RoundPlan, leader: NodeProcess): Promise<void> {
     leader.pause();
     await eventually("another node leads", async () => {

@@ -115,7 +115,8 @@ export class CrashLoad {
 
   /**
    * Resolves after `count` more writes are acknowledged.
-   * @param or a promise that can end the wait early. If it does, its value is returned.
+   * @param or an optional promise. If this promise resolves first, the wait ends early and returns the
+   * promise's value.
    */
   async moreAcknowledged<T = never>(count: number, or?: Promise<T>): Promise<T | undefined> {
     const target = this.acknowledged + count;

@@ -32,8 +32,9 @@ export interface DatabaseContent {
 }
 
 /**
- * The names of the counters. Standalone increments with an idempotency key use the `keyed` counter. Their
- * outcome is always known, so the model knows the exact value of `keyed`.
+ * The names of the counters. The `keyed` counter receives the increments that have an idempotency key and are
+ * not part of a batch. The outcome of such an increment is always known, so the model knows the exact value
+ * of `keyed`.
  */
 export const COUNTERS = ["keyed", "plain", "batches"] as const;
 export type CounterName = typeof COUNTERS[number];
@@ -100,7 +101,7 @@ export class CrashModel {
     return undefined;
   }
 
-  /** Returns the discrepancies between the model and a database. No request may be in flight. */
+  /** Returns the discrepancies between the model and a database. Call this only when no request is in flight. */
   compare(database: string, content: DatabaseContent): string[] {
     const problems = [...this.#compareRows(database, content), ...this.#compareCounters(database, content)];
     const expected = ACCOUNT_COUNT * ACCOUNT_START;
@@ -147,8 +148,8 @@ export class CrashModel {
         );
         continue;
       }
-      // The counter shows that some increments with an unknown outcome committed. Count them as done, so that
-      // later checks fail if they disappear.
+      // The counter's value shows that some increments committed even though their outcome was unknown. Count
+      // these increments as done, so that later checks fail if they disappear.
       counter.done = sum;
       counter.unknown -= sum - done;
     }

@@ -15,8 +15,8 @@ function at(node: NodeProcess): Database {
 }
 
 /**
- * Returns the current time after waiting for the clock to move past it. Subsequent writes therefore get a
- * later timestamp.
+ * Reads the current time, waits until the clock has advanced, and returns the time that was read. Subsequent
+ * writes therefore get a later timestamp.
  */
 async function tickOfClock(): Promise<Date> {
   const time = new Date();

@@ -52,7 +52,7 @@ async function createSecrets(manifest: string, directory: string): Promise<void>
   }
 }
 
-/** Copies the secret files below `directory`, in the layout of the pod's volumes. */
+/** Copies the secret files into `directory`, arranged as they would be in the pod's volumes. */
 async function mountSecrets({ volumes }: PodSpec, secrets: string, directory: string): Promise<void> {
   for (const { name, secret: { secretName, items } } of volumes) {
     const keys = [...Deno.readDirSync(`${secrets}/${secretName}`)].map((file) => file.name);

@@ -93,7 +93,10 @@ fromRelease("compatibility settings apply from the first statement", VERSION_0_2
   deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
 });
 
-/** Each statement needs a function or collation that the untyped release lacks, unless it is translated for that release. */
+/**
+ * The default translation of each statement uses a function or collation that `UNTYPED_RELEASE` lacks. These
+ * statements must therefore be translated specifically for that release.
+ */
 const STATEMENTS = [
   "INSERT INTO t (name, price, at) VALUES ('Émile', 0.30 - 0.10, '2026-01-02T03:04:05.000Z')",
   "UPDATE t SET price = price * 3 + '1', at = DATE_ADD(at, INTERVAL 1 DAY), name = CONCAT(name, '') WHERE name = 'Émile'",

@@ -78,7 +78,7 @@ export class NodeProcess {
     return this.#child !== undefined && this.#hasEnded;
   }
 
-  /** Resolves to the stderr output of the most recently started process, once that process exits. */
+  /** Waits for the most recently started process to exit, and resolves to its stderr output. */
   get printed(): Promise<string> {
     return this.#output;
   }

@@ -234,8 +234,8 @@ Deno.test("a statement can exceed 4 MiB, and a dump can exceed the request size 
     COMMIT;`;
   const query = "SELECT count(*), sum(length(data)), typeof(max(data)) FROM t";
   for await (const { way, db, code, printed } of scene.ways(sql)) {
-    // The shell rejects this script if the database has tables, because it would have to send the whole
-    // transaction as one request.
+    // If the database already has tables, the shell rejects this script. The shell would otherwise have to
+    // send the whole transaction as one request.
     if (/^(?:standard input|\.read), full/.test(way)) {
       deepStrictEqual([code, /because d\w+ has tables; .*Use walraft load/.test(printed)], [1, true], way);
       continue;

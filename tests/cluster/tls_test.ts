@@ -76,7 +76,10 @@ async function openDqlite(
   return client;
 }
 
-/** Checks that a certificate named after a token ID has that token's permissions until the token is revoked. */
+/**
+ * Connects with a client certificate whose name is a token ID. The client must have that token's permissions
+ * until the token is revoked.
+ */
 async function useCustomer(
   cluster: ProcessCluster,
   authority: TestAuthority,

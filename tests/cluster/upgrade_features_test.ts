@@ -1,6 +1,6 @@
 /**
- * Tests a rolling upgrade from 365f2a9a, with modules, jobs, branches and an archive created by that
- * release's CLI and client.
+ * Tests a rolling upgrade from release 365f2a9a. Before the upgrade, that release's CLI and client create
+ * modules, jobs, branches and an archive.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";

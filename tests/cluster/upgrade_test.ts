@@ -38,7 +38,10 @@ interface Version {
   readonly flags: readonly string[];
 }
 
-/** The only release that does not encrypt peer traffic, and that accepts UTF-16 databases by default. */
+/**
+ * Unlike later releases, this release does not encrypt peer traffic. It is also the only release that accepts
+ * UTF-16 databases by default.
+ */
 const [FIRST_RELEASE] = RELEASES;
 
 /** Registers one test per release. The test body receives an empty cluster and the release's program. */

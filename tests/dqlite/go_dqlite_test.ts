@@ -176,8 +176,8 @@ Deno.test({
 
 /**
  * Prepares a directory for the benchmark. The benchmark starts its own dqlite node and asks that node for the
- * cluster members. The files make the node appear to be an existing single-node cluster. They also list the
- * walraft nodes as the servers that receive the statements.
+ * cluster members. `info.yaml` makes the node appear to be an existing single-node cluster. `cluster.yaml`
+ * lists the walraft nodes, so that they receive the statements.
  */
 async function prepareBenchmark(directory: string, own: string, addresses: readonly string[]): Promise<void> {
   await Deno.mkdir(`${directory}/${own}`, { recursive: true });
@@ -189,7 +189,10 @@ async function prepareBenchmark(directory: string, own: string, addresses: reado
   await Deno.writeTextFile(`${directory}/${own}/cluster.yaml`, members.join(""));
 }
 
-/** Sums the total and failed calls of all workers from the benchmark's result files. */
+/**
+ * Reads the benchmark's result files. Returns the number of calls and the number of failures, each summed
+ * over all workers.
+ */
 async function readResults(directory: string): Promise<{ calls: number; failures: number }> {
   let calls = 0;
   let failures = 0;

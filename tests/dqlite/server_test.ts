@@ -322,8 +322,9 @@ Deno.test("an invalid frame closes the connection only after the response to the
     sql: "INSERT INTO t VALUES (1)",
     parameters: tupleOf([]),
   };
-  // Send an invalid frame right after each request, so that the server reads the frame before any code awaits
-  // it. The three requests cover asynchronous completion, immediate completion and closing the connection.
+  // Send an invalid frame right after each request, so that the server reads the frame before any code is
+  // waiting for it. The first request completes asynchronously, the second completes immediately, and the
+  // third closes the connection.
   for (
     const first of [insert, { kind: "client", clientId: 1 }, {
       kind: "connect",

@@ -68,7 +68,7 @@ export class WireNode {
       inlineWork: inlineWork(enginesOf(engine)),
       readerCount: 1,
       endOfTurn: queueMicrotask,
-      // A long timeout keeps the only node from losing leadership if the machine stalls.
+      // The long timeout prevents the single node from losing leadership if the machine stalls.
       electionTimeoutMs: 60_000,
       heartbeatMs: 50,
       checkpointBytes: 1024 * 1024 * 1024,

@@ -1,4 +1,7 @@
-/** Serializes nodes and messages canonically, including only the state that can affect future behavior. */
+/**
+ * Serializes nodes and messages canonically. The output contains only the state that can affect future
+ * behavior.
+ */
 import { assert } from "../../core/base/assert.ts";
 import { OPENED } from "./core_copy.ts";
 
@@ -108,7 +111,7 @@ function renameId(id: number, renaming: Renaming): number {
   return renamed;
 }
 
-/** Serializes the kinds of objects in which only some fields matter. */
+/** Serializes an object if only some of its fields matter. Returns undefined for all other objects. */
 function specialText(object: Fields, frame: Frame): string | undefined {
   // The running hash covers the entry's data and type, as well as all earlier entries.
   if ("hash" in object && "type" in object) return `${object["index"]}/${object["term"]}/${object["hash"]}`;

@@ -1,6 +1,6 @@
 /**
- * Invariants across the three nodes in one state (paper, figure 3). Each check returns a description of any
- * violation.
+ * Invariants that span all three nodes in one cluster state (Raft paper, figure 3). If a check finds a
+ * violation, it returns a description.
  */
 import type { Term } from "../../core/base/ids.ts";
 import type { EntryFacts, NodeFacts } from "./node_facts.ts";

@@ -32,7 +32,7 @@ export const BUDGET_NAMES = [
 /** Each count has three bits in the packed budget. */
 export const BUDGET_MAX = 7;
 
-/** A message kind, or `idle_heartbeat` for heartbeats that carry no read. */
+/** A kind of message that a scope can lose. `idle_heartbeat` means a heartbeat that is not confirming a read. */
 export type LostKind = Message["kind"] | "idle_heartbeat";
 
 export function isLost(message: Message, lost: readonly LostKind[]): boolean {
@@ -45,7 +45,10 @@ export interface Scope {
   /** A one-line description of the scope. */
   readonly story: string;
   readonly start: {
-    /** The initial logs of nodes 1, 2 and 3. Each list gives the terms of the entries after the first entry. */
+    /**
+     * The initial logs of nodes 1, 2 and 3. Each log is a list of entry terms. The list omits the log's first
+     * entry.
+     */
     readonly logs: readonly (readonly Term[])[];
     /** The initial term of every node. No node has voted in this term. */
     readonly term: Term;

@@ -28,9 +28,9 @@ export class SpentMessages {
   }
 
   /**
-   * Verifies that the discarded messages had no effect. Each message is delivered in every state that its
-   * receiver reached after the discard. No other states need checking: until a discarded message first has an
-   * effect, a path visits only explored states.
+   * Verifies that the discarded messages would have had no effect. The check delivers each message in every
+   * state that its receiver reached after the message was discarded. These states are sufficient, because a
+   * path can leave the explored states only after a discarded message has had an effect.
    * @returns a description of a wrong guess, or undefined if all guesses were correct
    */
   prove(): string | undefined {

@@ -1,7 +1,7 @@
 /**
  * Golden archive files from walraft and Litestream, which must stay readable forever. Each directory has two
- * files from one database. The Litestream files were created by running `litestream replicate -once notes.db
- * file://FOLDER` before and after the change.
+ * files from one database: one written before a row was updated, and one written afterward. Each Litestream
+ * file was created by running `litestream replicate -once notes.db file://FOLDER`.
  */
 import { Buffer } from "node:buffer";
 import { deepStrictEqual } from "node:assert/strict";

@@ -44,7 +44,7 @@ function read<T>(name: string): T {
   return JSON.parse(Deno.readTextFileSync(new URL(name, import.meta.url)));
 }
 
-/** Converts a case to the value that an executor gets from SQLite. */
+/** Converts a test case to the value that an executor gets from SQLite. */
 function toSql({ storage, value }: ValueCase) {
   switch (storage) {
     case "null":
@@ -60,7 +60,7 @@ function toSql({ storage, value }: ValueCase) {
   }
 }
 
-/** Returns a parameter that SQLite binds with the case's storage class. */
+/** Returns a parameter that SQLite binds with the test case's storage class. */
 function toParameter(value: ValueCase): SqlParameter {
   const sql = toSql(value);
   const looksLikeInteger = Number.isInteger(sql) && !Object.is(sql, -0);

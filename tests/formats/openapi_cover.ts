@@ -9,7 +9,7 @@ export type Schema = any;
  */
 type Direction = "request" | "answer";
 
-/** Lists the incompatible changes from `then` to `now`, one per line. */
+/** Lists the incompatible changes between the old document (`then`) and the new document (`now`), one per line. */
 export function openapiLosses(then: Schema, now: Schema): string[] {
   const losses: string[] = [];
   const seen = new Set<string>();

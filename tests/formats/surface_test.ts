@@ -14,8 +14,9 @@ for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));
 
 /**
- * Returns the exports that are missing from `now`. The recorded interface does not list the members of
- * derived types, so this function skips those members. `client_types_test.ts` checks them instead.
+ * Returns the old exports that are missing from the current list (`now`). The recorded interface does not
+ * list the members of derived types, so this function skips those members. `client_types_test.ts` checks them
+ * instead.
  */
 function lostExports(then: readonly string[], now: readonly string[] = []): string[] {
   const listed = new Set(now.filter((name) => name.includes(".")).map((name) => name.split(".")[0]));

@@ -108,8 +108,8 @@ Deno.test("version 2: a transaction that does not fit into SQLite's cache can be
   for (const [end, count] of [["ROLLBACK", 0], ["COMMIT", 5_000]] as const) {
     writer.calls.length = 0;
     await writer.run(`BEGIN; UPDATE t SET a = 'changed'; ${MANY_ROWS}; ${end}`);
-    // Expect exactly one Commit call. Even on rollback, SQLite writes the original pages back. A second call
-    // would mean that the write failed and SQLite retried it.
+    // Expect exactly one Commit call. A rollback also makes this call, because SQLite writes the original
+    // pages back. A second call would mean that the write failed and SQLite retried it.
     equal(writer.calls.filter((call) => call === "Commit").length, 1);
     const rows = await writer.run("SELECT count(*) FROM t WHERE a = 'changed'; PRAGMA integrity_check");
     deepStrictEqual(rows, [[count], ["ok"]]);

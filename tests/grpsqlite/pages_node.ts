@@ -7,7 +7,10 @@ import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
 import { MountedSqlite, type MountOptions } from "./mounted_sqlite.ts";
 
-/** A single-node cluster that serves gRPSQLite, together with the clients that have mounted its databases. */
+/**
+ * A single-node cluster that serves gRPSQLite. The class also tracks the clients that have mounted the node's
+ * databases.
+ */
 export class PagesNode {
   readonly #wire: WireNode;
   readonly access: Access;

@@ -3,7 +3,10 @@ import { FacadeVFS } from "wa-sqlite/src/FacadeVFS.js";
 import { GrpcError } from "../../net/protocols/grpsqlite/grpc_status.ts";
 import type { CallTable, MessageOf } from "../../net/protocols/grpsqlite/protobuf.ts";
 
-/** Makes a call and blocks until the response arrives. @throws GrpcError */
+/**
+ * Makes a call and blocks until the response arrives.
+ * @throws GrpcError
+ */
 export type Ask<T extends CallTable> = <C extends keyof T & string>(
   name: C,
   request: Partial<MessageOf<T[C]["request"]>>,

@@ -31,7 +31,7 @@ interface Directory {
   readonly drops: Map<string, DropNote & { readonly writtenMs: Milliseconds }>;
 }
 
-/** The number of older states of each database to restore at the end of a run. */
+/** How many older states the checker restores for each database at the end of a run. */
 const RESTORED_MAX = 2;
 
 /**
@@ -218,8 +218,8 @@ function assertInOrder(older: CheckedFile, newer: CheckedFile): void {
 }
 
 /**
- * Applies the file to the state `before` and returns the resulting page checksums. A page that is missing
- * from both gets the checksum NaN.
+ * Applies an archive file to the checksums in `before`, and returns the resulting page checksums. If a page
+ * is in neither the file nor `before`, its checksum is NaN.
  */
 export function unpacked({ pageCount, pages }: FileSums, before: PageSums): PageSums {
   return Array.from({ length: pageCount }, (_, at) => pages.get(at + 1) ?? before[at] ?? NaN);

@@ -36,9 +36,9 @@ export function checkList(history: History, database: string, final: readonly nu
 }
 
 /**
- * Checks serializability. Each transaction reads either the even items or the odd items, and then appends an
- * item. In the final list, the items of that parity before the appended item must equal the items that the
- * transaction read.
+ * Checks serializability. Each transaction reads either the even items or the odd items, and then appends a
+ * new item. The transaction must have read exactly the even (or odd) items that precede its new item in the
+ * final list.
  */
 function checkGrounds(what: string, appends: readonly Write[], final: readonly number[]): void {
   for (const { value, grounds } of appends) {

@@ -59,8 +59,8 @@ function canOrder(steps: readonly Step[]): boolean {
     let earliestEnd = Infinity;
     for (const [i, step] of all.entries()) if (!done.has(i)) earliestEnd = Math.min(earliestEnd, step.end);
     for (const [i, step] of all.entries()) {
-      // Respect real time: an operation cannot come next if another remaining operation ended before it
-      // began.
+      // Respect real time. If another remaining operation ended before this operation began, this operation
+      // cannot come next.
       if (done.has(i) || step.begin > earliestEnd) continue;
       if (!step.isWrite && step.value !== value) continue;
       if (search(new Set([...done, i]), step.isWrite ? step.value : value)) return true;

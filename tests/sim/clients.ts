@@ -10,9 +10,9 @@ const TIMEOUT_MS: Milliseconds = 3_000;
 /** The client's connection broke because the node stopped. */
 export class Lost extends Error {}
 
-/** Client connections to nodes. A response that a node produces after it has crashed is discarded. */
+/** Client connections to nodes. If a node produces a response after it has crashed, the response is discarded. */
 export class Clients {
-  /** The requests in flight, each with the `life` of the machine that received it. */
+  /** The requests in flight. `life` identifies the process that received the request. */
   readonly #waiting = new Set<{ machine: Machine; life: number; lose: () => void }>();
 
   /** Breaks the connections to nodes that have stopped. */

@@ -35,7 +35,11 @@ interface Side {
   isStopped: boolean;
 }
 
-/** @returns the names of the situations that the run reached @throws Error with the violated guarantee */
+/**
+ * Simulates a cluster and its copy for one seed.
+ * @returns the number of steps and the names of the situations that occurred, such as "copy wrote first"
+ * @throws Error that describes the violated guarantee
+ */
 export function simulateClone(
   seed: number,
   onNote: OnNote = () => {},
@@ -43,7 +47,11 @@ export function simulateClone(
   return new CloneSimulation(seed, onNote).run();
 }
 
-/** @returns the situations that any run reached @throws Error that names the failing seed */
+/**
+ * Runs `simulateClone` for each seed.
+ * @returns the names of the situations that occurred in at least one run
+ * @throws Error that names the failing seed
+ */
 export async function simulateClones(seeds: readonly number[]): Promise<ReadonlySet<string>> {
   const reached = new Set<string>();
   for (const seed of seeds) {

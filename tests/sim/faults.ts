@@ -153,7 +153,7 @@ export class Faults {
           weight: this.#random.integer(0, 2),
           failureDomain: this.#random.integer(0, 1),
         };
-        // Do not change roles while a wiped machine has yet to rejoin. With one voter fewer, the nodes that
+        // Do not change roles until every wiped machine has rejoined. If a voter were demoted, the nodes that
         // lack the wiped entries could form a majority.
         if (this.#cluster.machines.some(({ memberId }) => memberId === 0)) return;
         return this.#onAdmin(`change_role to ${role}`, node.changeMember(member, change, 2_000));

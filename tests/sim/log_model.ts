@@ -67,7 +67,7 @@ export class LogModel {
     return this.#states.get(name) ?? [];
   }
 
-  /** Returns undefined if the name had not been used by this index. */
+  /** Returns the name's state at `index`. Returns undefined if no database had the name at or before `index`. */
   stateAt(name: string, index: LogIndex): State | undefined {
     return this.statesOf(name).findLast((state) => state.index <= index);
   }
@@ -81,8 +81,8 @@ export class LogModel {
   }
 
   /**
-   * Queues a check to run when the model reaches `index`. Checks run in order. `follow` throws the error of
-   * any check that fails.
+   * Queues a check to run when the model reaches `index`. Checks run in order. If a check fails, the `follow`
+   * method throws its error.
    */
   check(index: LogIndex, check: () => void): void {
     this.#checks.push({ index, check });
@@ -168,8 +168,8 @@ function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void
 }
 
 /**
- * Returns no entries if the next entry is missing or corrupt on this machine. Another machine will supply
- * that entry.
+ * Returns the machine's published entries after `index`. If the next entry is missing or corrupt on this
+ * machine, the result is empty. Another machine will supply that entry.
  */
 function publishedAfter({ node, disk }: Machine, index: LogIndex): Entry[] {
   if (node === undefined || disk.isDown) return [];

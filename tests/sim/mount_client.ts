@@ -13,8 +13,8 @@ const TIMEOUT_MS = 3_000;
 const COMMITS_MAX = 4;
 
 /**
- * Simulates an external SQLite that mounts a database and appends to its list across leader changes. After a
- * failed commit, it rereads the database and continues.
+ * Simulates an external SQLite client. The client mounts a database and keeps appending to the `list` table,
+ * even if the leader changes. After a failed commit, the client rereads the database and continues.
  * @throws NodeError, Lost
  */
 export async function runMount(site: TransactionSite, machine: Machine, database: string): Promise<void> {

@@ -139,7 +139,7 @@ export class PastClients {
     await Promise.all([this.#use(name), this.#use(keepAs)]);
   }
 
-  /** Drops the database to free its name, but skips the drop at random 20% of the time. */
+  /** Drops the database to free its name. With a probability of 20%, the drop is skipped. */
   async #makeSpace(machine: Machine, name: string): Promise<void> {
     const { clients, random } = this.#site;
     if (!this.#exists(name) || random.chance(0.2)) return;

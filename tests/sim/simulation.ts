@@ -51,14 +51,18 @@ const OLDER_VERSION = 3;
 const MEMBER_ID_MAX = 200;
 
 /**
- * Runs one seed: starts a healthy cluster, injects faults, ends them, and checks the results. @throws Error
- * that describes the violated guarantee
+ * Runs one seed: starts a healthy cluster, injects faults, ends the faults, and checks the results.
+ * @throws Error that describes the violated guarantee
  */
 export function simulate(seed: number, onNote: OnNote = () => {}, plan = planOf(seed)): Promise<SimReport> {
   return new Simulation(seed, plan, onNote).run();
 }
 
-/** Runs the seeds in order. @returns how often each event occurred @throws Error that names the failing seed */
+/**
+ * Runs the seeds in order.
+ * @returns how often each event occurred
+ * @throws Error that names the failing seed
+ */
 export async function simulateAll(seeds: Iterable<number>): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const seed of seeds) {

@@ -35,8 +35,8 @@ async function begin(
       metric(machine.node, "is_leader") === 0;
     if (isRemote) history.count("remote transaction");
   };
-  // Count the transaction both before and after the request. If this machine crashes before it responds, the
-  // leader may still hold the transaction.
+  // Check for a forwarded transaction both before and after the request. Even if this machine crashes without
+  // responding, the transaction may be open on the leader.
   countRemote();
   const transaction = await clients.ask(
     machine,
@@ -75,7 +75,8 @@ async function commit(
  * Runs an interactive transaction that inserts a group of rows in several statements and appends a list item.
  * The transaction is then committed, rolled back or abandoned. Until that point, its changes must be
  * invisible to all other clients.
- * @throws NodeError, Lost; Error if isolation was violated
+ * @throws NodeError, Lost
+ * @throws Error if isolation was violated
  */
 export async function runTransaction(
   site: TransactionSite,
@@ -118,7 +119,7 @@ export async function runTransaction(
     throw error;
   }
   const end = random.next();
-  // Abandon the transaction. The node rolls it back once another writer has waited long enough.
+  // Abandon the transaction. The node rolls it back after another writer has waited long enough.
   while (end < 0.05 && transaction.isOpen && machine.life === life && machine.isUp) {
     const probe = clients.write(machine, database, ["DELETE FROM kv WHERE key = 'probe'"]);
     // A successful probe means that the transaction was rolled back. A forwarded transaction may still appear
@@ -132,9 +133,10 @@ export async function runTransaction(
 
 /**
  * Begins a deferred transaction, reads part of the list, pauses, and appends an item. `check_list.ts` later
- * verifies that the items were unchanged between the read and the append. Some transactions skip the append,
- * and those can run on any machine.
- * @throws NodeError, Lost; Error if isolation was violated
+ * verifies that the items did not change between the read and the append. Some transactions only read, so
+ * they can run on any machine.
+ * @throws NodeError, Lost
+ * @throws Error if isolation was violated
  */
 export async function readThenWrite(
   site: TransactionSite,

@@ -39,7 +39,10 @@ const ATTEMPTS_MAX = 6;
 /** An upper bound on the ratio between clock rates. Machine clocks run at 0.96 to 1.04 times the true rate. */
 const CLOCK_RATIO_MAX = 1.05;
 
-/** Advancing the clocks this far expires every job lease, because clock faults jump by at most an hour. */
+/**
+ * Advancing the clocks by this amount expires every job lease, because a fault shifts a clock by at most an
+ * hour.
+ */
 const LEASES_END_MS = 3 * 3_600_000;
 
 /**
@@ -469,7 +472,7 @@ export class Workload {
     }
   }
 
-  /** Checks that reading as of an index returns the same result as an earlier read at that index. */
+  /** Repeats an earlier read as a point-in-time read at the same log index. The two results must match. */
   async #asOf(machine: Machine): Promise<void> {
     const lists = this.#history.reads.filter(({ kind }) => kind === "list");
     if (lists.length === 0) return;

@@ -52,7 +52,10 @@ export function failStore(reason: string): never {
   throw new NodeError("archive_failed", `Cannot write to memory: ${reason}`);
 }
 
-/** Compares two databases. `deepStrictEqual` would need minutes and gigabytes to describe a difference. */
+/**
+ * Asserts that two databases are identical. `deepStrictEqual` is not used, because it would need minutes and
+ * gigabytes to describe a difference.
+ */
 export function assertSameBytes(actual: Uint8Array, expected: Uint8Array, what = "the database"): void {
   ok(
     Buffer.compare(actual, expected) === 0,

@@ -72,7 +72,7 @@ export function capturedContext(options: ContextOptions = {}): CapturedContext {
       bytes: () => {
         const { input = "" } = options;
         const bytes = typeof input === "string" ? new TextEncoder().encode(input) : input;
-        // Split the input into small chunks, but into no more than 1,000 chunks.
+        // Split the input into small chunks. Limit the number of chunks to 1,000.
         const size = Math.max(70, Math.ceil(bytes.length / 1_000));
         return ReadableStream.from((function* () {
           for (let at = 0; at < bytes.length; at += size) yield bytes.slice(at, at + size);

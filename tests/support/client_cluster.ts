@@ -16,9 +16,12 @@ export class ClientCluster {
   readonly db: Database;
   /** Each node's HTTP handler, by port. */
   readonly #apps = new Map<string, HttpHandler>();
-  /** Called before each pipeline request is sent. If it throws, the request fails. */
+  /** Called before each pipeline request is sent. If this callback throws, the request fails. */
   onPipeline: (body: string) => void = () => {};
-  /** Called with the request body after each pipeline request is handled. If it throws, the response is lost. */
+  /**
+   * Called with the request body after each pipeline request is handled. If this callback throws, the
+   * response is lost.
+   */
   onResponse: (body: string) => void = () => {};
 
   constructor(cluster: NodeCluster) {

@@ -7,7 +7,10 @@ import { openAccess } from "./open_access.ts";
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Returns a `fetch` that routes requests to the nodes by address. @param down the IDs of the stopped nodes */
+/**
+ * Returns a `fetch` that routes requests to the nodes by address.
+ * @param down the IDs of the stopped nodes
+ */
 export function fetchOf(cluster: NodeCluster, down: readonly number[]): Fetch {
   const { clock } = cluster.network;
   const apps = new Map(

@@ -9,7 +9,7 @@ export function plainColumns(names: readonly string[]): ResultColumn[] {
   return names.map((name) => ({ name, declaredType: undefined }));
 }
 
-/** Encodes tuples as a dqlite result and returns its frames. The writer must infer the value types. */
+/** Encodes tuples as a dqlite result and returns its frames. `DqliteResultWriter` has to infer the value types. */
 export function encodeRows(
   columns: readonly ResultColumn[],
   rows: readonly Tuple[],

@@ -58,7 +58,7 @@ export class FakeNodeService implements NodeService {
   failure: unknown;
   ready = true;
   replayed = false;
-  /** Returns the commit time of a write. A test can also use it to advance the clock. */
+  /** Returns the commit time of a write. A test can also use this callback to advance the clock. */
   commit: () => number | undefined = () => undefined;
   /** Overrides the default response of `query`. */
   onQuery: ((request: QueryRequest) => Promise<QueryResponse>) | undefined;

@@ -1,8 +1,9 @@
 import { tmpdir } from "node:os";
 
 /**
- * The first port of the test range, above all ports that `fetch` blocks. The range ends below the ephemeral
- * ports, because an outgoing connection could take an ephemeral port at any time.
+ * The first port that tests may use. `fetch` rejects certain ports, but all of those are lower than this one.
+ * The test range also excludes the ephemeral ports, because an outgoing connection could take one at any
+ * time.
  */
 const FIRST = 10_081;
 const COUNT = 20_000;
@@ -33,8 +34,8 @@ const RESERVATION_MS = 10 * 60_000;
 const RESERVATIONS = `${tmpdir()}/walraft-test-ports-${Deno.uid()}`;
 
 /**
- * Reserves a port by creating a marker file. The port stays unbound until its node starts, and the file keeps
- * parallel tests from choosing it in the meantime.
+ * Reserves a port by creating a marker file. The port stays unbound until its node starts. In the meantime,
+ * the file prevents parallel tests from choosing the same port.
  */
 function reserve(port: number): boolean {
   const path = `${RESERVATIONS}/${port}`;

@@ -10,8 +10,9 @@ export interface Installation {
 }
 
 /**
- * Returns whether to skip the tests that need the program. Prints a notice if the program is missing. In CI,
- * tests are not skipped if the program's installer is available, so a missing program makes them fail.
+ * Returns whether to skip the tests that need the program. Prints a notice if the program is missing. If this
+ * is a CI run and the program's installer is available, the tests are never skipped. A missing program then
+ * makes them fail.
  */
 export async function isMissing(
   program: string,

@@ -155,8 +155,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Waits for the link's delay and passes the receiving transport to the `then` callback. The callback is
-   * skipped if the link is cut when the delay ends.
+   * Waits for the link's delay, and passes the receiver's transport to the callback. If the link is down at
+   * the end of the delay, the callback does not run.
    */
   carry(from: NodeId, to: NodeId, then: (receiver: MemoryTransport) => void): void {
     this.clock.after(this.link(from, to).delayMs, () => {

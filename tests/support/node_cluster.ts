@@ -29,7 +29,10 @@ import { SimDisk } from "./sim_disk.ts";
 
 export const INLINE_WORK = inlineWork(enginesOf());
 
-/** Returns the options that run inline reads and writes on the test's thread. */
+/**
+ * Returns node options that run inline statements on the test's thread. An inline statement runs on the main
+ * thread instead of in an executor.
+ */
 export function inlineWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["inlineWork"]> {
   return {
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor, ...SQL_ADDITIONS })),
@@ -95,7 +98,10 @@ interface ExecutorSite {
   readonly writerGate: Pick<Gate, "opened">;
   readonly readerGate: Pick<Gate, "opened">;
   readonly branchGate?: Pick<Gate, "opened">;
-  /** Called before and after each message. Returning a promise stalls the executor, and throwing crashes it. */
+  /**
+   * Called before and after each message. If this callback returns a promise, the executor stalls. If it
+   * throws, the executor crashes.
+   */
   readonly disturb?: (() => Promise<void> | void) | undefined;
   /** The procedure engine. If omitted, it is loaded on first use, which takes real time. */
   readonly scripts?: ScriptEngine | undefined;
@@ -326,8 +332,9 @@ export class NodeCluster {
   }
 
   /**
-   * Repeats a statement until the node runs it inline. This can take several tries, because the main thread
-   * limits how fast it opens sessions. @returns the number of tries
+   * Repeats a statement until the node runs it on the main thread. This can take several tries, because the
+   * main thread limits how fast it opens sessions.
+   * @returns the number of tries
    */
   async untilInline(
     id: NodeId,

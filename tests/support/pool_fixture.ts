@@ -1,4 +1,4 @@
-/** An executor for `SqlPool` tests. The test decides when it responds. */
+/** An executor for `SqlPool` tests. The test decides when the executor responds. */
 import { encodeCreate, encodePages } from "../../core/pages/entry_body.ts";
 import type { CheckpointOrder } from "../../core/pages/checkpoint_plan.ts";
 import { Database, type View } from "../../core/pages/database.ts";

@@ -290,7 +290,10 @@ export class RaftNode {
     return { index, term, hash, membership: encode(this.log.membershipAt(index)) };
   }
 
-  /** Compacts the log, as after a durable checkpoint. The discarded entries must be durable and published. */
+  /**
+   * Compacts the log, as a node does after a durable checkpoint. The discarded entries must be durable and
+   * published.
+   */
   compact(base: SnapshotMetadata): void {
     assert(base.index <= this.disk.log.lastIndex(), `Entry ${base.index} is not durable`);
     this.log.compact(base);

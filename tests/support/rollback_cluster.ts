@@ -4,7 +4,10 @@ import { readNodeIdentity } from "../../core/log/node_identity.ts";
 import type { RollbackOptions, RollbackResponse } from "../../core/service/databases.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 
-/** A `NodeCluster` whose database `main` contains rows 1 and 2. At index `past`, it contained only row 1. */
+/**
+ * A `NodeCluster` whose database `main` contains rows 1 and 2. The `past` field holds a log index at which
+ * the database contained only row 1.
+ */
 export class RollbackCluster extends NodeCluster {
   past: LogIndex = 0;
 
@@ -30,8 +33,8 @@ export class RollbackCluster extends NodeCluster {
   }
 
   /**
-   * Starts a rollback. By default, it rolls back to `past` and saves the current state in a database named
-   * `undone`.
+   * Starts a rollback. By default, the target is the log index in `past`, and the current state is saved in a
+   * database named `undone`.
    */
   begin(
     options: Partial<RollbackOptions> = {},

@@ -273,8 +273,8 @@ export class ScenarioPlayer {
 
   /**
    * Delivers messages and persists writes until all nodes are idle.
-   * @param tells whether a leader announces a new commit index in a separate message when no append carried
-   * it. Real drivers do so.
+   * @param tells if true, a leader sends a separate message for any new commit index that no append has
+   * carried. Real drivers also send these messages.
    */
   #settle(tells: boolean): void {
     for (let round = 0; round < 100; round++) {

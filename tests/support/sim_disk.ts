@@ -4,7 +4,7 @@ import { DiskFullError } from "../../core/host/deno_disk.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { SimFile, type SyncCapture } from "./sim_file.ts";
 
-/** Thrown by every call after a simulated power failure, until `crash()` restores the disk. */
+/** After a simulated power failure, every call throws this error until `crash()` restores the disk. */
 export class SimCrash extends Error {
   override name = "SimCrash";
 }
@@ -132,7 +132,10 @@ export class SimDisk implements Disk {
     for (const file of new Set(this.#files.values())) file.crash(this.#random);
   }
 
-  /** Completes the oldest pending sync, optionally for one path. Returns false if there is none. */
+  /**
+   * Completes the oldest pending sync. If `path` is given, only syncs of that path are considered. Returns
+   * false if no such sync is pending.
+   */
   completeSync(path?: string): boolean {
     return this.#takePending(path, (pending) => pending.complete());
   }
@@ -141,7 +144,10 @@ export class SimDisk implements Disk {
     while (this.completeSync());
   }
 
-  /** Fails the oldest pending sync, optionally for one path. Returns false if there is none. */
+  /**
+   * Makes the oldest pending sync fail. If `path` is given, only syncs of that path are considered. Returns
+   * false if no such sync is pending.
+   */
   failSync(path?: string): boolean {
     return this.#takePending(path, (pending) => pending.fail(new Error("Input/output error")));
   }

@@ -128,8 +128,8 @@ export class SimFile {
   }
 
   /**
-   * Imitates Linux after a failed writeback: the captured data is marked clean and stays readable, but never
-   * reaches the device.
+   * Imitates Linux after a failed writeback. The data that the sync covered is marked clean and stays
+   * readable, but it never reaches the device.
    */
   failSync(capture: SyncCapture): void {
     this.#forget(capture);

@@ -109,7 +109,10 @@ export class SqlDatabase {
     this.writer.pagesLocated(this.#batchNumber);
   }
 
-  /** Runs one write in its own batch. @throws NodeError */
+  /**
+   * Runs one write in its own batch.
+   * @throws NodeError
+   */
   execute(sql: string, parameters: SqlParameters = [], options: Partial<WriteJob> = {}): Fields {
     return this.run({ ...job(sql, parameters), ...options });
   }

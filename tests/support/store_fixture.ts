@@ -94,7 +94,10 @@ export class StoreFixture {
     return this.store.findAtTip("main") as Database;
   }
 
-  /** Runs the statements as one batch at the tip and appends the changes without committing them. */
+  /**
+   * Runs the statements as one batch against the latest state, which includes uncommitted entries. Appends
+   * the changes to the log without committing them.
+   */
   async write(...statements: string[]): Promise<WriteResults> {
     const { database } = this;
     this.#batchNumber++;
@@ -201,7 +204,8 @@ export class StoreFixture {
   }
 
   /**
-   * Checkpoints up to the oldest view, as `core/group/storage/checkpoints.ts` does.
+   * Runs a checkpoint up to the oldest log index that a view or branch still needs, as
+   * `core/group/storage/checkpoints.ts` does.
    * @throws NodeError `data_damaged` if a page in the log is corrupt
    */
   async checkpoint(): Promise<void> {

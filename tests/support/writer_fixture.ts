@@ -16,7 +16,7 @@ export class WriterFixture {
   nowMs = 0;
   readonly sent: WriteWork[] = [];
   readonly steps: TransactionWork[] = [];
-  /** The batch numbers of the steps that were asked to stop. */
+  /** The batch numbers of the writes and transaction steps that received a stop request. */
   readonly stopped: number[] = [];
   readonly proposed: Uint8Array[] = [];
   /** The number of entries in each proposal. */

@@ -9,7 +9,10 @@ const REFERENCES = [
   /\bnew URL\(\s*"(\.[^"\n]+)",\s*import\.meta\.url/g,
 ];
 
-/** Returns the paths that a module references, relative to the repository root. They may not exist. */
+/**
+ * Returns the paths that a module references, relative to the repository root. The referenced files do not
+ * necessarily exist.
+ */
 export function referencesOf(path: string, source: string): string[] {
   return REFERENCES.flatMap((pattern) =>
     [...source.matchAll(pattern)].map((match) => resolvePath(path, match[1] ?? ""))

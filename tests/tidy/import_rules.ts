@@ -1,4 +1,7 @@
-/** The allowed imports between directories, enforced by `lint_plugin.ts`. Tests may import anything, and only tests import tests. */
+/**
+ * The allowed imports between directories. `lint_plugin.ts` enforces these rules. Test code may import
+ * anything, but other code must not import test code.
+ */
 
 const STORAGE = "core/codec/ core/log/ core/pages/";
 const SQL = `${STORAGE} core/sql/`;

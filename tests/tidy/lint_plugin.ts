@@ -9,7 +9,10 @@ const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 const FILE_LINES_MAX = 600;
 const FUNCTION_LINES_MAX = 70;
 
-/** The globals that would let the core bypass its ports, each mapped to what should be used instead. */
+/**
+ * Globals that the core must not use, because they bypass its interfaces to the host (its ports). Each global
+ * is mapped to its replacement.
+ */
 const IMPURE_NAMES: ReadonlyMap<string, string> = new Map([
   ["Date", "the Clock port"],
   ["performance", "the Clock port"],

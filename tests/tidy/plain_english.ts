@@ -1,6 +1,6 @@
 /**
  * Counts phrases that this project has replaced with standard technical English. Some occurrences are correct
- * English, so the check limits their rate instead of banning them.
+ * English, so the check limits how often the phrases occur instead of banning them.
  */
 import type { Check } from "./checks.ts";
 

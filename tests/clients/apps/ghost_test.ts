@@ -7,8 +7,9 @@ import { freePorts } from "../../support/free_ports.ts";
 import { hasNode, installOnce, NodeProgram } from "./node_program.ts";
 
 /**
- * Ghost's installer is not used, because it is meant for production servers. The script also removes the
- * migrator's own copy of Knex, because that copy does not support the dialect.
+ * Installs Ghost without its official installer, which is meant for production servers. The script also
+ * removes the copy of Knex inside `knex-migrator`, because that copy does not support the SQL dialect that
+ * Ghost uses.
  */
 const INSTALL = `
   npm pack --silent ghost@6.52.0

@@ -1,4 +1,7 @@
-/** Installs npm applications once under `data/apps`, and runs them with settings from environment variables. */
+/**
+ * Installs npm applications in `data/apps` unless they are already there, and runs them. Environment
+ * variables supply their settings.
+ */
 import { fail } from "node:assert/strict";
 
 const ROOT = new URL("../../../data/apps/", import.meta.url).pathname;

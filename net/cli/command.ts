@@ -33,8 +33,8 @@ export interface Command<Options = unknown> {
    */
   readonly endsWithReader?: true;
   /**
-   * Set to keep a rule from version 0.1: if no URL is configured, a lone argument such as `db1` is a host,
-   * not a database name. The rule concerns only arguments without a scheme or port.
+   * Enables a rule from version 0.1: if no URL is configured, a lone argument such as `db1` is treated as a
+   * host rather than a database name. The rule applies only to arguments without a scheme or port.
    */
   readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
@@ -92,7 +92,7 @@ export interface CommandContext {
   /** Aborted on Ctrl-C, on SIGTERM, or when the launcher exits. The abort reason identifies the cause. */
   readonly signal: AbortSignal;
   readonly version: string;
-  /** The URL of main.ts or of the bundle, from which a node starts its executors. */
+  /** The URL of main.ts or of the bundle. A node uses this URL to start its executors. */
   readonly entry: string;
   /** The executable and leading arguments that start another copy of this program. See `self_command.ts`. */
   readonly selfCommand: readonly string[];

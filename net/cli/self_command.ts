@@ -1,14 +1,15 @@
 import { fileURLToPath } from "node:url";
 
 /**
- * The program's Deno permissions. It must access any file or address in its options, start copies of itself,
- * and lower the priority of long-running statements. `--allow-run=deno` is not enough, because under npx
- * `deno` is a link to the real binary. The tasks in `deno.json` use the same permissions.
+ * The program's Deno permissions. The program must be able to access any file or address in its options,
+ * start copies of itself, and lower the priority of long-running statements. `--allow-run=deno` is not
+ * enough, because under npx, `deno` is a link to the real binary. The tasks in `deno.json` use the same
+ * permissions.
  */
 export const PERMISSIONS = ["-RWNE", "--allow-run", "--allow-sys=setPriority,statfs,networkInterfaces"];
 
 /**
- * Without this flag, V8's young generation grows to 32 MiB in each of a node's processes under load. The
+ * Without this flag, load causes V8's young generation to grow to 32 MiB in every process of a node. The
  * tasks in `deno.json` and the executable use the same flag.
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";

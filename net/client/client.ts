@@ -52,12 +52,15 @@ export interface ClientOptions {
   readonly idempotencyKeys?: boolean;
   /**
    * Whether to discover the cluster's leader and nodes. Default: true. If false, the client uses only the
-   * given URLs and any leader that a response names.
+   * given URLs and any leader address that a node returns.
    */
   readonly discover?: boolean;
   /** The default consistency level for queries. Default: `linearizable`. */
   readonly level?: Exclude<ReadLevel, "as_of">;
-  /** The maximum size of a buffered response, in bytes. Default: 128 MiB, which is more than a node sends. */
+  /**
+   * The maximum size of a buffered response, in bytes. Default: 128 MiB, which exceeds the largest response
+   * that a node can send.
+   */
   readonly answerBytesMax?: number;
   /** The access token, sent to every node as `Authorization: Bearer …`. */
   readonly token?: string;
@@ -170,9 +173,9 @@ export class Client {
   }
 
   /**
-   * Lists the databases that match names or patterns such as `customer-*`. Patterns skip the copies that a
-   * rollback keeps. Those copies contain duplicates of the original database's jobs, so use this method to
-   * select the databases for a job worker.
+   * Lists the databases that match names or patterns such as `customer-*`. Patterns do not match the copies
+   * saved by a rollback. Use this method to select the databases for a job worker, because those copies
+   * contain duplicates of the original database's jobs.
    */
   async databasesMatching(
     patterns: string | readonly string[],
@@ -187,8 +190,8 @@ export class Client {
   }
 
   /**
-   * Creates an empty database. If it already exists, fails with `database_exists`, or returns `created:
-   * false` if `ifNotExists` is set.
+   * Creates an empty database. If the database already exists, the call fails with `database_exists`. If
+   * `ifNotExists` is set, the call returns `created: false` instead of failing.
    */
   async createDatabase(
     name: string,

@@ -279,12 +279,11 @@ export class Database {
   }
 
   /**
-   * Applies pending migrations in order, each in its own transaction, and returns how many it applied. It is
-   * safe to call at every startup: each migration is applied exactly once, even if programs start
-   * concurrently or crash partway. Add new migrations only at the end of the list, and do not edit existing
-   * ones: the call fails if the text of an applied migration has changed. `timeoutMs` applies to each
-   * migration. To rebuild a table that foreign keys refer to, start the migration with `PRAGMA foreign_keys =
-   * OFF`, as drizzle-kit and Prisma do.
+   * Applies pending migrations in order, each in its own transaction, and returns the number applied. You can
+   * call this method at every startup. Each migration is applied exactly once, even if programs start
+   * concurrently or crash partway. `timeoutMs` applies to each migration. Add new migrations only at the end
+   * of the list. Editing an applied migration makes the call fail. To rebuild a table that is referenced by
+   * foreign keys, start the migration with `PRAGMA foreign_keys = OFF`, as drizzle-kit and Prisma do.
    */
   async migrate(migrations: readonly Migration[], options: MigrateOptions = {}): Promise<number> {
     checkOptions("migrate", options);
@@ -443,7 +442,7 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
-  /** Lists running and waiting statements and transactions on all nodes, oldest first, with their blockers. */
+  /** Lists running and waiting statements and transactions on all nodes, oldest first, and what blocks each. */
   async activity(options: CallOptions = {}): Promise<Activity> {
     return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
   }
@@ -472,12 +471,12 @@ export class Database {
   }
 
   /**
-   * Atomically creates or replaces the database from a SQLite file, after the node has validated the file. In
-   * browsers, pass a Blob or Uint8Array, because browsers can upload streams only over HTTP/2. If
-   * `ifUnchangedSince` is the `index` of an earlier result, the call fails with `database_exists` if the
-   * database has changed since then. If it is 0, the call fails if the database exists at all. Set `undone`
-   * to mark the database as a copy kept by a rollback, so that its timers are paused and wildcard patterns do
-   * not match it.
+   * Atomically creates or replaces the database from a SQLite file, which the node validates first. In
+   * browsers, pass a Blob or Uint8Array, because browsers can upload streams only over HTTP/2. To protect
+   * newer data, set `ifUnchangedSince` to the `index` of an earlier result. The call then fails with
+   * `database_exists` if the database has changed since that index. A value of 0 means that the database must
+   * not exist. Set `undone` to mark the database as a copy saved by a rollback. Such a copy has paused
+   * timers, and wildcard patterns do not match it.
    */
   async restore(
     source: RestoreSource,
@@ -559,8 +558,8 @@ export class Database {
   }
 
   /**
-   * Compares with another database or an earlier state: `test.diff({ from: "shop" })`, `db.diff({ fromAsOf
-   * })`.
+   * Compares this database with another database or with an earlier state: `test.diff({ from: "shop" })`,
+   * `db.diff({ fromAsOf })`.
    */
   async diff(options: DiffOptions): Promise<Diff> {
     checkOptions("diff", options);

@@ -2,7 +2,7 @@ import type { DatabaseInfo } from "./cluster/cluster_types.ts";
 
 /** Reports the databases that wildcard patterns skipped and the patterns that matched nothing. */
 export interface PatternReport {
-  /** The databases that matched a pattern but were skipped. Each is a copy that a rollback kept. */
+  /** The databases that matched a pattern but were skipped because they are copies saved by a rollback. */
   readonly undone: readonly string[];
   /** Patterns that selected no database. */
   readonly unmatched: readonly string[];

@@ -30,7 +30,7 @@ const NAMED_MAX = 10;
 
 /**
  * Errors that affect the whole cluster. Such an error stops the run, because every remaining database would
- * also fail after waiting for its timeout.
+ * otherwise time out in turn.
  */
 const CLUSTER_WIDE_CODES: ReadonlySet<WalraftErrorCode> = new Set<WalraftErrorCode>([
   "network_error",

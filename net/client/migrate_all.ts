@@ -9,7 +9,10 @@ export interface MigrateAllOptions extends MigrateOptions {
   readonly concurrency?: number;
   /** Called when a database succeeds or fails. `left` is the number of databases not yet started. */
   readonly onProgress?: (result: DatabaseMigration, left: number) => void;
-  /** Called before the first migration, with the databases that patterns skipped and the patterns that matched nothing. */
+  /**
+   * Called before the first migration. The report lists any skipped databases and any patterns that matched
+   * nothing.
+   */
   readonly onPatterns?: (report: PatternReport) => void;
 }
 

@@ -19,8 +19,9 @@ export class MigrationScriptError extends Error {
 type Marker = "up" | "down" | "undo";
 
 /**
- * The kind of section markers that the script has used so far. Migration tools ignore plain headings such as
- * `-- Down`. In a script with a tool's markers, such a heading is therefore less likely to start a section.
+ * The kind of section markers that the script has used so far. If a script uses a migration tool's markers, a
+ * plain heading such as `-- Down` is less likely to start a section, because those tools ignore plain
+ * headings.
  */
 type Style = "none" | "headings" | "tool";
 

@@ -96,7 +96,8 @@ async function apply(
   } catch (error) {
     if (!(error instanceof WalraftError) || error.code !== "not_found") throw error;
   }
-  // Older versions lack the routes, but the settings must be in place before the first node is upgraded.
+  // Write the settings with SQL. Older versions have no HTTP routes for them, and the settings must be in
+  // place before the first node is upgraded.
   if (database !== "*") await client.describeDatabase(database, { signal });
   await client.createDatabase(SETTINGS_DATABASE, { ifNotExists: true, signal });
   const settings = client.database(SETTINGS_DATABASE);

@@ -9,7 +9,7 @@ export async function entriesOf(directory: string): Promise<Set<string>> {
 
 /**
  * Returns the path to use for `name` in a directory. On a case-insensitive file system, `shop` and `Shop`
- * would share a path. If the path is taken in this way, a suffix that encodes the case is added to the name.
+ * would share a path. To avoid such a collision, this function adds a suffix that encodes the name's case.
  * @param entries the result of `entriesOf`. The same set can be reused after files are created for other
  * names.
  */

@@ -7,8 +7,8 @@ import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
 /**
- * The paths that mean standard output. The device paths in this set are never opened, because Deno needs all
- * permissions to open them.
+ * The paths that refer to standard output. They are never opened as files, because Deno requires
+ * `--allow-all` to open device paths.
  */
 const STANDARD_OUTPUT: ReadonlySet<string> = new Set(["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"]);
 

@@ -20,8 +20,8 @@ export interface Source {
 }
 
 /**
- * The paths that mean standard input. The device paths in this set are never opened, because Deno needs all
- * permissions to open them.
+ * The paths that refer to standard input. They are never opened as files, because Deno requires `--allow-all`
+ * to open device paths.
  */
 const STANDARD_INPUT: ReadonlySet<string> = new Set(["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"]);
 

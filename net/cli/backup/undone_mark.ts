@@ -24,9 +24,9 @@ export async function setUndoneMarker(file: string, isUndone: boolean): Promise<
 }
 
 /**
- * Uploads a database. If the database is marked as a copy that a rollback kept, the mark is preserved. Older
- * nodes cannot set the mark. For those nodes, this function uploads the database without the mark and prints
- * a warning.
+ * Uploads a database. If `isUndone` is true, the upload marks the database as a copy saved by a rollback.
+ * Older nodes cannot set that mark. For those nodes, this function uploads the database without the mark and
+ * prints a warning.
  * @param send uploads the database with the given additional options; it may be called twice
  */
 export async function uploadWithMark<Result>(

@@ -108,7 +108,10 @@ export interface Uploaded {
   readonly summary: string;
 }
 
-/** Uploads a file that passed `checkSource`. A failure before the last byte leaves the database unchanged. */
+/**
+ * Uploads a file that passed `checkSource`. If the upload fails before its last byte is sent, the database is
+ * unchanged.
+ */
 export async function upload(
   client: Client,
   database: string,

@@ -5,8 +5,8 @@ import type { PlannedNode } from "./cluster_plan.ts";
 /** Longer lines of a node's output are split at this length. */
 const LINE_CHARACTERS_MAX = 16 * 1024;
 /**
- * A node logs a renamed event twice, under its new name and its former name. This pattern matches the line
- * with the former name, so that the line can be hidden on a terminal.
+ * If an event has been renamed, a node logs it twice: under the new name and under the former name. This
+ * pattern matches the line with the former name, so that the line can be hidden on a terminal.
  */
 const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 

@@ -93,7 +93,7 @@ code 0). The nodes also stop if this process dies.`,
       token,
       clusterSecrets,
       flags: tuningFlags(reader),
-      // Pass on only the warnings about renamed options. Each node logs its own warnings about unsafe legacy
+      // Include only the warnings about renamed options. Each node logs its own warnings about unsafe legacy
       // options.
       warnings: reader.warnings,
     };

@@ -34,7 +34,10 @@ export interface ClientContext extends CommandContext {
 
 interface ClientDefinition<Args extends Arguments, Specs extends readonly OptionSpec[], Own>
   extends Omit<Definition<Args, Specs, Own>, "run"> {
-  /** The default and help text of the timeout option. By default, the timeout applies to each request. */
+  /**
+   * Overrides the timeout option's default value and help text. If omitted, the timeout applies to each
+   * request.
+   */
   readonly timeout?: { readonly defaultMs: number; readonly help: string };
   run(options: Own & ConnectionOptions, context: ClientContext): Promise<number>;
 }

@@ -8,10 +8,10 @@ type Fetch = NonNullable<ClientOptions["fetch"]>;
 const UNRESPONSIVE_MS_MAX = 1_000;
 
 /**
- * Wraps `fetch` for the period before any node has responded. The wrapper prints a notice after one second,
- * and fails immediately if every node refuses the connection. After the first response, the client retries as
- * usual, because a refused connection then probably means that a node is restarting.
- * @param urls returns the URLs that the client knows
+ * Wraps `fetch` to change its behavior until the first response arrives. The wrapper prints a notice after
+ * one second, and fails immediately if every node refuses the connection. After the first response, the
+ * client retries as usual, because a refused connection then probably means that a node is restarting.
+ * @param urls returns the client's current list of node URLs
  */
 export function untilFirstResponse(
   fetch: Fetch,

@@ -62,9 +62,9 @@ export function nameArguments(
 }
 
 /**
- * Returns a database name from the options, which takes the place of the positional argument. The default
- * database replaces only a required argument that is missing. An omitted optional argument has its own
- * meaning, such as "all databases".
+ * Returns the database name to use in place of the positional argument: either `--database` or the default
+ * database. The default is used only if the argument is required and missing, because omitting an optional
+ * argument has its own meaning, such as "all databases".
  */
 function databaseFromOptions(
   { args, prefersHost, needsNamedDatabase }: Command,
@@ -82,8 +82,8 @@ function databaseFromOptions(
 
 /**
  * Returns the index of the URL argument, or -1 if there is none.
- * @param mayBeHost whether a word without a scheme or port can be a host. A number is never a host, because
- * it is a node ID.
+ * @param mayBeHost whether a word without a scheme or port can be a host. A number is always treated as a
+ * node ID rather than a host.
  */
 function findUrl(words: readonly string[], place: number, mayBeHost: boolean): number {
   const at = words.findIndex((word) => URLS.test(word));

@@ -3,8 +3,8 @@ const ENDING_SIGNALS = ["SIGQUIT", "SIGHUP"] as const;
 const CTRL_C = "\x03";
 
 /**
- * Reads key presses in raw mode, so that Ctrl-C does not raise SIGINT. SIGINT would reach the nodes too, and
- * they would report each other's exit. Disposing of the keyboard restores the terminal.
+ * Reads key presses in raw mode, so that Ctrl-C does not raise SIGINT. The nodes would receive that signal
+ * too, and each would log that its peers had exited. Disposing of this object restores the terminal.
  */
 export class Keyboard implements Disposable {
   readonly #ended = new AbortController();

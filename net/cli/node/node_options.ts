@@ -268,8 +268,8 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
 }
 
 /**
- * Converts the options that the user set to flags for each node of a cluster. Secrets are excluded, because
- * flags are visible in process lists.
+ * Converts the user's options into flags that are passed to each node of a cluster. Secrets are excluded,
+ * because flags are visible in process lists.
  */
 export function tuningFlags(reader: OptionReader): string[] {
   const forwarded: readonly OptionSpec[] = TUNING;

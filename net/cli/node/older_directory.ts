@@ -1,7 +1,7 @@
 /**
  * Current versions require stricter security options than version 0.1 did, but an upgrade must never stop a
- * cluster. If version 0.1 created a node's data directory, the node therefore still accepts its old options.
- * It logs a warning at each start.
+ * cluster. A node whose data directory was created by version 0.1 therefore still accepts the old options,
+ * and logs a warning each time it starts.
  */
 import { UsageError } from "../../common/usage_error.ts";
 import { OLDER_DIRECTORY_MARK, type StartWarning } from "../../server/serve_options.ts";
@@ -24,7 +24,7 @@ export function isOlderDirectory(directory: string, readFile: (path: string) => 
   return has(OLDER_DIRECTORY_MARK) || (has("node.json") && !has("executors"));
 }
 
-/** Rejects unsafe options. If the data directory was created by version 0.1, it only warns about them. */
+/** Rejects unsafe options. If the data directory was created by version 0.1, this class only warns about them. */
 export class SafetyChecks {
   readonly isOlder: boolean;
   readonly warnings: StartWarning[];

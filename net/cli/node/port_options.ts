@@ -58,8 +58,8 @@ export interface ClientAccess {
   /** Undefined if client connections are unencrypted. */
   readonly tls?: TlsFiles | undefined;
   /**
-   * The protocols that may run without encryption. Those that do not support tokens may also run without
-   * authentication.
+   * The protocols that may run without encryption. If a listed protocol does not support tokens, it may also
+   * run without authentication.
    */
   readonly insecure: readonly string[];
 }

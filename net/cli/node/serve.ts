@@ -278,8 +278,8 @@ function readAdvertised(text: string | undefined, origin: string): string | unde
 }
 
 /**
- * Decides whether the node bootstraps a cluster or joins one. A node that may have peers never bootstraps by
- * default, because it would create a second cluster after losing its disk.
+ * Decides whether the node bootstraps a cluster or joins one. If a node might have peers, it never bootstraps
+ * by default. Otherwise, it would create a second cluster after losing its disk.
  */
 function readStart(
   { join, bootstrap: isAnnounced }: Given,

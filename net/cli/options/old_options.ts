@@ -43,8 +43,9 @@ export function withPresentNames(given: ReadonlyMap<string, ResolvedOption>): Pr
   rename(wire, "listen", `dqlite=${formatHostPort({ host, port })}`);
   if (advertised !== undefined) rename(advertised, "advertise", `dqlite=${advertised.value}`);
   const insecure = given.get("wire-insecure");
-  // The old `--wire` option let all local programs connect, even if a token was set. Preserve that behavior
-  // unless the configuration uses certificates, which shows that it was written for a newer version.
+  // The old `--wire` option allowed all local programs to connect, even if a token was set. Preserve that
+  // behavior unless the configuration uses certificates. Such a configuration was written for a newer
+  // version.
   if (!given.has("tls-cert") && (insecure?.value === true || isLoopback(host) && hasToken(given))) {
     rename(insecure?.value === true ? insecure : wire, "insecure", "dqlite");
   }

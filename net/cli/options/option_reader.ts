@@ -18,7 +18,10 @@ import { UsageError } from "../../common/usage_error.ts";
 
 const SOURCE_STRENGTH = { flag: 3, environment: 2, file: 1, default: 0 } as const;
 
-/** The maximum length of a secret file, in characters. A longer file was probably named by mistake. */
+/**
+ * The maximum length of a secret file, in characters. If a file is longer, the user probably gave the wrong
+ * path.
+ */
 const SECRET_LENGTH_MAX = 4_096;
 
 export class OptionReader {

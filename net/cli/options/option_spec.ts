@@ -83,7 +83,10 @@ export interface OptionSources {
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** The parsed config file. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** Reads a file named by an option. If undefined, options that name a file to read are rejected. */
+  /**
+   * Reads the file that an option refers to. If this function is undefined, options that require reading a
+   * file are rejected.
+   */
   readonly readFile?: (path: string) => string;
 }
 

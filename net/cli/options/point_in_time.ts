@@ -47,8 +47,8 @@ export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf 
 }
 
 /**
- * How far in the future a time may be. This is larger than typical clock skew and smaller than any time zone
- * offset.
+ * The maximum amount by which a time may be in the future. This margin is larger than typical clock skew and
+ * smaller than any time zone offset.
  */
 const AHEAD_MS_MAX = 5 * 60_000;
 

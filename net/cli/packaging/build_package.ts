@@ -64,7 +64,7 @@ export async function buildPackage(outputDirectory: string): Promise<string> {
 }
 
 /**
- * Builds `dist/npm`, for npm's `prepare` script and for the launcher. Concurrent builds run one at a time,
+ * Builds `dist/npm`, for npm's `prepare` script and for the launcher. A lock serializes concurrent builds,
  * and the directory appears only when it is complete.
  * @param ifMissing whether to keep an existing build, which another launcher process may have just finished
  */

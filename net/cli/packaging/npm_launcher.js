@@ -110,8 +110,9 @@ function keepDeno(version, folder) {
     try {
       fs.linkSync(found, kept);
     } catch {
-      // If the file exists, a concurrent run created it. Keep that file, because running nodes start
-      // executors from it. If it does not exist, the file system lacks hard links, so rename instead.
+      // If the file exists, a concurrent run created it. Keep that file, because running nodes use it to
+      // start executors. If the file does not exist, the file system does not support hard links, so rename
+      // instead.
       if (!fs.existsSync(kept)) fs.renameSync(found, kept);
     }
   } catch (error) {

@@ -40,7 +40,7 @@ class Machine {
     assert.ok(success);
   }
 
-  /** Runs the executable with only `env` and a PATH that contains the tools the stub may use. */
+  /** Runs the executable. Its environment contains only `env` and a PATH with the tools that the stub may use. */
   async run(env: Record<string, string>, args: string[] = [], command = this.#executable): Promise<Run> {
     const { code, stdout, stderr } = await new Deno.Command(command, {
       args,

@@ -16,9 +16,9 @@ export function ownTarget(): string {
 }
 
 /**
- * Returns the current version of Deno for a target. The binary is always downloaded from npm, whose hash Deno
- * verifies. The running binary is not reused, because a Linux distribution's build may need libraries that
- * other machines lack.
+ * Returns a target's Deno binary, at the version that is currently running. The binary is always downloaded
+ * from npm, and Deno verifies the package's hash. The running binary is not reused, because a Linux
+ * distribution's build may need libraries that other machines lack.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
   const denoPackage = DENO_PACKAGES[target];

@@ -19,8 +19,8 @@ export async function callModules<Result>(
 }
 
 /**
- * Returns a function that deploys a module to one database per call. The cluster stores large modules
- * centrally and shares them between databases, so their code is sent only on the first call.
+ * Returns a function that deploys a module to a given database. The cluster stores a single shared copy of
+ * each large module, so the function sends a large module's code only on the first call.
  */
 export function deploying<Result>(
   { code, ...module }: BundledModule & { readonly name: string },

@@ -24,7 +24,8 @@ export function needsDeno(file: string): boolean {
  * failure.
  */
 export async function joinWithDeno(file: string, output: string, esbuild: string): Promise<void> {
-  // Builds that ship their own Deno override DENO_DIR, and save the user's value in WALRAFT_USER_DENO_DIR.
+  // If a walraft build includes its own Deno, it overrides DENO_DIR and saves the user's value in
+  // WALRAFT_USER_DENO_DIR.
   const denoDir = await denoDirectory({
     denoDir: Deno.env.get("WALRAFT_USER_DENO_DIR") ?? Deno.env.get("DENO_DIR") ?? "",
   });

@@ -46,8 +46,8 @@ function projectOf(file: string): string {
 }
 
 /**
- * Keeps only the segments of a line that map to the module author's files. Where other code follows such a
- * segment, a segment without a source is added to mark the boundary.
+ * Filters a line's segments, keeping only those that map to the module author's files. If other code follows
+ * a kept segment, this function marks the boundary with a segment that has no source.
  */
 function ownOf(line: readonly Segment[], places: readonly number[]): Segment[] {
   const own: Segment[] = [];

@@ -22,10 +22,12 @@ interface CreatedTable {
 /**
  * Removes duplicate rows from a Python dump. Python dumps a virtual table's rows twice: once for the table
  * itself, and once for its shadow tables. This class keeps the shadow table rows, because only they include
- * the rowids. Python 3.11.7 and later insert the definition directly into the schema table, so this class
- * only skips the inserts into the virtual table. Earlier versions use CREATE VIRTUAL TABLE. For those dumps,
- * this class drops the virtual table at the first shadow row, and inserts the definition into the schema
- * table.
+ * the rowids.
+ *
+ * Dumps from Python 3.11.7 and later insert the table's definition directly into the schema table. For those
+ * dumps, this class just skips the inserts into the virtual table. Earlier dumps use CREATE VIRTUAL TABLE.
+ * When the first shadow table row appears in such a dump, this class drops the virtual table and inserts its
+ * definition into the schema table.
  */
 export class PythonDump {
   /** The virtual table whose definition was just inserted into the schema table. */

@@ -1,4 +1,4 @@
-/** Gives advice for scripts that SQLite cannot run, such as dumps from other databases. */
+/** Gives advice for scripts that SQLite cannot run, such as MySQL dumps. */
 
 const MYSQL =
   /^-- (?:MySQL|MariaDB) dump|^-- phpMyAdmin SQL Dump|^-- Adminer [\d.]+ MySQL|^\/\*!\d{5,6} SET |^\/\*M!/m;
@@ -6,7 +6,10 @@ const POSTGRES = /^-- PostgreSQL database (?:cluster )?dump/m;
 /** How much of a script is examined to identify the program that wrote it. */
 export const ORIGIN_CHARACTERS_MAX = 4_096;
 
-/** Returns advice for a dump from another database, or undefined if the start of the script is not recognized. */
+/**
+ * Returns advice for a dump from a database system other than SQLite. Returns undefined if the start of the
+ * script is not recognized.
+ */
 export function adviceFor(beginning: string): string | undefined {
   if (MYSQL.test(beginning)) {
     return "it is a MySQL or MariaDB dump: start a node with --listen mysql=HOST:PORT and load it " +

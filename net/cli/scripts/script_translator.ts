@@ -76,9 +76,9 @@ export class ScriptTranslator implements Disposable {
   readonly #shadows = new Set<string>();
   #virtualTables: VirtualTables | undefined;
   /**
-   * Whether a `DELETE FROM sqlite_sequence` is being held back. In a dump, inserts into sqlite_sequence
-   * follow the DELETE. In that case the DELETE is discarded, because it would make the database's existing
-   * tables reuse IDs.
+   * Whether a `DELETE FROM sqlite_sequence` is being held back. If inserts into sqlite_sequence follow, as
+   * they do in a dump, the DELETE is discarded. Running it would cause the database's existing tables to
+   * reuse IDs.
    */
   #emptiesSequence = false;
 
@@ -115,7 +115,10 @@ export class ScriptTranslator implements Disposable {
     else yield* divideStatement(text, PART_BYTES_MAX);
   }
 
-  /** Whether the statement creates a shadow table of an earlier virtual table, as in `.schema` output. */
+  /**
+   * Whether the statement creates a shadow table for a virtual table that was defined earlier in the script.
+   * The output of `.schema` contains such statements.
+   */
   #isShadow(text: string): boolean {
     const virtual = nameAt(text, CREATES_VIRTUAL.exec(text)?.[0].length);
     const [, module = ""] = /\bUSING\s+(fts5|rtree)\b/i.exec(virtual === undefined ? "" : text) ?? [];

@@ -97,8 +97,8 @@ export interface ServiceFlag {
 
 /**
  * The flags that are omitted from the generated file. `--exit-with-parent` is omitted because a service has
- * no parent process to watch. `--bootstrap` is omitted because it would create a second cluster after a disk
- * is lost.
+ * no parent process to watch. `--bootstrap` is omitted because a node that lost its disk would create a
+ * second cluster.
  */
 const NOT_WRITTEN: ReadonlySet<string> = new Set([
   "bootstrap",

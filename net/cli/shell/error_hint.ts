@@ -6,8 +6,8 @@ import { displayWidth, visible } from "../../common/table_format.ts";
 const LINE_WIDTH_MAX = 100;
 
 /**
- * Returns the statement's line with a caret below the error, or undefined if the position is unknown.
- *
+ * Returns the line of the statement that contains the error, with a caret below the error. Returns undefined
+ * if the position is unknown.
  * @param offsetBytes the error's offset in the statement's UTF-8 encoding
  */
 export function caretHint(sql: string, message: string, offsetBytes?: number): string | undefined {

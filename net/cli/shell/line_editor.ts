@@ -43,7 +43,7 @@ export function terminalEditor(history: readonly string[], words: readonly strin
     },
     clearLine: () => {
       const hadText = editor.line !== "";
-      // Ctrl-U and Ctrl-K delete the text before and after the cursor.
+      // Ctrl-U deletes the text before the cursor, and Ctrl-K deletes the text after it.
       editor.write(null, { ctrl: true, name: "u" });
       editor.write(null, { ctrl: true, name: "k" });
       return hadText;

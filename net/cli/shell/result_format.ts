@@ -50,7 +50,10 @@ export interface ResultStyle {
 
 type Rows = readonly (readonly SqlValue[])[];
 
-/** Formats the start of a value on one line. Long blobs are truncated before they are converted to hex. */
+/**
+ * Formats a value on one line, truncating it if it is long. Blobs are truncated before they are converted to
+ * hex.
+ */
 function formatCell(value: SqlValue, nullText: string): string {
   if (value === null) return nullText;
   if (value instanceof Uint8Array && value.length > CELL_WIDTH_MAX) {

@@ -14,7 +14,7 @@ import { ResultTarget } from "./result_target.ts";
 
 export type SessionState = "running" | "failed" | "quit";
 
-/** Longer input lines are rejected, because the file is probably not a script. */
+/** The maximum length of an input line. A file with a longer line is probably not a script. */
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 /** The nesting limit for `.read`, which stops a script that reads itself. */
 const SCRIPT_DEPTH_MAX = 16;
@@ -54,7 +54,7 @@ export class ShellSession implements Disposable {
   #depth = 0;
   /** The translator for the current script. */
   #translator: ScriptTranslator | undefined;
-  /** Advice to add to errors if the script is a dump from another database. */
+  /** Advice to add to errors if the script is a dump from a database system other than SQLite. */
   #advice: string | undefined;
 
   constructor(runner: StatementRunner, output: Output, mode: OutputMode, isInteractive: boolean) {

@@ -143,9 +143,8 @@ export class StatementRunner implements Disposable {
         throw reject(`Cannot run ${statement.keyword}: a transaction is sent as a whole at COMMIT`);
     }
     if (this.#transaction !== undefined) return [await this.#buffer({ sql: statement.text }, signal)];
-    // Only a batch can turn foreign keys off. While they are off, each statement is therefore sent as a
-    // batch. VACUUM is an exception, because it cannot run in a batch. Queries are another, because they
-    // cannot violate a foreign key.
+    // Only a batch can turn foreign keys off, so while they are off, each statement is sent as a batch. There
+    // are two exceptions: VACUUM cannot run in a batch, and queries cannot violate a foreign key.
     if (this.#foreignKeys === "on" || statement.kind === "read" || statement.keyword === "VACUUM") {
       return await this.#runAlone(statement, signal);
     }

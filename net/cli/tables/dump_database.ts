@@ -93,8 +93,8 @@ function toLiterals(row: SqlRowArray, width: number): string {
 }
 
 /**
- * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Full-text tables
- * refer to rows by rowid, so the dump includes rowids whenever loading it would renumber the rows.
+ * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Rowids are included
+ * if the rows would otherwise be renumbered on load, because full-text tables refer to rows by rowid.
  */
 function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
   const keys = info.filter(([, , position]) => position !== 0n);

@@ -48,8 +48,8 @@ async function readDefinition(
 }
 
 /**
- * The largest database that is copied in full to export one table. For a larger database, the export fetches
- * the table's rows in pages, which may take at most ten minutes.
+ * To export one table, the command copies the whole database if it is no larger than this. For a larger
+ * database, the command fetches the table's rows in pages, and must finish within ten minutes.
  */
 const COPIED_BYTES_MAX = 1024 * 1024 * 1024;
 

@@ -9,8 +9,8 @@ export const JSON_OPTION = {
 } as const satisfies OptionSpec;
 
 /**
- * The fields for a job's data and a module's timers. Their keys are user-defined and must not be converted to
- * snake_case.
+ * The fields that hold a job's data or a module's timers. The keys inside them are user-defined and must not
+ * be converted to snake_case.
  */
 const USER_FIELDS: ReadonlySet<string> = new Set(["data", "timers"]);
 

@@ -37,8 +37,9 @@ export interface DownloadOptions {
 }
 
 /**
- * Streams a response body. The request is sent when the stream is first read. It ends if the signal aborts,
- * the stream is canceled or the idle timeout expires. Every error from the stream is a WalraftError.
+ * Streams a response body. The first read of the stream sends the request. The request is aborted if the
+ * signal fires, the stream is canceled or the idle timeout expires. Every error from the stream is a
+ * WalraftError.
  */
 export function downloadStream(
   open: (signal: AbortSignal) => Promise<Response>,

@@ -24,7 +24,7 @@ export interface CallRunnerOptions {
 const DISCOVERY_PAUSE_MS = 1_000;
 /**
  * How often the client checks that the known leader is still the leader. Without this check, the client would
- * miss a leadership transfer, because the former leader silently forwards its requests.
+ * miss a leadership transfer, because the former leader silently forwards requests to the new one.
  */
 const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */

@@ -32,8 +32,8 @@ interface Probe {
 /**
  * Polls a node's `/livez` endpoint while requests to that node are in flight. The node counts as dead if it
  * responds to neither the probe nor any other request. A leader also counts as dead as soon as another node
- * reports a new leader. All requests to a node share one probe, because a busy node might not respond to a
- * thousand probes in time.
+ * reports a new leader. All requests to a node share one probe, because a busy node might be unable to handle
+ * a separate probe for each request in time.
  */
 export class Probes {
   readonly #runtime: Runtime;

@@ -8,7 +8,7 @@ const PAUSE_MS_MIN = 50;
 export interface FailedAttempt {
   readonly code: string;
   readonly retry: Retry;
-  /** Whether the response named a leader other than the known one. */
+  /** Whether the response identified a different leader than the one the client knew about. */
   readonly namedNewLeader: boolean;
   /** Whether the node is too old to recognize the request. See `isFromOlderNode`. */
   readonly isOlder?: boolean;
@@ -35,7 +35,10 @@ export type RetryPlan =
   | { readonly again: false; readonly reason: "not_safe" | "attempts" | "time" }
   | { readonly again: true; readonly pauseMs: number };
 
-/** Error codes that concern a single node, so another node can be tried immediately. */
+/**
+ * Error codes that affect only the node that was contacted. After such an error, the client can try another
+ * node immediately.
+ */
 const NODE_SPECIFIC_CODES: ReadonlySet<string> = new Set([
   "network_error",
   "tls_error",

@@ -120,9 +120,9 @@ export class Topology {
   }
 
   /**
-   * Records that the node at `from` named `address` as the leader. If the address is missing or unusable,
-   * this method records only that the reporting node is not the leader. Returns whether the report names a
-   * new leader.
+   * Records a report from the node at `from` that the leader is at `address`. If the address is missing or
+   * unusable, this method records only that the reporting node is not the leader. Returns whether the report
+   * identifies a new leader.
    */
   onLeaderHint(from: string, address: string | undefined): boolean {
     const url = address === undefined ? undefined : toHintedUrl(address, from);

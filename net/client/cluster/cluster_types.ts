@@ -124,7 +124,10 @@ export interface NewMember extends MemberChange {
   readonly httpAddress: string;
 }
 
-/** A database's resource limits. 0 means unlimited, and null means that the default for all databases applies. */
+/**
+ * A database's resource limits. A value of 0 means unlimited. A value of null means that the cluster-wide
+ * default applies.
+ */
 export interface Quota {
   readonly sizeBytes: number | null;
   /** Each statement, batch or transaction counts as one write. */

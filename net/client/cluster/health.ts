@@ -81,8 +81,8 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
 }
 
 /**
- * Returns the archive's problems. It checks the reports of all nodes, because the leader may have no archive
- * configured and would then report nothing.
+ * Returns problems with the archive. This function checks the reports of all nodes, because a leader that has
+ * no archive configured would report nothing.
  */
 function archiveTrouble(cluster: ClusterInfo, responses: MemberResponses): Trouble[] {
   const views = [cluster, ...responses.values()].filter((response) => typeof response !== "string");

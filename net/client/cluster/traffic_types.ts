@@ -1,8 +1,8 @@
 import type { Json } from "../calls/attempt.ts";
 
 /**
- * Time series of the calls that one node served, oldest first. An entry is null if there were no calls or the
- * node was not running.
+ * Time series that describe the calls served by one node, oldest entry first. An entry is null if there were
+ * no calls or the node was not running.
  */
 export interface CallSeries {
   /** Successful calls per second. */

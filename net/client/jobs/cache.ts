@@ -20,8 +20,9 @@ export interface Cache {
 }
 
 /**
- * How often the client reports the keys that it has read, which guides eviction. Each report is a write, and
- * one write costs more than hundreds of reads, so the keys are sent in batches.
+ * How often the client reports which keys it has read. The cache uses these reports to choose entries to
+ * evict. The keys are sent in batches, because each report is a write, which costs more than hundreds of
+ * reads.
  */
 const REPORTED_EVERY_MS = 60_000;
 const KEYS_MAX = 1_000;

@@ -4,8 +4,8 @@ import { rejectUnknown } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
 /**
- * Options that are accepted but ignored. Programs often pass them to every call, and they do not affect what
- * is stored.
+ * Options that are accepted but ignored. Programs often pass these options to every call, and they have no
+ * effect on the stored data.
  */
 const SHARED = ["signal", "timeoutMs"];
 

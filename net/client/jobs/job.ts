@@ -61,8 +61,8 @@ export class Job<Data = unknown> {
   }
 
   /**
-   * Completes and removes the job. If `work` is given, its writes commit in the same transaction as the
-   * removal, so they take effect exactly once even if this program crashes.
+   * Completes and removes the job. If `work` is given, the writes that it makes are committed in the same
+   * transaction as the removal. They therefore take effect exactly once, even if this program crashes.
    */
   done(work?: (tx: Transaction) => Promise<unknown>): Promise<void> {
     const { held } = this;

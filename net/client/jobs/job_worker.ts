@@ -29,7 +29,7 @@ const TAKE_MS_MAX = 10_000;
  */
 const TIMEOUT_MS = 30_000;
 const TROUBLE_PAUSE_MS = 1_000;
-/** The initial backoff for a worker that lost the available jobs to other workers. */
+/** The initial backoff after a worker finds that other workers took the available jobs first. */
 const LOST_PAUSE_MS = 10;
 const LOST_PAUSE_MS_MAX = 200;
 
@@ -84,9 +84,9 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Runs `work` on up to `concurrency` jobs at a time until the signal aborts. A job is marked done if `work`
-   * resolves, and failed if `work` throws. If `work` throws after the signal has aborted, the job returns to
-   * the queue instead.
+   * Runs `work` on up to `concurrency` jobs at a time until the signal aborts. If `work` resolves, the job is
+   * marked as done. If `work` throws, the job is marked as failed, unless the signal has already aborted. In
+   * that case, the job returns to the queue.
    */
   async each(
     work: (job: Job<Data>) => unknown,

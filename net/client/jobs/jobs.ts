@@ -54,8 +54,9 @@ export interface JobAdder {
 export interface Jobs extends JobAdder {
   /**
    * Returns a worker that takes matching jobs and waits for new ones.
-   * @param names a job name, a pattern such as `mail.*`, or `*` for all jobs. A pattern matches the first
-   * word of a name. To give several names or patterns, pass an array in order of priority.
+   * @param names a job name, a pattern such as `mail.*`, or `*` for all jobs. In a pattern, `.*` must
+   * directly follow the first word of the name. To give several names or patterns, pass an array in order of
+   * priority.
    */
   <Data = unknown>(names: string | readonly string[], options?: JobWorkerOptions): JobWorker<Data>;
   /** Lists up to 1,000 jobs in ID order, without their data. */

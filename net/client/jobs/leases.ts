@@ -2,8 +2,8 @@ import type { Runtime } from "../calls/runtime.ts";
 import type { Job, JobCalls } from "./job.ts";
 
 /**
- * A lease is renewed once this fraction of its duration has passed, which leaves time to retry a failed
- * renewal.
+ * The fraction of a lease's duration that elapses before the lease is renewed. The remaining time allows a
+ * failed renewal to be retried.
  */
 const EXTENDED_AFTER = 1 / 3;
 

@@ -1,6 +1,6 @@
 /**
- * The variant of `walraft/procedures` that is bundled into a deployed module. It also contains the code
- * through which the node calls the module. `more_facts.ts` is bundled separately.
+ * The variant of `walraft/procedures` that is bundled into a deployed module. It also contains the entry
+ * point that the node uses to call the module. `more_facts.ts` is bundled separately.
  */
 export { procedures, reads } from "./procedures.ts";
 export { sql } from "../values/sql_tag.ts";

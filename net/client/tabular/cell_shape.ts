@@ -164,8 +164,8 @@ const NAMED_FIRST = new RegExp(`^${MONTH} (\\d{1,2}),? (\\d{4})${TIME}`, "i");
 const SURE_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
 
 /**
- * Matches the formats that SQLite's date functions accept, which exclude `PM`, `UTC` and offsets such as
- * `+0100`.
+ * Matches the formats that SQLite's date functions accept. Those functions do not accept `PM`, `UTC` or
+ * offsets such as `+0100`.
  */
 export const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|[+-]\d\d:\d\d))?)?$/;
 

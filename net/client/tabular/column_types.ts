@@ -75,8 +75,8 @@ export class ColumnProfile {
   }
 
   /**
-   * A cell whose trailing zero may be significant, such as 1.10 in a column with 1.9. A REAL would store it
-   * as 1.1.
+   * A cell whose trailing zero may be significant, such as 1.10 in a column that also contains 1.9. A REAL
+   * would store 1.10 as 1.1.
    */
   get lostZero(): Place | undefined {
     return this.#isUneven && !this.#hasGroups ? this.#zero : undefined;
@@ -132,8 +132,8 @@ export interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
    */
   readonly isExisting: boolean;
   /**
-   * Whether to assume that `1.234` has a decimal point in the column at `position`. The assumption applies
-   * only if the rest of the file leaves the question open.
+   * Whether to assume that the point in a value such as `1.234` is a decimal separator, for the column at
+   * `position`. The assumption applies only if the rest of the file does not reveal the separator.
    */
   readonly assumesPoint?: (position: number) => boolean;
 }
@@ -188,7 +188,7 @@ export function decideTypes(
   const numbers = profiles.filter((_, i) => ["number", "integer", "real"].includes(kinds[i] as string));
   const dated = profiles.filter((_, i) => kinds[i] === "date");
   // Select the columns that can reveal the file's decimal separator. In a comma-separated file, a value such
-  // as 12.345.678 is too weak a reason to read another column's 1.250 as 1250.
+  // as 12.345.678 is not enough evidence that 1.250 in another column means 1250.
   const witnesses = numbers.filter((each) =>
     options.delimiter !== "," || each.has(SHAPE.comma) || !each.has(SHAPE.pointGroups)
   );

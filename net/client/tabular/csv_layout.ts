@@ -95,8 +95,8 @@ function namesColumns(row: readonly Cell[] | undefined, target: TargetTable | un
 }
 
 /**
- * Decides whether blank rows are loaded. Blank rows are usually just spreadsheet padding. They represent
- * NULLs in a single-column file and in a file that `export` wrote.
+ * Decides whether blank rows are loaded. Blank rows are usually just spreadsheet padding. However, they
+ * represent NULLs if the file has a single column or was written by `export`.
  */
 function blankRule(
   names: readonly string[],
@@ -183,7 +183,7 @@ function findHeader(
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
   const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
-  // The header may have one name too few: R omits the first column's name, and some other programs omit the
+  // The header may be missing one name. R omits the first column's name, and some other programs omit the
   // last column's name.
   const lacksName = found === true && options.header === undefined &&
     below.some((row) => row.slice(first.length, width).some((cell) => cell !== null));
@@ -281,8 +281,8 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
 }
 
 /**
- * Whether a row comes before the start of the table. A title row is recognized by having few values. A row of
- * labels for column groups is recognized by having fewer values than the header below it.
+ * Whether a row comes before the start of the table. Such a row is either a title or a row that labels groups
+ * of columns. A title has few values. A row of group labels has fewer values than the header below it.
  */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);

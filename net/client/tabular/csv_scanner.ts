@@ -28,7 +28,7 @@ export interface CsvDialect {
   readonly tracksQuotes?: boolean;
 }
 
-/** The maximum cell length. It keeps an unclosed quote from consuming all memory. */
+/** The maximum cell length. Without this limit, an unclosed quote could consume all memory. */
 const CELL_CHARACTERS_MAX = 16 * 1024 * 1024;
 
 const LF = 10;
@@ -68,7 +68,7 @@ export class CsvScanner {
     this.#tracksQuotes = tracksQuotes;
   }
 
-  /** Returns the rows that this chunk completes. Throws TabularError on malformed input. */
+  /** Parses a chunk and returns the rows that are now complete. Throws TabularError on malformed input. */
   push(text: string): Rows {
     let at = 0;
     while (at < text.length) {

@@ -43,8 +43,8 @@ type Run = (
 ) => Promise<{ columns: string[]; rows: SqlRowArray[] }>;
 
 /**
- * Exports rows as chunks of text. A table of any size is read in one read-only transaction. The export must
- * therefore finish within ten minutes, and each `take` call within ten seconds.
+ * Exports rows as chunks of text. A table is read in a single read-only transaction, regardless of its size.
+ * The export must therefore finish within ten minutes, and each `take` call must finish within ten seconds.
  * @param take receives each chunk in order
  * @throws WalraftError on any failure, including the loss of the snapshot. The output is then incomplete.
  */

@@ -18,8 +18,8 @@ import {
 } from "./tabular_types.ts";
 
 /**
- * Limits on the characters of row data in a statement, and on the statements in a request. A request may hold
- * 16 MiB, but larger batches were slower in measurements.
+ * The maximum characters of row data per statement, and the maximum statements per request. A request could
+ * hold up to 16 MiB, but larger batches were slower in benchmarks.
  */
 const STATEMENT_CHARACTERS = 1024 * 1024;
 const STATEMENTS_PER_REQUEST = 5;
@@ -205,8 +205,9 @@ class ImportJob {
   #insertCount = 0;
   #rowCount = 0;
   /**
-   * The statements that `findLine` must run again to refill the staging table. A small import sends these
-   * statements in the same request as the copy, so a failed copy rolls them back too.
+   * The statements that `findLine` must rerun to refill the staging table. In a small import, these
+   * statements share a request with the copy to the target table. If that copy fails, they are rolled back
+   * too.
    */
   #rolledBack: readonly SqlStatement[] = [];
 
@@ -392,8 +393,8 @@ class ImportJob {
   }
 
   /**
-   * Tries to drop the staging table. If the table remains, later imports report it, and they drop it once it
-   * is a day old.
+   * Tries to drop the staging table. If that fails, later imports report the table, and drop it when it is
+   * more than a day old.
    */
   async cleanUp(): Promise<void> {
     if (!this.#hasSent) return;

@@ -88,8 +88,8 @@ export function readMembers(text: string, line: number): { members: Map<string, 
 const TAGGED = /^\{"(int64|real|base64)":"([^"]*)"\}$/;
 
 /**
- * Converts a value to the JSON that SQLite receives. Nested values become strings, a blob becomes `x00ff`,
- * and NULL becomes null.
+ * Converts a value's source text to the JSON that SQLite receives. Arrays and objects become strings, a blob
+ * becomes a string such as `x00ff`, and JSON null is returned as `null`.
  */
 export function toLiteral(source: string): string | null {
   if (source === "null") return null;

@@ -101,7 +101,7 @@ export class JsonScanner {
     names.forEach((name, i) => this.#positions.set(name, i));
   }
 
-  /** Returns the rows that this chunk completes. Throws TabularError on malformed input. */
+  /** Parses a chunk and returns the rows that are now complete. Throws TabularError on malformed input. */
   push(text: string): Rows {
     const rows: Rows = { cells: [], lines: [] };
     const rest = this.#rest + text;

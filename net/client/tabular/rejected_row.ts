@@ -36,10 +36,10 @@ export function rejectedRowError(error: WalraftError, file: string, line: number
 }
 
 /**
- * Finds the line of the rejected row. It repeats the copy in a transaction that is always rolled back, and
- * does a binary search within the failing slice of rows. A failed statement changes nothing, so the search
- * continues from the last success and copies each row only about twice.
- * @returns undefined if the failure does not recur in the same way
+ * Finds the line of the rejected row. This function repeats the copy in a transaction that is always rolled
+ * back, and does a binary search within the failing slice of rows. A failed statement changes nothing, so the
+ * search can resume after the last successful statement. Each row is therefore copied only about twice.
+ * @returns undefined if the same failure does not occur again
  */
 export async function findRejectedLine(
   database: Pick<Database, "transaction">,

@@ -63,8 +63,9 @@ export interface ReadOptions {
 }
 
 /**
- * The kind of data that a declared type implies. `boolean`, `decimal`, `date` and `numeric` (any other type
- * name) have NUMERIC affinity. `blob` and `untyped` columns do not convert values.
+ * The kind of data that a declared type implies. `numeric` stands for any unrecognized type name. The kinds
+ * `boolean`, `decimal`, `date` and `numeric` have NUMERIC affinity. `blob` and `untyped` columns do not
+ * convert values.
  */
 export type TargetKind =
   | "text"

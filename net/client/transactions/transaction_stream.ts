@@ -42,8 +42,8 @@ export class TransactionStream {
   }
 
   /**
-   * Whether the cluster rolled the transaction back through no fault of its statements. If so, a retry may
-   * succeed.
+   * Whether the cluster rolled the transaction back for a reason unrelated to its statements. If so, a retry
+   * may succeed.
    */
   get isLost(): boolean {
     return this.#isLost;

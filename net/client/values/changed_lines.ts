@@ -2,8 +2,8 @@
 export type MarkedLine = readonly [sign: " " | "-" | "+", line: string];
 
 /**
- * Returns a line diff of the two statements in a `SchemaDiff`. Their common leading and trailing lines appear
- * once.
+ * Returns a line diff of the two statements in a `SchemaDiff`. Leading and trailing lines that are the same
+ * in both statements appear only once.
  */
 export function changedLines(before: string | null, after: string | null): MarkedLine[] {
   const [old = [], now = []] = [before, after].map((sql) => sql?.split(/\r?\n/));

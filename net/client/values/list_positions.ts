@@ -9,8 +9,8 @@ const NAME = /^[\w$"`[\u0080-\uffff]/;
 /** Operators that can have row values on both sides. */
 const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
 /**
- * Keywords that are followed by a single expression, apart from the keywords in `COMPARISON`. After any other
- * word, such as VALUES or a function name, parentheses enclose a list.
+ * Keywords that are followed by a single expression. `COMPARISON` matches further keywords of this kind.
+ * After any other word, such as VALUES or a function name, parentheses enclose a list.
  */
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
@@ -82,8 +82,8 @@ function isMisplaced(
     const left = tokens.findLast((token) => !COMPARISON.test(token));
     if (left === undefined || left === "()") return false;
   }
-  // SQLite rejects a misplaced list unless it has exactly one element. Its message is unhelpful, though, so
-  // still report the most common mistake, which is an array after `=`.
+  // Unless a misplaced list has exactly one element, SQLite rejects it. SQLite's message is unhelpful, so
+  // report the most common mistake here anyway: an array after `=`.
   if (length !== 1) return last === "=";
   const right = following.findIndex((token) => !COMPARISON.test(token));
   const isLeftRow = right > 0 && following[right] === "(" && !/^(?:AND|FROM|WHEN)$/.test(following[0]!);

@@ -9,7 +9,10 @@ const ROWS = ["rows", "integers"];
 const READ = ["maxAgeMs", "asOf"];
 const WRITE = ["idempotencyKey", "guard", "dryRun"];
 const MEMBER = ["role", "weight", "failureDomain"];
-/** A method that does not support `dryRun` must reject it. Ignoring the option would make a real change. */
+/**
+ * If a method does not support `dryRun`, it must reject the option. Otherwise, the call would change data
+ * when the caller expected a dry run.
+ */
 const DRY_RUN = ["dryRun"];
 
 /** Maps each method to its own options and to the unsupported options that it must reject. */

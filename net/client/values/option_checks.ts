@@ -6,8 +6,8 @@ import { closestName, FIELD_LENGTH_MAX, suggestName } from "../../../core/base/u
 import { invalidArgument } from "../walraft_error.ts";
 
 /**
- * Options that are on by default. A misspelled option is normally tolerated if its value is `false`. For
- * these options it is rejected, because `false` changes the result.
+ * Options that are on by default. A misspelled option is normally tolerated if its value is `false`. A
+ * misspelling of one of these options is still rejected, because `false` would have changed the result.
  */
 const ON_BY_DEFAULT = /^(?:idempotencyKeys?|discover|foreignKeys)$/;
 
@@ -38,8 +38,7 @@ export function rejectUnknown(
 /**
  * Rejects misspelled options. Unrelated properties are allowed, because programs share one options object
  * among several calls.
- * @param unsupported options that this method must reject because only other methods support them, such as
- * `dryRun`
+ * @param unsupported options, such as `dryRun`, that other methods support but this method must reject
  * @throws WalraftError invalid_argument
  */
 export function rejectMisspelled(

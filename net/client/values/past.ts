@@ -20,8 +20,8 @@ export interface RestoreAsOfOptions extends CallOptions {
    */
   readonly from?: string;
   /**
-   * Whether to replace an existing database. Without this option, the call fails with `database_exists` if
-   * the database exists.
+   * Whether to replace the database if it exists. Without this option, an existing database makes the call
+   * fail with `database_exists`.
    */
   readonly replace?: boolean;
 }

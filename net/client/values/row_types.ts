@@ -105,8 +105,8 @@ export interface ListOptions extends Omit<BackupOptions, "asOf"> {
 
 export interface CheckpointOptions extends CallOptions {
   /**
-   * `passive` is the default. It skips changes that an open query or the retention window requires to stay in
-   * the Raft log. `full` waits for older queries to finish, copies all committed changes and discards the
+   * `passive`, the default, skips any changes that must stay in the Raft log because of an open query or the
+   * retention window. `full` waits for older queries to finish, copies all committed changes and discards the
    * earlier history.
    */
   readonly mode?: "passive" | "full";

@@ -27,8 +27,8 @@ export class Sql<Row extends object = SqlRow> implements SqlQuery<Row> {
 }
 
 /**
- * Maps each fragment to the positions of its arrays that may turn out to be misplaced. Each template that
- * embeds the fragment checks those arrays again.
+ * Maps each fragment to the positions of any arrays in it that might be misplaced. When a template embeds the
+ * fragment, those arrays are checked again.
  */
 const LISTS = new WeakMap<object, readonly ListPosition[]>();
 
@@ -83,8 +83,8 @@ function tag<Row extends object = SqlRow>(
   const params: SqlParameter[] = [];
   const lists: ListPosition[] = [];
   values.forEach((value, i) => {
-    // Check an array's position only if the array has one element or follows `=`. As a result, statements
-    // such as bulk inserts need no scan.
+    // Check an array's position only if the array has one element or follows `=`. This avoids scanning the
+    // SQL of statements such as bulk inserts.
     if (isList(value) && (value.length === 1 || strings[i]!.trimEnd().endsWith("="))) {
       lists.push({ offset: text.length, length: value.length });
     }

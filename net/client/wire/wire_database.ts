@@ -25,8 +25,8 @@ export interface WireOptions extends SqlClientOptions {
 const MIB = 1024 * 1024;
 const CONNECTIONS_MAX = 32;
 /**
- * The maximum size of a response. It is more than a node can send, even though this protocol uses at least
- * eight bytes per value.
+ * The maximum size of a response. A node never sends a response this large, even though this protocol uses at
+ * least eight bytes per value.
  */
 const RESPONSE_BYTES_MAX = 640 * MIB;
 

@@ -11,7 +11,7 @@ export interface CurveProps {
   readonly times: readonly number[];
   /** One or two series. The second is drawn in the warning color. */
   readonly curves: readonly Values[];
-  /** Whether to use a logarithmic scale, which keeps one slow call from flattening the rest. */
+  /** Whether to use a logarithmic scale. On a linear scale, one slow call would flatten the rest of the curve. */
   readonly isLogarithmic?: boolean;
   /** Formats the y-axis labels. */
   readonly format: (value: number) => string;

@@ -51,8 +51,8 @@ export function extendEventLog(
   const id = now.leaderId ?? now.unreachableLeaderId;
   const { term } = now.info;
   const leader = id !== undefined && term > (eventLog.leader?.term ?? -1) ? { id, term } : eventLog.leader;
-  // Record a new leader only once it is reachable, so that its first response triggers the announcement of
-  // its election.
+  // Do not record a new leader until this page can reach it. That way, the election is reported when the
+  // leader first responds.
   const known = now.leaderId === undefined ? eventLog.leader ?? leader : leader;
   if (before === undefined) return { ...eventLog, leader: known, downSince };
   const lines = [...eventLog.lines];

@@ -7,7 +7,10 @@ const LINE = 2;
 
 export type LaneProps = Pick<LaneSize, "nowMs" | "spanMs" | "top"> & { readonly samples: readonly Sample[] };
 
-/** Draws one node's recent history. It is hidden from screen readers, which get the event list instead. */
+/**
+ * Draws a chart of one node's recent history. The chart is hidden from screen readers, which use the event
+ * list instead.
+ */
 export function Lane({ samples, ...scale }: LaneProps) {
   return (
     <svg class="lane" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio="none" aria-hidden="true">

@@ -90,7 +90,7 @@ export function toOverview(
 }
 
 /**
- * Among the responses that name a leader, picks the one with the highest term. In a tie, the leader's own
+ * Returns the response with the highest term among those that report a leader. In a tie, the leader's own
  * response wins, because only the leader tracks replication progress.
  */
 function newestOf(responses: readonly ClusterInfo[]): ClusterInfo | undefined {

@@ -1,7 +1,7 @@
 /**
  * Truncates long values within the SQL query, because a page of rows could otherwise hold hundreds of
- * megabytes. The query returns a truncated value as a blob, which holds a header and the start of the value.
- * Any returned blob longer than `WHOLE_BYTES_MAX` is a truncated value.
+ * megabytes. The query encodes a truncated value as a blob that contains a header followed by the start of
+ * the value. If a returned blob is longer than `WHOLE_BYTES_MAX`, it is therefore a truncated value.
  */
 import { type Cell, CutValue } from "../grid/cell.ts";
 import type { SqlValue } from "../../client/mod.ts";

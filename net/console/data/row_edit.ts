@@ -26,8 +26,8 @@ export function isLossyText(cell: Cell | undefined): boolean {
 }
 
 /**
- * Returns the result columns that `toRow` reads. They are the key followed by all table columns. For a table
- * without a rowid, the key's bytes follow in hexadecimal.
+ * Returns the result columns that `toRow` reads: first the row's key, then all table columns. For a table
+ * without a rowid, the list ends with the key's bytes in hexadecimal.
  */
 export function rowColumns(table: Table): string[] {
   const key = rowKeyOf(table) ?? [];

@@ -244,8 +244,8 @@ export interface RowCount {
 /** Counting filtered rows requires reading them, so the count stops at this limit. */
 const FITTING_MAX = 100_000;
 /**
- * Rows are counted exactly up to this limit if there is no filter, which makes counting much faster. Above
- * the limit, the count is estimated.
+ * The limit for an exact count without a filter. It is higher than `FITTING_MAX`, because counting unfiltered
+ * rows is much faster. Above this limit, the count is estimated.
  */
 const COUNTED_MAX = 2_000_000;
 const PROBES = 1_000;

@@ -22,8 +22,8 @@ export function holdsText({ type }: Pick<TableColumn, "type">, { isStrict, befor
 
 /**
  * Converts user input to the value to store. For most columns, the text is passed unchanged and SQLite
- * converts it. SQLite does no conversion in a column without affinity, so this function converts numbers and
- * blobs there itself. If the previous value was text, the input stays text.
+ * converts it. If a column has no affinity, SQLite does no conversion, so this function parses numbers and
+ * blobs itself. If the previous value was text, the input stays text.
  */
 export function fromTypedText(
   text: string,

@@ -32,7 +32,7 @@ export function useRows({ database, asOf, table, place }: TableViewProps) {
     page,
     count: count.value?.filters === filters ? count.value.found : undefined,
     position,
-    /** These values change whenever a different page is shown, which scrolls the grid back to the top. */
+    /** These values change whenever a different page is shown. The grid then scrolls back to the top. */
     begins: [choice, position],
     rows: (page.value?.rows ?? []).map((row) => edited.get(row) ?? row),
     turnTo: (position: PagePosition) => setTurned({ choice, position }),

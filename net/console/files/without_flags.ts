@@ -1,7 +1,7 @@
 const TYPE_FLAG = String.raw`--type (?:\w+=(\w+)|'(?:[^']|'\\'')*=(\w+)')`;
 const TYPE_IN_PARENTHESES = new RegExp(String.raw` \(${TYPE_FLAG}\)`, "g");
 const USE_TYPE = new RegExp(`use ${TYPE_FLAG}`, "g");
-/** Matches advice at the end of a message about a CLI option that has no equivalent in the import dialog. */
+/** Matches trailing advice to use a CLI option that has no equivalent in the import dialog. */
 const OTHER_ADVICE = /; [^;"]*--(?:header|blank|decimal|format) [^;"]*$/;
 
 /** Rewrites an import note or error for display in the dialog, where command-line options do not apply. */

@@ -1,6 +1,6 @@
 import { useWatched } from "../cluster/use_watched.ts";
 
-/** Shows a banner when the console has failed over to other nodes or cannot reach any. */
+/** Shows a banner when the console has failed over to other nodes or cannot reach any node. */
 export function ConnectionNote() {
   const connection = useWatched((watched) => watched.connection);
   const lost = useWatched(({ isServedByLost, servedBy }) => isServedByLost ? servedBy : undefined);

@@ -10,9 +10,9 @@ const KEY = "walraft-blocked";
 const YOUNG_MS = 60_000;
 
 /**
- * Reloads the page when a new node joins. The Content Security Policy allows connections only to the nodes
- * that existed when the page was loaded. An idle, recently loaded page reloads immediately. Any other page
- * reloads on the next navigation.
+ * Reloads the page when a new node joins, because the Content Security Policy allows connections only to the
+ * nodes that existed at page load. If the page was loaded recently and is idle, it reloads immediately.
+ * Otherwise, it reloads on the next navigation.
  */
 export function followNewMembers(): void {
   let isOutdated = false;

@@ -21,8 +21,8 @@ export function proposePointInTime(
 }
 
 /**
- * Adds one second to `time`. An input field drops milliseconds, and the extra second keeps the field's value
- * from falling before `time`.
+ * Adds one second to `time`. An input field drops milliseconds, so without the extra second, the field's
+ * value could be earlier than `time`.
  */
 export function secondAfter(time: Date): Date {
   return new Date(time.getTime() + 1_000);

@@ -26,7 +26,10 @@ export interface CellBoxProps {
   readonly load: () => Promise<SqlValue>;
   /** Saves the value. The box displays any error. Undefined if the value is read-only. */
   readonly onSave: ((input: CellInput, before: SqlValue) => Promise<void>) | undefined;
-  /** Checks the user's input. If it returns a warning, the input is saved only after the user confirms it. */
+  /**
+   * Checks the user's input. If this function returns a warning, the input is saved only after the user
+   * confirms it.
+   */
   readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
   /** Whether clearing the field stores NULL. */
   readonly isEmptyNull?: (before: SqlValue) => boolean;
@@ -259,7 +262,7 @@ function sizeOf(value: SqlValue): string {
   return typeof value === "string" && value.length > 60 ? `${value.length} characters` : "";
 }
 
-/** Positions the box over its cell, and keeps it inside the window as it grows. */
+/** Positions the box over its cell. If the box grows, it is moved to stay inside the window. */
 function usePosition(box: { readonly current: HTMLDivElement | null }, anchor: Element): void {
   useLayoutEffect(() => {
     const element = box.current;

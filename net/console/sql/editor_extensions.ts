@@ -77,8 +77,8 @@ export function completeNames(view: EditorView, names: SqlNames): void {
 }
 
 /**
- * The maximum script length for highlighting the current statement. Highlighting splits the script on every
- * keystroke, which would cause lag in a longer script.
+ * The current statement is highlighted only in scripts up to this length. Highlighting requires splitting the
+ * script into statements on every keystroke, which is too slow for longer scripts.
  */
 const MARKED_MAX = 100_000;
 const mark = Decoration.line({ class: "cm-at-cursor" });

@@ -24,7 +24,10 @@ export function hasSeveral(text: string): boolean {
   return statements.next().done !== true;
 }
 
-/** Returns the last statement that starts at or before the position, or the first statement if there is none. */
+/**
+ * Returns the last statement that starts at or before the position. If the position precedes all statements,
+ * returns the first one.
+ */
 export function statementAt(
   statements: readonly ScriptStatement[],
   position: number,

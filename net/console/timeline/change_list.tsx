@@ -26,8 +26,8 @@ export function ChangeList(
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
   const isSelected = ({ change }: TimelineEntry) => !isSearching && isSamePointInTime(change, pointInTime);
-  // While summaries are being computed, end the list before the first entry that has no summary yet. The list
-  // then grows only at its end, so entries do not move under the pointer.
+  // While summaries are being computed, show only the entries before the first one that lacks a summary. New
+  // entries are then added only at the end of the list, so existing entries do not move under the pointer.
   const firstPending = isComparing ? entries.findIndex((entry) => isPending(entry, summaries)) : -1;
   const shown = showsAll ? entries : entries.slice(0, firstPending < 0 ? undefined : firstPending)
     .filter((entry) => !isIdle(entry, summaries) || isSelected(entry));

@@ -74,8 +74,8 @@ export function isPending({ key, before }: TimelineEntry, summaries: Summaries):
 }
 
 /**
- * Returns the change to select when the view opens, which is the newest change worth showing. Returns
- * undefined if there is none, in which case the view shows the current state.
+ * Returns the change to select when the view opens. This is the newest change that is not known to be a
+ * no-op. Returns undefined if there is no suitable change; the view then shows the current state.
  */
 export function openingChange(
   entries: readonly TimelineEntry[],
@@ -83,14 +83,14 @@ export function openingChange(
 ): PastChange | undefined {
   const entry = entries.find((each) => !isIdle(each, summaries));
   if (entry?.before === undefined) return undefined;
-  // Select an entry without a summary only if it is the newest. An older entry probably changed nothing,
-  // since none of the newer entries changed anything.
+  // If the entry has no summary, select it only if it is the newest entry. Otherwise, all newer entries
+  // changed nothing, so this one probably changed nothing either.
   return entry === entries[0] || Array.isArray(summaries.get(entry.key)) ? entry.change : undefined;
 }
 
 /** The request limit for one pass. A day of constant writes produces about 100 history entries. */
 const REQUESTS_MAX = 100;
-/** The maximum number of bytes that the node reads or downloads from the archive for one pass. */
+/** The maximum number of bytes that one pass may cause the node to read, including downloads from the archive. */
 const READ_BYTES_MAX = 512 * 1024 * 1024;
 /** This many entries fill the screen. */
 const FOUND_MAX = 20;

@@ -1,6 +1,6 @@
 /**
- * A point on the timeline. The timeline merges changes as they age, so the selected change may drop out of
- * the list. The URL therefore holds both its time and its log index.
+ * A point on the timeline. The URL stores both the time and the log index of the selected change. Both are
+ * needed because the timeline merges changes as they age, so the selected change may disappear from the list.
  */
 import type { AsOf, PastChange } from "../../client/mod.ts";
 

@@ -143,8 +143,8 @@ function storeAt(url: string, { environment, readFile, signal }: Context): Objec
 }
 
 /**
- * Whether the store holds a single database rather than a whole archive. The check examines a file's path,
- * because a database named `0001` has the same name as a subdirectory of a database.
+ * Whether the store holds a single database rather than a whole archive. A directory named `0001` could be
+ * either a compaction level or a database, so this function checks the full path of a file inside it.
  */
 async function isOneDatabase(store: ObjectStore, directories: readonly string[]): Promise<boolean> {
   const level = directories.find((name) => LEVEL_DIRECTORY.test(name));

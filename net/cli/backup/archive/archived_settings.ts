@@ -58,8 +58,8 @@ export async function copySettings(
 }
 
 /**
- * Returns the hashes of the shared modules that a database file uses. A shared module stores its code in the
- * settings database.
+ * Returns the hashes of the shared modules that a database file uses. The code of a shared module is stored
+ * in the settings database.
  */
 export function sharedCodeOf(path: string): string[] {
   using file = new DatabaseSync(path);

@@ -33,9 +33,10 @@ const FAILURES_IN_A_ROW_MAX = 20;
 const NAMES_MAX = 10;
 
 /**
- * Restores module code, then the databases, and finally tokens and quotas. A database may need its module
- * code as soon as it exists. With a token, an application could connect too early and create an empty
- * database in place of the archived one. A quota could reject a database that is older than the quota.
+ * Restores module code, then the databases, and finally tokens and quotas. Module code comes first because a
+ * restored database may need it immediately. If tokens were restored earlier, an application could connect
+ * and create an empty database in place of the archived one. If quotas were restored earlier, they could
+ * reject a database that already exceeded its limit.
  */
 export async function runRestoreAll(
   source: ArchiveSource,

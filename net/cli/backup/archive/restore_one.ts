@@ -73,8 +73,9 @@ export async function restoreOne(
     });
   };
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
-  // The archive records whether a database is a copy that a rollback kept. Preserve that mark only if the
-  // name is unchanged. Under another name, the copy becomes an ordinary database, like a branch.
+  // A rollback saves the previous state as a separate database and marks it as a copy. The archive records
+  // that mark. Preserve the mark only if the name is unchanged. Under another name, the copy becomes an
+  // ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === directory;
   await uploadWithMark(
     name,

@@ -3,7 +3,8 @@
 const FORBIDDEN_IN_HOST = /[^\x21-\x7e]|[#/:<>?@[\\\]^|]/;
 
 /**
- * @param isSpecial whether the scheme is one such as `http:`, whose hosts are domain names or IPv4 addresses
+ * @param isSpecial whether the URL has a special scheme, such as `http:`, for which the host is a domain name
+ * or an IPv4 address
  * @returns the normalized host, or undefined if it is invalid
  */
 export function parseHost(text: string, isSpecial: boolean): string | undefined {

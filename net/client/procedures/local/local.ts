@@ -21,9 +21,9 @@ export class LocalDatabase extends Database {
   }
 
   /**
-   * Advances the database's clock instantly, by milliseconds or a duration such as `"90s"`. Timers run at
-   * every scheduled time in that interval, delayed jobs become due, and cached values expire.
-   *
+   * Advances the database's clock instantly. `time` is a number of milliseconds or a duration such as
+   * `"90s"`. Timers run at every scheduled time in that interval, delayed jobs become due, and cached values
+   * expire.
    * @throws WalraftError from the first timer that fails; the clock stops at that timer's scheduled time
    */
   async advance(time: number | string): Promise<void> {

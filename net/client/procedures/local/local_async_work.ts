@@ -45,8 +45,8 @@ export class LocalAsyncWork {
       } finally {
         this.#isRunning = false;
       }
-      // Wait until this call has no more queued microtasks. Microtasks run in order, so the queue is empty
-      // once an `await` passes without any of them running.
+      // Wait until this call has no more queued microtasks. Microtasks run in order, so if none of the call's
+      // microtasks ran during an `await`, none remain.
       for (let count = -1; count !== this.#jobCount; await undefined) count = this.#jobCount;
     } finally {
       stopWatching?.();
@@ -65,9 +65,9 @@ export class LocalAsyncWork {
         this.#isRunning = this.#parents.has(promise);
         if (!this.#isRunning) return;
         this.#jobCount++;
-        // Mark the parent promise as handled only if it has already settled. That excludes a special case: V8
-        // reports a value that an async function awaits as a child of the function's own promise. Such a
-        // child runs before its parent settles.
+        // Mark the parent promise as handled only if it has already settled. The check is needed because of
+        // how V8 reports `await`: the awaited value appears as a child of the async function's own promise.
+        // Such a child runs before its parent settles.
         const parent = this.#parents.get(promise);
         if (this.#settled.has(parent)) this.#handled.add(parent);
       },

@@ -11,7 +11,7 @@ interface Timer {
   readonly due_ms: number;
 }
 
-/** The maximum number of timer runs in one `advance` call. More would take minutes. */
+/** The maximum number of times that one `advance` call may run timers. Exceeding it would take minutes. */
 const RUNS_MAX = 100_000;
 
 /** A local database's clock: the system time plus the amount by which tests have advanced it. */

@@ -16,7 +16,7 @@ interface Body extends LocalStatement {
   readonly foreign_keys?: string;
 }
 
-/** The maximum time that a worker waits for jobs when none is scheduled. */
+/** How long a worker waits, at most, if no job is scheduled. */
 const WAIT_MS = 1_000;
 
 /** Serves a client's requests like a node, using in-process SQLite. */

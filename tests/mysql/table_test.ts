@@ -131,3 +131,18 @@ Deno.test("TRUNCATE and AUTO_INCREMENT work in databases that have no counters y
     deepStrictEqual(await client.rows("SELECT count(*) FROM shop.t"), [["0"]]);
   });
 });
+
+Deno.test("DROP leaves an object of another kind in place", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (a INT)", "CREATE TABLE u (a INT)", "CREATE VIEW v AS SELECT a FROM t");
+    // A dump has this statement before each view.
+    await client.run("DROP TABLE IF EXISTS `v`", "DROP TABLE IF EXISTS v, u");
+    strictEqual(await errorOf(client, "DROP TABLE v"), 1051);
+    strictEqual(await errorOf(client, "DROP VIEW IF EXISTS t"), 1347);
+    strictEqual(await errorOf(client, "DROP TEMPORARY TABLE t"), 1051);
+    // DROP TEMPORARY TABLE does not commit the transaction.
+    await client.run("BEGIN", "INSERT INTO t VALUES (1)", "DROP TEMPORARY TABLE IF EXISTS t", "ROLLBACK");
+    deepStrictEqual(await client.rows("SHOW TABLES"), [["t"], ["v"]]);
+    deepStrictEqual(await client.rows("SELECT a FROM v"), []);
+  });
+});

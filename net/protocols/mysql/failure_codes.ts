@@ -66,6 +66,8 @@ const SQLITE_CODES: ReadonlyMap<number, Code> = new Map([
 /** Errors that have no distinct SQLite result code are recognized by their message. */
 const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
   [/no such table|no such view/, [1146, "42S02"]],
+  [/use DROP VIEW to delete view/, [1051, "42S02"]],
+  [/use DROP TABLE to delete table/, [1347, "HY000"]],
   [/no such column|has no column named/, [1054, "42S22"]],
   [/has \d+ columns but \d+ values were supplied|\d+ values for \d+ columns/, [1136, "21S01"]],
   [/integer overflow/, [1690, "22003"]],

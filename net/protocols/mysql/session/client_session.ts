@@ -21,6 +21,7 @@ import {
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
 import { KnownTables } from "../tables/known_tables.ts";
 import { MysqlFailure, unsupported } from "../failure.ts";
+import { failureOf } from "../failure_codes.ts";
 import { VERSION } from "../packets/protocol.ts";
 import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
@@ -474,6 +475,10 @@ export class ClientSession implements ServerFacts {
         )
         : this.#found(await run(withTypes(statement)));
       return this.#counted(result, place.database, statement);
+    } catch (error) {
+      // MySQL treats a view as a missing table here, but SQLite rejects the statement.
+      if (statement.text.startsWith("DROP TABLE IF EXISTS") && failureOf(error).number === 1051) return DONE;
+      throw error;
     } finally {
       this.#writing = undefined;
     }

@@ -1,5 +1,5 @@
 /** Translates schema statements other than CREATE TABLE and ALTER TABLE. */
-import { syntaxFailure } from "../../failure.ts";
+import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { isNext, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { keyColumnsOf } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -113,7 +113,8 @@ function createIndex(writer: SqlWriter, tokens: Tokens, start: number): void {
 
 /** Translates DROP. SQLite needs a separate statement for each table. */
 export function drop(writer: SqlWriter, all: Tokens): void {
-  const tokens = all[1]?.word === "TEMPORARY" ? [all[0]!, ...all.slice(2)] : all;
+  const isTemporary = all[1]?.word === "TEMPORARY";
+  const tokens = isTemporary ? [all[0]!, ...all.slice(2)] : all;
   const kind = tokens[1]?.word ?? "";
   if (kind === "PREPARE") return deallocate(writer, tokens);
   if (kind === "INDEX") {
@@ -132,6 +133,14 @@ export function drop(writer: SqlWriter, all: Tokens): void {
   const isConditional = isNext(tokens, 2, "IF", "EXISTS");
   const names = tokens.slice(isConditional ? 4 : 2);
   if (/^(?:CASCADE|RESTRICT)$/.test(names.at(-1)?.word ?? "") && names.length > 1) names.pop();
+  if (isTemporary) {
+    // Temporary tables never exist, and a regular table with the same name must not be dropped.
+    if (!isConditional) {
+      throw new MysqlFailure(1051, "42S02", `Unknown table '${toText(rawText(names).trim())}'`);
+    }
+    writer.action = { kind: "nothing" };
+    return;
+  }
   const start = `DROP ${kind === "VIEW" ? "VIEW" : "TABLE"} ${isConditional ? "IF EXISTS " : ""}`;
   for (const part of listOf(names)) {
     const { database, table, end } = tableNameAt(part, 0);

@@ -58,7 +58,7 @@ Deno.test("a rebuilt table keeps its rows, keys, triggers, views and child rows"
     strictEqual(await errorOf(client, "INSERT INTO shop (first_one, place, size) VALUES (1, 'a', 0)"), 3819);
     strictEqual(
       await errorOf(client, "INSERT INTO shop (first_one, place, kind) VALUES (1, 'a', 'x')"),
-      3819,
+      1265,
     );
     strictEqual(await errorOf(client, "INSERT INTO shop (first_one, place) VALUES (1, 'c')"), 1452);
     strictEqual(await errorOf(client, "INSERT INTO shop (first_one) VALUES (1)"), 1364);

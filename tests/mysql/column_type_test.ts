@@ -79,7 +79,9 @@ Deno.test("types are inferred for expressions and for values that do not fit the
     }
     // A client that uses another protocol could write values like these, which do not fit their columns.
     await client.run(
-      "UPDATE t SET n = CONCAT('x', n), j = CONCAT('{', j), price = price / 7e0, at = CONCAT('soon')",
+      "SET walraft_dialect = sqlite",
+      "UPDATE t SET n = 'x1', j = '{', price = price / 7e0, at = 'soon'",
+      "SET walraft_dialect = mysql",
     );
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
   });

@@ -40,7 +40,7 @@ const CASES:
     ["at", "'2026-01-02 03:04:05.000'", "2026-01-02 03:04:05", "2026-01-02 03:04:05"],
     ["at3", "'2026-01-02 03:04:05.6789'", "2026-01-02 03:04:05.679", "2026-01-02 03:04:05.679"],
     ["j", "'{'", 3140, 3140],
-    ["f", "'x'", 1366, "0"],
+    ["f", "'x'", 1265, "0"],
     ["big", "'it''s, (any) text'", "it's, (any) text", "it's, (any) text"],
   ];
 
@@ -99,11 +99,12 @@ Deno.test("outside strict mode, values are adjusted with a warning and omitted c
       "SET SESSION sql_mode = 'NO_ENGINE_SUBSTITUTION'",
       "INSERT INTO p (title) VALUES ('abcd'), ('b')",
     );
-    deepStrictEqual(await client.rows("SHOW WARNINGS"), [[
-      "Warning",
-      "1406",
-      "Data too long for column 'title' at row 1",
-    ]]);
+    deepStrictEqual(await client.rows("SHOW WARNINGS"), [
+      ...["n", "at", "more"].map((
+        name,
+      ) => ["Warning", "1364", `Field '${name}' doesn't have a default value`]),
+      ["Warning", "1265", "Data too long for column 'title' at row 1"],
+    ]);
     deepStrictEqual(await client.rows("SELECT title, n, at, more, d FROM p"), [
       ["abc", "0", "0000-00-00 00:00:00", "", "7"],
       ["b", "0", "0000-00-00 00:00:00", "", "7"],

@@ -5,6 +5,7 @@ import type { ServerFacts } from "../../net/protocols/mysql/sql/translate.ts";
 export const NO_FACTS: ServerFacts = {
   database: "main",
   isUpgraded: false,
+  countsFound: true,
   variable: () => undefined,
   fact: () => undefined,
   own: () => null,

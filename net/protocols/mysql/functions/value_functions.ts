@@ -1,6 +1,7 @@
 /** Functions behind conversions and operators. Clients cannot call them by a MySQL name. */
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
+import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.ts";
 import type { MysqlType } from "../values/types.ts";
@@ -70,7 +71,32 @@ function checkedInteger(value: Given, isUnsigned: boolean): SqlValue {
   );
 }
 
+/** Caches the rules for each column, up to a total length of their descriptions. */
+const assigners = new Map<string, Assign | undefined>();
+const DESTINATIONS_LENGTH_MAX = 1024 * 1024;
+let destinationsLength = 0;
+
+/** @param text a `Destination` as JSON */
+function assignerFor(text: string): Assign | undefined {
+  if (!assigners.has(text)) {
+    if ((destinationsLength += text.length) > DESTINATIONS_LENGTH_MAX) {
+      assigners.clear();
+      destinationsLength = text.length;
+    }
+    assigners.set(text, assignerOf(JSON.parse(text) as Destination));
+  }
+  return assigners.get(text);
+}
+
 export const VALUE_FUNCTIONS: Functions = {
+  /** Converts a value for a column. The last argument is the number of the first row, for error messages. */
+  assign: {
+    ...lenient(5, ([rowsBefore, destination, value = null, from, firstRow]) => {
+      const row = Number(firstRow) + Number(rowsBefore);
+      return assignerFor(textOf(destination))?.(value, typeOfArgument(from), row) ?? value;
+    }),
+    countsRows: true,
+  },
   convert: lenient(
     [3, 4],
     ([value = null, from, to, isStrict]) =>

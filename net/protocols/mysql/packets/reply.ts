@@ -4,7 +4,7 @@ import { HEAD_BYTES, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
 import { Status } from "./protocol.ts";
 import type { QueryTables } from "../sql/query_tables.ts";
-import type { Warning } from "../sql/fitted_values.ts";
+import type { Warning } from "../values/assignment.ts";
 import { withTableNames } from "./table_names.ts";
 
 /** The outcome of a statement that returns no rows. */

@@ -26,7 +26,7 @@ import { VERSION } from "../packets/protocol.ts";
 import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
 import { SessionLocks } from "./session_locks.ts";
-import { RowWrites, type Written } from "../tables/row_writes.ts";
+import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
 import { changeDatabases, killOther } from "./server_statements.ts";
@@ -36,7 +36,8 @@ import { type JsonValue, OwnVariables } from "./own_variables.ts";
 import type { TableFacts } from "../sql/table_facts.ts";
 import { quotedName } from "../sql/literals.ts";
 import { type LockCall, valuesOf, withValues } from "../sql/parameter_sources.ts";
-import { type Warning, warningsText } from "../sql/fitted_values.ts";
+import { warningsText } from "../sql/warnings.ts";
+import type { Warning } from "../values/assignment.ts";
 import { settingsOf } from "../sql/settings.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { FOUND_ROWS } from "../sql/sql_writer.ts";
@@ -73,7 +74,6 @@ export class ClientSession implements ServerFacts {
   readonly #deps: ClientSessionDeps;
   readonly transactions: ClientTransactions;
   readonly #browser: SchemaBrowser;
-  readonly #writes: RowWrites;
   readonly #responses = new KnownResponses();
   readonly #locks: SessionLocks;
   /** The warnings from the last write statement. */
@@ -92,7 +92,6 @@ export class ClientSession implements ServerFacts {
     this.transactions = new ClientTransactions(deps);
     const nowMs = (): number => deps.clock.nowMs();
     this.#browser = new SchemaBrowser({ ...deps, variables: this.transactions.variables, nowMs });
-    this.#writes = new RowWrites(deps.node);
     this.#locks = new SessionLocks(deps.locks, deps.connectionId);
     this.knownTables = new KnownTables(deps.node);
     this.#own = new OwnVariables(deps.memory);
@@ -100,6 +99,10 @@ export class ClientSession implements ServerFacts {
 
   get database(): string {
     return this.transactions.database;
+  }
+
+  get countsFound(): boolean {
+    return this.#deps.countsFound;
   }
 
   get isUpgraded(): boolean {
@@ -181,7 +184,7 @@ export class ClientSession implements ServerFacts {
     if (sources.length > 0) await this.#locks.evaluate(sources, values, this.database, signal);
     const parameters = (): readonly SqlParameter[] => valuesOf(sources, values, this);
     const respond = (sql: string): Promise<Result> =>
-      this.#runIn({ ...statement, ...only(sql) }, [], format, signal);
+      this.#runIn({ ...statement, ...only(sql) }, () => [], format, signal);
     switch (action.kind) {
       case "account": {
         const shown = await this.#deps.accounts.run(action.account);
@@ -223,7 +226,7 @@ export class ClientSession implements ServerFacts {
         const isPlain = statement.into !== undefined ||
           (statement.command === "WITH" && statement.kind === "write");
         const shown = isPlain ? undefined : await this.#shown(statement, parameters());
-        if (shown !== undefined) return await this.#runIn(shown, shown.parameters, format, signal);
+        if (shown !== undefined) return await this.#runIn(shown, () => shown.parameters, format, signal);
       }
     }
     if (statement.command === "SAVEPOINT" && this.transactions.commitsEachStatement) return DONE;
@@ -241,37 +244,32 @@ export class ClientSession implements ServerFacts {
     // Changing the collation is a write, which would wait for the client's own transaction.
     if (command === "ALTER") await this.transactions.end(COMMIT);
     if (await changeDatabases(this.#deps.node, text, this.database)) {
-      this.#forgetTables();
+      this.knownTables.forget();
       return DONE;
     }
     if (kind === "write") {
       this.transactions.requireWritePermission(statement.database);
-      if (command !== "TRUNCATE") this.#checkSafeUpdates(text);
+      if (command !== "TRUNCATE") this.#checkSafeUpdates(statement);
     }
     if (CHANGES_SCHEMA.test(command)) {
       await this.transactions.end(COMMIT);
-      return await this.#runInSqlite(statement, values, format, signal).finally(() => this.#forgetTables());
+      return await this.#runInSqlite(statement, values, format, signal).finally(() =>
+        this.knownTables.forget()
+      );
     }
     if (!await this.transactions.enter(statement, signal)) return DONE;
     return await this.#runInSqlite(statement, values, format, signal);
   }
 
-  /**
-   * Enforces the client's `--safe-updates` option. Only WHERE is checked, because any LIMIT has already been
-   * translated to a WHERE clause.
-   */
-  #checkSafeUpdates(text: string): void {
-    if (this.transactions.variables.get("sql_safe_updates") !== 1 || !meansEveryRow(text)) return;
+  /** Enforces the client's `--safe-updates` option. */
+  #checkSafeUpdates({ text, write }: ClientStatement): void {
+    if (this.transactions.variables.get("sql_safe_updates") !== 1) return;
+    if (!(write?.isUnfiltered ?? meansEveryRow(text))) return;
     throw new MysqlFailure(
       1175,
       "HY000",
       "You are using safe update mode and you tried to update a table without a WHERE; add WHERE true to affect every row",
     );
-  }
-
-  #forgetTables(): void {
-    this.#writes.forgetTables();
-    this.knownTables.forget();
   }
 
   /**
@@ -335,8 +333,8 @@ export class ClientSession implements ServerFacts {
     query: ClientStatement,
     parameters: readonly SqlParameter[],
     signal: CancelSignal,
+    session = this.transactions.sessionFor(query.database),
   ): Promise<readonly (readonly JsonValue[])[]> {
-    const session = this.transactions.sessionFor(query.database);
     const { format } = session;
     session.format = AS_ROWS.format;
     const fields = await Promise.resolve(session.run(query, parameters, signal))
@@ -368,16 +366,17 @@ export class ClientSession implements ServerFacts {
     if (isChecked && emptied.length > 0) {
       await requireUnreferenced(node, database, emptied, command === "TRUNCATE");
     }
-    const parameters = valuesOf(statement.sources, values, this);
-    if (into !== undefined) return await this.#keep(statement, statement, parameters, signal);
+    const warnings = [...statement.warnings];
+    const bind: WritePlace["bind"] = (sources) => valuesOf(sources, values, this, warnings);
+    if (into !== undefined) return await this.#keep(statement, statement, bind(statement.sources), signal);
     const more = await this.#following(statement);
     const [count] = more;
     if (count !== undefined && count.into === undefined) {
-      return await this.#runTogether({ ...statement, more }, values, format, signal);
+      return await this.#runTogether({ ...statement, more, warnings }, bind, format, signal);
     }
-    const result = await this.#runIn(this.#limited(statement), parameters, format, signal);
+    const result = await this.#runIn({ ...this.#limited(statement), warnings }, bind, format, signal);
     if (count !== undefined) {
-      await this.#keep(statement, count, valuesOf(count.sources, values, this), signal);
+      await this.#keep(statement, count, bind(count.sources), signal);
     }
     return result;
   }
@@ -391,7 +390,7 @@ export class ClientSession implements ServerFacts {
   /** Runs several SQLite statements atomically. */
   async #runTogether(
     statement: ClientStatement,
-    values: readonly SqlParameter[],
+    bind: WritePlace["bind"],
     format: string,
     signal: CancelSignal,
   ): Promise<Done> {
@@ -401,9 +400,9 @@ export class ClientSession implements ServerFacts {
     let [changes, insertId]: [number | bigint, number | bigint] = [0, 0];
     let generated: number | bigint | undefined;
     try {
-      for (const { text, sources } of [statement, ...statement.more]) {
-        const part = { ...statement, ...only(text) };
-        const done = await this.#runIn(part, valuesOf(sources, values, this), format, signal, session);
+      for (const { text, sources, write } of [statement, ...statement.more]) {
+        const part = { ...statement, ...only(text), sources, write };
+        const done = await this.#runIn(part, bind, format, signal, session);
         if (!("changes" in done)) {
           throw unsupported("RETURNING in a statement that needs multiple SQLite statements");
         }
@@ -422,7 +421,7 @@ export class ClientSession implements ServerFacts {
     if (CHANGES_SCHEMA.test(statement.command)) return DONE;
     this.#changes = changes;
     this.#insertId = generated ?? this.#insertId;
-    return { changes, insertId };
+    return { changes, insertId, warnings: statement.warnings };
   }
 
   /**
@@ -431,7 +430,7 @@ export class ClientSession implements ServerFacts {
    */
   async #runIn(
     statement: ClientStatement,
-    parameters: readonly SqlParameter[],
+    bind: WritePlace["bind"],
     format: string,
     signal: CancelSignal,
     session = this.transactions.sessionFor(statement.database),
@@ -449,31 +448,25 @@ export class ClientSession implements ServerFacts {
       if (session.hasTransaction) this.transactions.noteWrite();
       else this.#writing = session;
     }
-    const run = async (text = statement.text, values = parameters): Promise<EncodedFields | undefined> =>
+    const run: WritePlace["run"] = async (text, values) =>
       await session.run(
         { ...statement, text: statement.isSqliteDialect ? withoutTypes(text) : text },
         values,
         signal,
       );
+    const rows: WritePlace["rows"] = (text, values) =>
+      this.#rowsOf({ ...statement, ...only(text) }, values, signal, session);
     try {
-      const mode = String(this.transactions.variables.get("sql_mode"));
-      const keepsZeroIds = /NO_AUTO_VALUE_ON_ZERO/i.test(mode);
-      const countsFound = this.#deps.countsFound || statement.isSqliteDialect;
-      const place = {
-        session,
-        database: database ?? this.database,
-        keepsZeroIds,
-        countsFound,
-        mode,
-        run,
-      };
+      const place = { node: this.#deps.node, database: database ?? this.database, bind, run, rows };
       const result = kind === "write" || kind === "call"
         ? await withinWait(
           async () =>
-            kind === "call" ? (await run())!.bytes : await this.#writes.run(statement, parameters, place),
+            kind === "call"
+              ? (await run(statement.text, bind(statement.sources)))!.bytes
+              : await runWrite(statement, place),
           this.transactions.waitIn(place.database),
         )
-        : this.#found(await run(withTypes(statement)));
+        : this.#found(await run(withTypes(statement), bind(statement.sources)));
       return this.#counted(result, place.database, statement);
     } catch (error) {
       // MySQL treats a view as a missing table here, but SQLite rejects the statement.
@@ -501,15 +494,19 @@ export class ClientSession implements ServerFacts {
   }
 
   /** Records the values that SHOW WARNINGS, ROW_COUNT() and LAST_INSERT_ID() will return. */
-  #counted(result: Written | Uint8Array, database: string, { tables, kind }: ClientStatement): Result {
+  #counted(
+    result: Written | Uint8Array,
+    database: string,
+    { tables, kind, warnings }: ClientStatement,
+  ): Result {
     if (result instanceof Uint8Array) {
       this.#changes = -1;
       return { bytes: result, database, tables, isOfCall: kind === "call" };
     }
-    this.#warnings = result.warnings ?? [];
+    this.#warnings = warnings;
     this.#changes = result.changes;
     this.#insertId = result.lastId ?? this.#insertId;
-    return result;
+    return { ...result, warnings };
   }
 
   /** Cancels an autocommit write. This needs a separate method because such writes ignore the cancel signal. */

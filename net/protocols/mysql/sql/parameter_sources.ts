@@ -1,4 +1,5 @@
 import type { SqlParameter, SqlValue } from "../../../../core/sql/values.ts";
+import type { Warning } from "../values/assignment.ts";
 import type { ServerFacts } from "./sql_writer.ts";
 
 /**
@@ -20,7 +21,7 @@ export interface ClientValue {
   /** The parameter's zero-based index. */
   readonly value: number;
   /** Converts the value before it is bound. */
-  readonly convert?: (value: SqlValue) => SqlValue;
+  readonly convert?: (value: SqlValue, warnings?: Warning[]) => SqlValue;
 }
 
 /** A call such as `GET_LOCK('name', 10)`, whose arguments are literals or client parameters. */
@@ -76,12 +77,13 @@ export function valuesOf(
   sources: readonly ParameterSource[],
   values: readonly SqlParameter[],
   facts: ServerFacts,
+  warnings?: Warning[],
 ): readonly SqlParameter[] {
   return sources.map((source) => {
     if (typeof source === "string" || source instanceof Uint8Array) return source;
     if ("value" in source) {
       const value = values[source.value] ?? null;
-      return source.convert === undefined ? value : source.convert(plainValue(value));
+      return source.convert === undefined ? value : source.convert(plainValue(value), warnings);
     }
     if ("lock" in source) return facts.lock(source);
     if ("own" in source) return facts.own(source.own);

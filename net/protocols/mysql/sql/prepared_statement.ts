@@ -58,6 +58,7 @@ export class PreparedStatement {
     };
     return {
       database: this.#database,
+      countsFound: facts.countsFound,
       isUpgraded: record("upgraded", () => facts.isUpgraded),
       variable: (name) => record(`@@${name}`, () => facts.variable(name)),
       fact: (name) => facts.fact(name),

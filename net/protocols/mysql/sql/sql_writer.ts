@@ -2,6 +2,7 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure, syntaxFailure, tooLong, unsupported } from "../failure.ts";
+import type { Warning } from "../values/assignment.ts";
 import { BIGINT, type MysqlType, TEXT, typeOfValue, UNKNOWN } from "../values/types.ts";
 import type { Action } from "./actions.ts";
 import type { TableAlteration } from "./definition/table_change.ts";
@@ -22,6 +23,7 @@ import {
   ParameterSources,
 } from "./parameter_sources.ts";
 import { QueryTablesReader } from "./query_tables.ts";
+import type { NewRows, RowWrite } from "./row_write.ts";
 import { serverTable } from "./server_tables.ts";
 import { isSameLiteral, sqliteText } from "./sqlite_dialect/text.ts";
 import { NO_TABLE, type TableFacts, TableNeeded } from "./table_facts.ts";
@@ -32,6 +34,8 @@ export interface ServerFacts {
   readonly database: string;
   /** Whether every node has the SQL functions of this version. See `Context.isPortable`. */
   readonly isUpgraded: boolean;
+  /** Whether an UPDATE also counts the rows that already have the new values. See `Capability.foundRows`. */
+  readonly countsFound: boolean;
   /** Returns the value of `@@name`, or undefined for an unknown variable. */
   variable(name: string): string | number | undefined;
   /** Returns the value of a function without arguments, such as `VERSION()`, given its uppercase name. */
@@ -50,6 +54,7 @@ export interface SqliteStatement {
   readonly sources: readonly ParameterSource[];
   /** Where to store the single result row: in user variables or in FOUND_ROWS(). */
   readonly into: readonly string[] | typeof FOUND_ROWS | undefined;
+  readonly write?: RowWrite | undefined;
 }
 
 export const FOUND_ROWS = "FOUND_ROWS";
@@ -93,15 +98,12 @@ export class SqlWriter implements Context {
   action: Action | undefined;
   unless: string | undefined;
   readonly emptied: string[] = [];
-  updatesOthers = false;
-  isReturning = false;
+  readonly warnings: Warning[] = [];
   isDefinition = false;
   /** Whether the statement is an INSERT, UPDATE or DELETE without IGNORE. */
   failsOnWarnings = false;
   /** Whether ON DUPLICATE KEY UPDATE is being written, where `VALUES(a)` refers to the new row. */
   isUpsert = false;
-  /** The column that is set to LAST_INSERT_ID(value). */
-  idColumn: string | undefined;
 
   /** @param parameterTypes the types of the client's parameters, which are unknown until a prepared statement runs */
   constructor(statement: Statement, facts: ServerFacts, parameterTypes: readonly MysqlType[]) {
@@ -120,16 +122,31 @@ export class SqlWriter implements Context {
     return this.isDefinition || !this.facts.isUpgraded;
   }
 
+  get isStrictMode(): boolean {
+    return STRICT.test(this.mode);
+  }
+
   get isStrictWrite(): boolean {
-    return this.failsOnWarnings && STRICT.test(this.mode);
+    return this.failsOnWarnings && this.isStrictMode;
+  }
+
+  /** Whether a write skips the rows that violate a foreign key. SQLite's OR IGNORE does not cover those. */
+  get skipsOrphans(): boolean {
+    return !this.failsOnWarnings && !this.isDefinition && !this.isSqliteDialect &&
+      this.facts.variable("foreign_key_checks") !== 0;
+  }
+
+  /** Describes the rows that the next statement stores. */
+  newRows(values: NewRows["values"], from: string): NewRows {
+    return { prefix: this.prefix, values, from, sources: this.#sources };
   }
 
   /** Adds a SQLite statement. */
-  add(text: string): void {
+  add(text: string, write?: RowWrite): void {
     // Check the length first, so that V8 never has to flatten an oversized concatenated string.
     if (text.length > LIMITS.statementBytesMax) throw tooLong();
     const whole = `${this.prefix} ${text.trimStart()}`.trim();
-    this.#written.push({ ...this.#sources.numbered(whole), into: this.into });
+    this.#written.push({ ...this.#sources.numbered(whole), into: this.into, ...write && { write } });
     this.prefix = "";
     this.into = undefined;
   }

@@ -36,12 +36,44 @@ export interface TableFacts {
   readonly hasRowid: boolean;
   /** The CREATE statements of the table, its indexes and its triggers, in that order. */
   readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
+  /** The primary and unique keys, except for those on expressions. */
+  readonly keys: readonly UniqueKey[];
+  readonly references: readonly ForeignKey[];
+}
+
+export interface UniqueKey {
+  /** The name of the SQLite index. */
+  readonly index: string;
+  /** Whether the index has a WHERE clause. */
+  readonly isPartial: boolean;
+  readonly parts: readonly KeyPart[];
+}
+
+export interface KeyPart {
+  readonly column: Column;
+  /** The length of the prefix, if the key does not cover the whole value. */
+  readonly length: number | undefined;
+}
+
+export interface ForeignKey {
+  /** SQLite's number for the key within its table. */
+  readonly id: number;
+  readonly columns: readonly Column[];
+  readonly parent: string;
+  readonly parentColumns: readonly string[];
 }
 
 /** The name of the constraint that marks a table as following MySQL's storage rules. It ends with a version. */
 export const TABLE_MARKER = "walraft mysql 1";
 
-export const NO_TABLE: TableFacts = { columns: [], source: new Map(), hasRowid: false, schema: [] };
+export const NO_TABLE: TableFacts = {
+  columns: [],
+  source: new Map(),
+  hasRowid: false,
+  schema: [],
+  keys: [],
+  references: [],
+};
 
 /** Thrown when translation needs a table's definition. The caller loads it and translates the statement again. */
 export class TableNeeded extends Error {

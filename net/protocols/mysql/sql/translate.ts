@@ -27,14 +27,13 @@ import { requireTimelyValues } from "./forms/trigger.ts";
 import { update } from "./forms/update.ts";
 import { listOf } from "./grammar/clauses.ts";
 import type { Statement, Token } from "./grammar/statement.ts";
-import { toText } from "./literals.ts";
 import { type Locking, lockingOf } from "./locking.ts";
 import type { ParameterSource } from "./parameter_sources.ts";
 import type { QueryTables } from "./query_tables.ts";
 import { type ServerFacts, type SqliteStatement, SqlWriter } from "./sql_writer.ts";
 import type { MysqlType } from "../values/types.ts";
 import { passesThrough, sqliteStatement } from "./sqlite_dialect/text.ts";
-import { isKept } from "./exact_numbers.ts";
+import type { Warning } from "../values/assignment.ts";
 import { isQuery } from "./grammar/operators.ts";
 
 export type { ServerFacts, SqliteStatement };
@@ -59,12 +58,8 @@ export interface Translated extends SqliteStatement {
   /** Whether the statement references tables outside `information_schema`. */
   readonly namesTables: boolean;
   readonly tables: QueryTables;
-  /** Whether the statement has ON DUPLICATE KEY UPDATE or ON CONFLICT, and no RETURNING clause. */
-  readonly isUpsert: boolean;
-  /** The column assigned with LAST_INSERT_ID(value). Its new value becomes the result of LAST_INSERT_ID(). */
-  readonly idColumn: string | undefined;
-  /** Whether the statement has a number with more digits than SQLite preserves. */
-  readonly hasLongNumbers: boolean;
+  /** Warnings about literals that were changed to fit their columns. */
+  readonly warnings: readonly Warning[];
   /** The number of parameters that the client must supply. */
   readonly parameterCount: number;
   readonly locking: Locking | undefined;
@@ -143,6 +138,7 @@ export function translate(
     text: first?.text ?? "",
     sources: first?.sources ?? [],
     into: first?.into,
+    write: first?.write,
     more,
     alterations: writer.alterations,
     action: writer.action,
@@ -152,19 +148,11 @@ export function translate(
     database: writer.database,
     namesTables: writer.namesTables,
     tables: writer.tables,
-    isUpsert: writer.updatesOthers && !writer.isReturning,
-    idColumn: writer.idColumn && toText(writer.idColumn),
-    hasLongNumbers: hasLongNumbers(statement.tokens),
+    warnings: writer.warnings,
     parameterCount: statement.parameterCount,
     locking: lockingOf(statement.tokens),
     isSqliteDialect: writer.isSqliteDialect,
   };
-}
-
-function hasLongNumbers(tokens: Tokens): boolean {
-  return tokens.some(({ kind, text, inner }) =>
-    kind === "number" || kind === "string" ? !isKept(text) : hasLongNumbers(inner)
-  );
 }
 
 /** Unsupported statements, each with the description and advice for its error message. */

@@ -1,53 +1,58 @@
 /** Builds MySQL's error messages for foreign key violations. SQLite does not report which foreign key failed. */
-import type { Sql } from "../../../../core/service/sql.ts";
 import { MysqlFailure } from "../failure.ts";
+import { hasParent } from "../sql/forms/key_lookups.ts";
 import { inBackticks } from "../sql/literals.ts";
-import { hasValue, type Reference, referencesOf } from "./table_columns.ts";
+import type { RowWrite } from "../sql/row_write.ts";
+import type { ForeignKey } from "../sql/table_facts.ts";
+import { selectNewRows } from "./new_rows.ts";
+import type { WritePlace } from "./row_writes.ts";
+import { type Reference, referencesOf } from "./table_columns.ts";
 
-export interface ReferringWrite {
-  readonly keyword: string;
-  readonly table: string;
-  /** Whether an UPDATE sets the column. */
-  sets(column: string): boolean;
-  /** Returns the column's value if the write has a single row and the value is known. */
-  valueOf(column: string): string | undefined;
-}
-
-export async function brokenReference(
-  node: Sql,
-  database: string,
-  write: ReferringWrite,
-): Promise<MysqlFailure> {
-  const { keyword, table } = write;
+export async function brokenReference(write: RowWrite, place: WritePlace): Promise<MysqlFailure> {
+  const { verb, table: facts, newRows } = write;
+  const { node, database } = place;
+  const table = facts.columns[0]?.table ?? "";
   const references = await referencesOf(node, database, table).catch(() => []);
-  const isSame = (name: string): boolean => name.toLowerCase() === table.toLowerCase();
-  const own = references.filter(({ child, from }) =>
-    isSame(child) && (keyword !== "UPDATE" || from.some((column) => write.sets(column)))
-  );
-  if (keyword === "DELETE" || (keyword === "UPDATE" && own.length === 0)) {
-    const others = references.filter(({ parent }) => isSame(parent));
+  const own = verb === "DELETE"
+    ? []
+    : facts.references.filter(({ columns }) =>
+      verb === "INSERT" || columns.some((column) => newRows?.values.has(column))
+    );
+  const others = references.filter(({ parent }) => parent.toLowerCase() === table.toLowerCase());
+  const isCertain = own.length === 1 && (others.length === 0 || write.isUpsert === true);
+  const orphaned = isCertain ? own[0] : await firstWithoutParent(write, own, place);
+  if (
+    orphaned === undefined &&
+    (others.length > 0 ? write.isUpsert !== true : verb !== "INSERT" && own.length === 0)
+  ) {
     // If there are several candidate foreign keys, the schema alone does not show which one failed. Omit the
     // name rather than risk reporting the wrong key.
     const [only] = others.length === 1 ? others : [];
     return new MysqlFailure(1451, "23000", `Cannot delete or update a parent row: ${failed(database, only)}`);
   }
-  const broken = own.length === 1 ? own[0] : await firstWithoutParent(node, database, own, write);
+  const broken = references.find(({ child, id }) => child === table && id === orphaned?.id);
   return new MysqlFailure(1452, "23000", `Cannot add or update a child row: ${failed(database, broken)}`);
 }
 
 async function firstWithoutParent(
-  node: Sql,
-  database: string,
-  references: readonly Reference[],
-  write: ReferringWrite,
-): Promise<Reference | undefined> {
+  { newRows }: RowWrite,
+  references: readonly ForeignKey[],
+  place: WritePlace,
+): Promise<ForeignKey | undefined> {
+  if (newRows === undefined) return undefined;
   for (const reference of references) {
-    const { from: [column, second], parent, to: [target] } = reference;
-    if (column === undefined || second !== undefined || !target) continue;
-    const value = write.valueOf(column);
-    const isThere = value === undefined ||
-      await hasValue(node, database, parent, target, value).catch(() => true);
-    if (!isThere) return reference;
+    const { columns } = reference;
+    const test = hasParent(
+      reference,
+      (column) => ({ sql: `c${columns.indexOf(column)}`, type: column.type }),
+    );
+    const found = await selectNewRows(
+      place,
+      newRows,
+      columns,
+      (rows) => `SELECT 1 FROM ${rows} WHERE NOT ${test}`,
+    );
+    if (found?.length === 1) return reference;
   }
   return undefined;
 }

@@ -3,83 +3,106 @@
  * them.
  */
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
-import type { Sql } from "../../../../core/service/sql.ts";
-import type { SqlParameter } from "../../../../core/sql/values.ts";
-import { brokenReference } from "./broken_references.ts";
 import { MysqlFailure } from "../failure.ts";
-import { type StoredValue, storedValues, tableWritten } from "../sql/stored_values.ts";
-import { keyOf } from "./table_columns.ts";
+import { PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
+import { prefixText, rowWithKey } from "../sql/forms/key_lookups.ts";
+import type { RowWrite } from "../sql/row_write.ts";
+import type { UniqueKey } from "../sql/table_facts.ts";
+import { convertValue } from "../values/convert.ts";
+import { TEXT } from "../values/types.ts";
+import { brokenReference } from "./broken_references.ts";
+import { selectNewRows } from "./new_rows.ts";
+import type { WritePlace } from "./row_writes.ts";
 
-/**
- * SQLite lists the columns as `t.a, t.b`. It reports an expression index as `index 'name'`, which is left
- * untranslated.
- */
-const BROKEN = /(UNIQUE|NOT NULL) constraint failed: ([^.']+)\.(.+)$/;
-const DELETE = /^DELETE\s+FROM\s+(?:`((?:[^`]|``)+)`|(\w+))/i;
+/** SQLite lists the columns as `t.a, t.b`. It reports an expression index as `index 'name'`. */
+const BROKEN = /(UNIQUE|NOT NULL) constraint failed: (?:index '(.+)'|([^.']+)\.(.+))$/;
 /** SQLite extended result codes (https://www.sqlite.org/rescode.html). */
 const FOREIGN_KEY_CODE = 787;
 const PRIMARY_CODES: readonly (number | undefined)[] = [1555, 2579];
 /** MySQL also truncates the value in its message. */
 const SHOWN_CHARACTERS_MAX = 64;
 
-export interface BrokenWrite {
-  readonly text: string;
-  readonly parameters: readonly SqlParameter[];
-  /** The table's lowercase column names. */
-  readonly columns: readonly string[];
-}
-
 /** @returns the error to throw, which is `error` itself if MySQL's message would add nothing */
 export async function brokenRule(
-  node: Sql,
-  database: string,
   error: unknown,
-  write: BrokenWrite,
+  write: RowWrite | undefined,
+  place: WritePlace,
 ): Promise<unknown> {
   if (error instanceof MysqlFailure) return error;
   const { code, message, details } = toErrorRecord(error);
   if (ERROR_CODES[code].mayHaveCommitted) return error;
-  if (details.sqlite_code === FOREIGN_KEY_CODE) {
-    return await brokenReference(node, database, {
-      keyword: /^\w+/.exec(write.text)?.[0].toUpperCase() ?? "",
-      table: tableOf(write.text),
-      sets: (column) => storedValues(write.text).some((value) => isNamed(value, column, write)),
-      valueOf: (column) => valueOf(column, write),
-    });
-  }
-  const [, rule, table = "", named = ""] = BROKEN.exec(message) ?? [];
+  if (details.sqlite_code === FOREIGN_KEY_CODE) return write ? await brokenReference(write, place) : error;
+  const [, rule, index, named, list = ""] = BROKEN.exec(message) ?? [];
   if (rule === undefined) return error;
-  if (rule === "NOT NULL") return new MysqlFailure(1048, "23000", `Column '${named}' cannot be null`);
-  const columns = named.split(`, ${table}.`);
-  const key = PRIMARY_CODES.includes(details.sqlite_code)
-    ? "PRIMARY"
-    : await keyOf(node, database, table, columns).catch(() => undefined) ?? columns.join("_");
-  const entry = columns.map((column) => valueOf(column, write) ?? "?").join("-").slice(
-    0,
-    SHOWN_CHARACTERS_MAX,
-  );
-  return new MysqlFailure(1062, "23000", `Duplicate entry '${entry}' for key '${table}.${key}'`);
-}
-
-function tableOf(text: string): string {
-  const [, quoted, plain] = DELETE.exec(text) ?? [];
-  return quoted?.replaceAll("``", "`") ?? plain ?? tableWritten(text) ?? "";
-}
-
-function isNamed({ column }: StoredValue, name: string, { columns }: BrokenWrite): boolean {
-  return (typeof column === "string" ? column : columns[column]) === name.toLowerCase();
-}
-
-/** SQLite does not report which row failed, so the value is known only for a single-row write. */
-function valueOf(name: string, write: BrokenWrite): string | undefined {
-  const [first, other] = storedValues(write.text).filter((value) => isNamed(value, name, write));
-  if (first === undefined || other !== undefined) return undefined;
-  const value = first.value.trim();
-  const [, place] = /^\?(\d+)$/.exec(value) ?? [];
-  if (place !== undefined) {
-    const given = write.parameters[Number(place) - 1];
-    return typeof given === "object" ? undefined : String(given);
+  const own = write?.table.columns[0]?.table;
+  const table = named ?? own;
+  // The table may be one that a trigger writes to.
+  const facts = table === own ? write?.table : undefined;
+  if (rule === "NOT NULL") {
+    const column = facts?.columns.find(({ name }) => name === list);
+    // MySQL reports different errors for an omitted column and an explicit NULL.
+    return write?.verb === "INSERT" && column !== undefined && write.newRows?.values.has(column) === false &&
+        column.defaultSql === undefined && !column.isGenerated
+      ? new MysqlFailure(1364, "HY000", `Field '${list}' doesn't have a default value`)
+      : new MysqlFailure(1048, "23000", `Column '${list}' cannot be null`);
   }
-  if (/^'(?:[^']|'')*'$/.test(value)) return value.slice(1, -1).replaceAll("''", "'");
-  return /^-?[\d.]+$/.test(value) ? value : undefined;
+  const columns = list.split(`, ${table}.`);
+  const key = facts?.keys.find(({ parts, index: name }) =>
+    index === undefined
+      ? parts.map(({ column, length }) => length ?? column.name).join("\0") === columns.join("\0")
+      : name === index
+  );
+  if (index !== undefined && key === undefined) return error;
+  const name = PRIMARY_CODES.includes(details.sqlite_code)
+    ? "PRIMARY"
+    : keyName(table!, key) ?? columns.join("_");
+  const entry = (key && await duplicateEntry(write!, key, place)) ?? columns.map(() => "?").join("-");
+  return new MysqlFailure(
+    1062,
+    "23000",
+    `Duplicate entry '${entry.slice(0, SHOWN_CHARACTERS_MAX)}' for key '${table}.${name}'`,
+  );
+}
+
+/** Returns the key's name as `information_schema` shows it. */
+function keyName(table: string, key: UniqueKey | undefined): string | undefined {
+  const name = key?.index.replace(PREFIX_SUFFIX, "").replace("sqlite_autoindex_", "unique_");
+  return name?.startsWith(`${table}.`) ? name.slice(table.length + 1) : name;
+}
+
+/** SQLite does not report the value, so look for the first new row that duplicates a stored row or an earlier one. */
+async function duplicateEntry(
+  { newRows, isUpsert, table }: RowWrite,
+  key: UniqueKey,
+  place: WritePlace,
+): Promise<string | undefined> {
+  const columns = key.parts.map(({ column }) => column);
+  // The duplicate of an upsert comes from its update, not from the new rows.
+  if (newRows === undefined || isUpsert === true || columns.some(({ isGenerated }) => isGenerated)) {
+    return undefined;
+  }
+  const values = key.parts.map((part, at) => prefixText(`walraft_new.c${at}`, part));
+  const groups = columns.map(({ type }, at) =>
+    type.kind === "text" && type.collation === "insensitive" ? `${values[at]} COLLATE NOCASE` : values[at]
+  );
+  const stored = rowWithKey(
+    key,
+    table.hasRowid ? "_rowid_" : "0",
+    (column) => ({ sql: `walraft_new.c${columns.indexOf(column)}`, type: column.type }),
+  );
+  const shown = values.map((sql) => `substr(CAST(${sql} AS TEXT), 1, ${SHOWN_CHARACTERS_MAX})`);
+  const [row] = await selectNewRows(
+    place,
+    newRows,
+    columns,
+    (rows) =>
+      `SELECT ${shown.join(", ")} FROM (SELECT *, row_number() OVER () AS n FROM ${rows}) AS walraft_new
+      WHERE ${values.map((sql) => `${sql} IS NOT NULL`).join(" AND ")}
+      ORDER BY row_number() OVER (PARTITION BY ${groups.join(", ")} ORDER BY n) > 1
+        OR EXISTS (${stored} AND walraft_0 IS NOT walraft_new.id) DESC, n`,
+  ) ?? [];
+  return row?.map((text, at) => {
+    const { type, isMarked } = columns[at]!;
+    return isMarked ? convertValue(type.kind === "decimal" ? Number(text) : String(text), type, TEXT) : text;
+  }).join("-");
 }

@@ -7,50 +7,18 @@ import { MysqlFailure } from "../failure.ts";
 import { mysqlTypeOf, referenceName } from "../functions/schema_functions.ts";
 import { noteOf, type ViewColumn } from "../sql/definition/notes.ts";
 import { keyExpressionsOf } from "../sql/definition/key_expressions.ts";
+import { keyPartsOf } from "../sql/definition/prefix_keys.ts";
 import { type ColumnText, tableText } from "../sql/definition/table_text.ts";
-import { inBackticks, toBinary } from "../sql/literals.ts";
-import { type Column, NO_TABLE, TABLE_MARKER, type TableFacts } from "../sql/table_facts.ts";
+import { plainName, toBinary } from "../sql/literals.ts";
+import {
+  type Column,
+  type ForeignKey,
+  NO_TABLE,
+  TABLE_MARKER,
+  type TableFacts,
+  type UniqueKey,
+} from "../sql/table_facts.ts";
 import { type Collation, type MysqlType, typeOfDeclared, UNKNOWN } from "../values/types.ts";
-
-export interface TableColumn {
-  /** The lowercase name. */
-  readonly name: string;
-  /** The declared type in lowercase. */
-  readonly type: string;
-  /** Whether the column is an alias for the rowid, as an AUTO_INCREMENT column is. */
-  readonly isId: boolean;
-  /** False if the table is declared WITHOUT ROWID. */
-  readonly hasRowid: boolean;
-  /** Whether the column is NOT NULL and has no default. */
-  readonly needsValue: boolean;
-}
-
-/** Generated columns are excluded because they cannot be assigned. */
-const COLUMNS = `SELECT x.name, x.type, x.pk = 1 AND l.wr = 0 AND upper(x.type) = 'INTEGER'
-    AND NOT EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE pk = 2), l.wr, x."notnull" = 1 AND x.dflt_value IS NULL
-  FROM pragma_table_list(?1) l JOIN pragma_table_xinfo(?1) x
-  WHERE l.schema = 'main' AND l.type <> 'view' AND x.hidden = 0 ORDER BY x.cid`;
-
-/**
- * @param level the read consistency level. The default reads this node's local state, which may miss very
- * recent changes.
- */
-export async function columnsOf(
-  node: Sql,
-  database: string,
-  table: string,
-  level: ReadLevel = "stale",
-): Promise<readonly TableColumn[]> {
-  let rows = await rowsOf(node, database, COLUMNS, [table], level);
-  if (rows.length === 0) rows = await rowsOf(node, database, COLUMNS, [table], "linearizable");
-  return rows.map(([name, type, isId, hasNone, needsValue]) => ({
-    name: String(name).toLowerCase(),
-    type: String(type).toLowerCase(),
-    isId: isId === 1,
-    hasRowid: hasNone === 0,
-    needsValue: needsValue === 1,
-  }));
-}
 
 const SCHEMA =
   `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql IS NOT NULL
@@ -74,6 +42,8 @@ export async function factsOf(
   const isTable = first.sql.startsWith("CREATE TABLE");
   if (isTable && JSON.stringify(schema) === JSON.stringify(before?.schema)) return before!;
   const rows = await rowsOf(node, database, FACTS, [table], "linearizable");
+  // The table may have been dropped since the first query.
+  if (rows.length === 0) return NO_TABLE;
   const text = isTable ? tableText(first.sql) : undefined;
   const isMarked = text?.constraints.some(({ name }) => name === TABLE_MARKER) === true;
   const hasRowid = first.type === "table" && rows[0]?.[6] === 0;
@@ -104,7 +74,62 @@ export async function factsOf(
     const name = toBinary(column.name);
     return [name.toLowerCase(), { name, type: column.type, column }];
   }));
-  return { columns, source, hasRowid, schema };
+  const keys = isTable ? await keysOf(node, database, columns, schema) : [];
+  const references = isTable && /REFERENCES/i.test(first.sql)
+    ? await foreignKeysOf(node, database, columns)
+    : [];
+  return { columns, source, hasRowid, schema, keys, references };
+}
+
+const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno)
+  FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k WHERE i."unique" = 1 GROUP BY i.seq ORDER BY i.seq DESC`;
+/** Matches a part of the hidden index in `prefix_keys.ts`. */
+const PREFIX_PART = /^substr\((`(?:[^`]|``)+`), 1, (\d+)\)/;
+
+/** Returns the unique keys, except for those on expressions. */
+async function keysOf(
+  node: Sql,
+  database: string,
+  columns: readonly Column[],
+  schema: TableFacts["schema"],
+): Promise<readonly UniqueKey[]> {
+  const hasIndex = columns.some(({ isIndexed, isId }) => isIndexed && !isId) || schema.length > 1;
+  const rows = hasIndex ? await rowsOf(node, database, KEYS, [columns[0]!.table], "linearizable") : [];
+  const keys = rows.flatMap(([index, isPartial, names]): UniqueKey[] => {
+    const texts = keyPartsOf(schema.find(({ name }) => name === index)?.sql ?? "");
+    const parts = (JSON.parse(String(names)) as (string | null)[]).map((name, at) => {
+      const [, prefixed = "", length] = name === null ? PREFIX_PART.exec(texts[at]?.text ?? "") ?? [] : [];
+      const column = columns.find((each) => each.name === (name ?? plainName(prefixed)));
+      return column && { column, length: length === undefined ? undefined : Number(length) };
+    });
+    return parts.every((part) => part !== undefined)
+      ? [{ index: String(index), isPartial: isPartial === 1, parts }]
+      : [];
+  });
+  const column = columns.find(({ isId }) => isId);
+  return column === undefined
+    ? keys
+    : [{ index: "PRIMARY", isPartial: false, parts: [{ column, length: undefined }] }, ...keys];
+}
+
+const FOREIGN_KEYS = `SELECT id, "table", json_group_array("from" ORDER BY seq), json_group_array(
+    coalesce("to", (SELECT p.name FROM pragma_table_info(f."table") p WHERE p.pk = f.seq + 1), '') ORDER BY seq)
+  FROM pragma_foreign_key_list(?1) f GROUP BY id ORDER BY id DESC`;
+
+async function foreignKeysOf(
+  node: Sql,
+  database: string,
+  columns: readonly Column[],
+): Promise<readonly ForeignKey[]> {
+  const rows = await rowsOf(node, database, FOREIGN_KEYS, [columns[0]?.table ?? ""], "linearizable");
+  return rows.map(([id, parent, from, to]) => ({
+    id: Number(id),
+    columns: (JSON.parse(String(from)) as string[]).flatMap((name) =>
+      columns.filter((each) => each.name === name)
+    ),
+    parent: String(parent),
+    parentColumns: JSON.parse(String(to)),
+  }));
 }
 
 /** Completes a view's column with the type that CREATE VIEW recorded. */
@@ -148,25 +173,9 @@ export async function hasCounters(node: Sql, database: string): Promise<boolean>
   return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;
 }
 
-/** This query returns the same key names as `information_schema`. */
-const KEY = `SELECT replace(iif(instr(i.name, ?1 || '.') = 1, substr(i.name, length(?1) + 2), i.name),
-    'sqlite_autoindex_', 'unique_')
-  FROM pragma_index_list(?1) i WHERE i."unique" = 1
-    AND (SELECT json_group_array(name) FROM (SELECT name FROM pragma_index_info(i.name) ORDER BY seqno)) = ?2`;
-
-/** @returns the name of the UNIQUE key on these columns */
-export async function keyOf(
-  node: Sql,
-  database: string,
-  table: string,
-  columns: readonly string[],
-): Promise<string | undefined> {
-  const [found] = await rowsOf(node, database, KEY, [table, JSON.stringify(columns)], "stale");
-  return found === undefined ? undefined : String(found[0]);
-}
-
 /** A foreign key. */
 export interface Reference {
+  readonly id: number;
   readonly child: string;
   readonly from: readonly string[];
   readonly parent: string;
@@ -190,23 +199,13 @@ export async function referencesOf(
 ): Promise<readonly Reference[]> {
   const rows = await rowsOf(node, database, REFERENCES, [table], "stale");
   return rows.map(([child, from, parent, to, sql, id]) => ({
+    id: Number(id),
     child: String(child),
     from: JSON.parse(String(from)),
     parent: String(parent),
     to: JSON.parse(String(to)),
     name: referenceName(String(sql), String(child), Number(id)) ?? `${child}_ibfk_${id}`,
   }));
-}
-
-export async function hasValue(
-  node: Sql,
-  database: string,
-  table: string,
-  column: string,
-  value: string,
-): Promise<boolean> {
-  const sql = `SELECT 1 FROM ${inBackticks(table)} WHERE ${inBackticks(column)} = ? LIMIT 1`;
-  return (await rowsOf(node, database, sql, [value], "stale")).length > 0;
 }
 
 /** Whether a table or view exists, even if it was only just created. */

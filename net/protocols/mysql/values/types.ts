@@ -138,6 +138,11 @@ const INTEGER_BITS: Readonly<Record<string, number>> = {
 };
 const MEMBER = /'((?:[^']|'')*)'/g;
 
+/** Returns the values of an ENUM or SET type. */
+export function membersOf(declared: string): readonly string[] {
+  return Array.from(declared.matchAll(MEMBER), ([, own]) => own!.replaceAll("''", "'"));
+}
+
 /**
  * Returns the type of a column. A type name that MySQL lacks follows SQLite's affinity rules.
  * @param declared the declared type in lowercase, except for the values of an ENUM
@@ -167,7 +172,7 @@ export function typeOfDeclared(declared: string, collation: Collation): MysqlTyp
     case "enum":
       return {
         ...text,
-        members: Array.from(declared.matchAll(MEMBER), ([, own]) => own!.replaceAll("''", "'")),
+        members: membersOf(declared),
       };
     case "set":
       return text;

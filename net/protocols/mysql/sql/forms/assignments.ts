@@ -4,174 +4,241 @@
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
+import { eventOf, isTimestampTrigger } from "../definition/trigger_guards.ts";
 import { forSqlite } from "../expressions/conversions.ts";
+import type { SourceColumn } from "../expressions/scope.ts";
+import { isGiven, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
-import { grouped, made, type Token } from "../grammar/statement.ts";
-import { isName, type TableName } from "../grammar/tables.ts";
-import { asName, plainName, toBinary } from "../literals.ts";
+import { made, type Token } from "../grammar/statement.ts";
+import { isName } from "../grammar/tables.ts";
+import { asName, inBackticks, keyOf, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
+import type { Column, TableFacts } from "../table_facts.ts";
+import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
+import { ColumnValues } from "./stored_values.ts";
 
 type Tokens = readonly Token[];
 
 export interface Assignment {
   /** The column's table qualifier, if any. */
   readonly table: Token | undefined;
+  /** The column's name. In the SQLite dialect, it may also be a parenthesized list of names. */
   readonly column: Token;
   readonly value: Tokens;
 }
 
+/** The table that a statement writes to. */
+export interface Target {
+  readonly facts: TableFacts;
+  /** The table's alias or name, quoted. */
+  readonly name: string;
+}
+
+/** A translated assignment. */
+export interface Change {
+  /** The column's name in SQL. */
+  readonly name: string;
+  /** Undefined for a view, or if the name is not that of a known column. */
+  readonly column: Column | undefined;
+  readonly value: Value;
+  /** Whether the value may differ each time it is evaluated. */
+  readonly isVolatile: boolean;
+  readonly hasQuery: boolean;
+  /** Whether the assignment has the form `a = LAST_INSERT_ID(value)`. */
+  readonly keepsId: boolean;
+  /** Whether the column is assigned to itself. */
+  readonly isSame: boolean;
+}
+
 /** @throws MysqlFailure if the tokens are not a list of assignments */
-export function assignmentsOf(tokens: Tokens): readonly Assignment[] {
+export function assignmentsOf(tokens: Tokens, allowsLists = false): readonly Assignment[] {
   if (tokens.length === 0) throw syntaxFailure("SET needs a column");
   return listOf(tokens).map((part) => {
     const sign = part.findIndex(({ word }) => word === "=" || word === ":=");
     const column = part[sign - 1];
-    if (column === undefined || !isName(column) || sign + 1 === part.length) {
+    if (column === undefined || !(isName(column) || allowsLists) || sign + 1 === part.length) {
       throw syntaxFailure(`SET needs a column, "=" and a value near ${part[0]?.text ?? "the end"}`);
     }
     return { table: sign > 2 ? part[sign - 3] : undefined, column, value: part.slice(sign + 1) };
   });
 }
 
-/**
- * Replaces DEFAULT in `SET a = DEFAULT` with the column's default expression.
- * @throws TableNeeded
- */
-export function withDefaults(
-  writer: SqlWriter,
-  table: Omit<TableName, "end">,
-  assignments: readonly Assignment[],
-): readonly Assignment[] {
-  if (!assignments.some(({ value }) => isDefault(value))) return assignments;
-  const { source } = writer.existingTable(table);
-  return assignments.map((assignment) => {
-    if (!isDefault(assignment.value)) return assignment;
-    const text = source.get(nameOf(assignment.column))?.column?.defaultSql;
-    return { ...assignment, value: [made("sqlite", `(${toBinary(text ?? "NULL")})`)] };
-  });
-}
-
 export const isDefault = (value: Tokens): boolean => value.length === 1 && value[0]!.word === "DEFAULT";
 
-/**
- * Functions that may return a different value each time. Substitution must not duplicate a call to any of
- * them.
- */
-const CHANGES: ReadonlySet<string> = new Set(["RAND", "RANDOM", "UUID", "RANDOMBLOB", "LAST_INSERT_ID"]);
+/** Returns the column that a write names. The columns of a view are left for its triggers to check. */
+export function columnOf({ source, schema }: TableFacts, name: Token): Column | undefined {
+  return schema[0]?.type === "view" ? undefined : source.get(keyOf(name.text))?.column;
+}
 
-interface Assigned {
-  readonly value: Tokens;
-  /** The number of tokens in the value, including nested tokens. */
-  readonly size: number;
+/** Translates a value for a column that is not known. */
+export function plainValue(writer: SqlWriter, tokens: Tokens): Value {
+  const value = writer.value(tokens);
+  return value.constant === undefined ? forSqlite(writer, value) : value;
+}
+
+const VOLATILE: ReadonlySet<string> = new Set(
+  "RAND RANDOM RANDOMBLOB RANDOM_BYTES SLEEP SYSDATE UUID UUID_SHORT".split(" "),
+);
+
+function isVolatile(tokens: Tokens): boolean {
+  return tokens.some(({ word, inner }, at) =>
+    (VOLATILE.has(word) && tokens[at + 1]?.kind === "group") || isVolatile(inner)
+  );
+}
+
+function hasQuery(tokens: Tokens): boolean {
+  return tokens.some(({ word, inner }) => word === "SELECT" || hasQuery(inner));
 }
 
 /**
- * Substitutes the values of earlier assignments into later ones.
- * @param tables the name and alias of the target table
+ * Translates the assignments to one table, and returns the last one for each column.
+ * @param isSimultaneous whether every value sees the row before the change, as in SQLite
  */
-export function inOrder(assignments: readonly Assignment[], tables: readonly Token[]): readonly Assignment[] {
-  if (assignments.length < 2) return assignments;
-  const earlier = new Earlier(tables);
-  return assignments.map((assignment) => {
-    const value = earlier.replaced(assignment.value, false);
-    earlier.add(assignment.column, value);
-    return { ...assignment, value };
-  });
-}
-
-/** Tracks the assignments processed so far. */
-class Earlier {
-  readonly #assigned = new Map<string, Assigned>();
-  readonly #tables: ReadonlySet<string>;
-  /**
-   * The total number of substituted tokens. It is limited because each substitution can double the size of an
-   * expression.
-   */
-  #size = 0;
-
-  constructor(tables: readonly Token[]) {
-    this.#tables = new Set(tables.map(nameOf));
-  }
-
-  add(column: Token, value: Tokens): void {
-    const isItself = value.length === 1 && nameOf(value[0]!) === nameOf(column);
-    if (!isItself) this.#assigned.set(nameOf(column), { value, size: sizeOf(value) });
-  }
-
-  /**
-   * @param isInQuery whether the tokens are in a subquery, where an unqualified name may belong to another
-   * table
-   */
-  replaced(tokens: Tokens, isInQuery: boolean): Tokens {
-    if (this.#assigned.size === 0) return tokens;
-    let out: Token[] | undefined;
-    for (const [at, token] of tokens.entries()) {
-      const isQualified = tokens[at - 1]?.word === ".";
-      const assigned = this.#at(tokens, at, isQualified, isInQuery);
-      let own = token;
-      if (assigned !== undefined) {
-        this.#check(token, assigned, isInQuery);
-        own = grouped(assigned.value, token.gap);
-        out ??= tokens.slice(0, at);
-        if (isQualified) own = { ...own, gap: out.splice(-2)[0]!.gap };
-      } else if (token.kind === "group") {
-        const inner = this.replaced(token.inner, isInQuery || token.inner[0]?.word === "SELECT");
-        if (inner !== token.inner) own = { ...token, inner };
-      }
-      if (own !== token) out ??= tokens.slice(0, at);
-      out?.push(own);
-    }
-    return out ?? tokens;
-  }
-
-  #at(tokens: Tokens, at: number, isQualified: boolean, isInQuery: boolean): Assigned | undefined {
-    const next = tokens[at + 1];
-    if (!isName(tokens[at]!) || next?.word === "." || next?.kind === "group") return undefined;
-    const isOwn = isQualified ? this.#tables.has(nameOf(tokens[at - 2]!)) : !isInQuery;
-    return isOwn ? this.#assigned.get(nameOf(tokens[at]!)) : undefined;
-  }
-
-  #check({ text }: Token, { value, size }: Assigned, isInQuery: boolean): void {
-    this.#size += size;
-    if (this.#size > LIMITS.requestValuesMax) throw tooLong();
-    const isOther = value.some((token) => CHANGES.has(token.word) || (isInQuery && isName(token)));
-    if (isOther) throw unsupported(`Using the new value of ${text} in a later assignment`);
-  }
-}
-
-function nameOf({ text }: Token): string {
-  return plainName(text).toLowerCase();
-}
-
-function sizeOf(tokens: Tokens): number {
-  return tokens.reduce((sum, { inner }) => sum + 1 + (inner.length === 0 ? 0 : sizeOf(inner)), 0);
-}
-
-/**
- * Returns the assignment list that follows SET.
- * @param tables the name and alias of the target table
- */
-export function assignmentsText(
+export function changesOf(
   writer: SqlWriter,
+  target: Target,
   assignments: readonly Assignment[],
-  tables: readonly Token[],
-): string {
-  let text = "";
-  // In the SQLite dialect, assignments are simultaneous.
-  for (const { column, value } of writer.isSqliteDialect ? assignments : inOrder(assignments, tables)) {
-    text += `${text === "" ? " " : ", "}${asName(column.text)} = ${valueText(writer, column, value)}`;
+  place: "update" | "upsert",
+  isSimultaneous = writer.isSqliteDialect,
+): readonly Change[] {
+  const { sources } = writer.scope;
+  const original = [...sources];
+  const columns = isSimultaneous || assignments.length < 2
+    ? undefined
+    : laterColumns(writer, target, assignments);
+  const changes = new Map<unknown, Change>();
+  let length = 0;
+  for (const assignment of assignments) {
+    const change = changeOf(writer, target, assignment, place);
+    const key = keyOf(assignment.column.text);
+    changes.set(assignment.column.kind === "group" ? assignment : key, change);
+    // Each use of an earlier value can double the length.
+    if ((length += change.value.sql.length) > LIMITS.statementBytesMax) throw tooLong();
+    if (change.isSame) continue;
+    columns?.set(key, {
+      name: change.name,
+      type: change.value.type,
+      get sql(): string {
+        if (!change.isVolatile) return operand(change.value);
+        throw unsupported(`Using the new value of ${change.name} in a later assignment`);
+      },
+    });
   }
-  return text;
+  for (const [at, source] of original.entries()) sources[at] = source;
+  return [...changes.values()];
 }
 
+/** Gives the target a copy of its columns in the current scope, in which assigned values can replace them. */
+function laterColumns(
+  writer: SqlWriter,
+  target: Target,
+  assignments: readonly Assignment[],
+): Map<string, SourceColumn> | undefined {
+  const { sources } = writer.scope;
+  // An earlier value may be repeated inside a subquery, whose tables must not capture its names.
+  const isQualified = assignments.some(({ value }, at) => at > 0 && hasQuery(value));
+  let own: Map<string, SourceColumn> | undefined;
+  for (const [at, source] of sources.entries()) {
+    const { alias } = source;
+    if (alias === undefined || (!isQualified && alias !== target.name)) continue;
+    const columns = new Map(source.columns);
+    for (const [key, column] of isQualified ? columns : []) {
+      columns.set(key, { sql: `${alias}.${inBackticks(column.name)}`, ...column });
+    }
+    if (alias === target.name) own = columns;
+    else if (source.columns === undefined) continue;
+    sources[at] = { ...source, columns };
+  }
+  return own;
+}
+
+function changeOf(
+  writer: SqlWriter,
+  { facts }: Target,
+  { column: token, value: given }: Assignment,
+  place: "update" | "upsert",
+): Change {
+  const column = columnOf(facts, token);
+  const keepsId = given[0]!.word === "LAST_INSERT_ID" && given.length === 2 && given[1]!.inner.length > 0;
+  const tokens = isDefault(given)
+    ? [made("sqlite", `(${toBinary(column?.defaultSql ?? "NULL")})`)]
+    : keepsId
+    ? given[1]!.inner
+    : given;
+  return {
+    name: token.kind === "group" ? writer.verbatim([token]).trim() : asName(token.text),
+    column,
+    value: column === undefined
+      ? plainValue(writer, tokens)
+      : new ColumnValues(writer, column, place).of(tokens),
+    isVolatile: isVolatile(tokens),
+    hasQuery: hasQuery(tokens),
+    keepsId,
+    isSame: tokens.length === 1 && isName(tokens[0]!) && keyOf(tokens[0]!.text) === keyOf(token.text),
+  };
+}
+
+/** Returns the values of a row after the changes. */
+export function changedRow({ name }: Target, changes: readonly Change[]): RowValues {
+  return (column) =>
+    changes.find((change) => change.column === column)?.value ??
+      { sql: `${name}.${sqlName(column.name)}`, type: column.type, column };
+}
+
+/** Literals longer than this become parameters, so that they are sent once even though the SQL repeats them. */
+const REPEATED_LENGTH_MAX = 64;
+
 /**
- * Translates an assigned value. For `SET id = LAST_INSERT_ID(id)`, it also records the column so that the
- * client can read the value later.
+ * Returns the assignment list that follows SET, and the condition that it changes a row. MySQL does not count
+ * unchanged rows.
+ * @param isCounted whether the condition is needed. It is also omitted if a value cannot be evaluated twice.
  */
-export function valueText(writer: SqlWriter, column: Token, value: Tokens): string {
-  const [name, values] = value;
-  const keepsId = name?.word === "LAST_INSERT_ID" && value.length === 2 && values!.inner.length > 0;
-  if (!keepsId) return forSqlite(writer, writer.value(value)).sql;
-  writer.idColumn = column.text;
-  return writer.value(values!.inner).sql;
+export function setText(
+  writer: SqlWriter,
+  target: Target,
+  changes: readonly Change[],
+  isCounted: boolean,
+): { readonly list: string; readonly differs: string | undefined } {
+  const isCompared = isCounted && !writer.isDefinition && !writer.isSqliteDialect &&
+    !changes.some(({ isVolatile, keepsId }) => isVolatile || keepsId);
+  const keys = writer.isDefinition || writer.isSqliteDialect
+    ? []
+    : keysWithDates(target.facts).filter(({ parts }) =>
+      parts.some((part) => changes.some(({ column }) => column === part.column))
+    );
+  const stored = (column: Column): string =>
+    inStoredForm(writer, keys, column, changedRow(target, changes), changedRow(target, []));
+  const pairs = changes.map(({ name, column, value }): readonly [string, string] => {
+    if (keys.length > 0 && column !== undefined) return [name, stored(column)];
+    const { constant: literal, sql } = value;
+    const isLong = typeof literal === "string" || literal instanceof Uint8Array;
+    return [
+      name,
+      isCompared && isLong && sql.length > REPEATED_LENGTH_MAX ? writer.placeholder(literal) : sql,
+    ];
+  });
+  // The unary plus removes the value's affinity, so the value is compared as the column would store it.
+  const tests = pairs.map(([name, sql]) => `${target.name}.${name} COLLATE BINARY IS NOT +(${sql})`).join(
+    " OR ",
+  );
+  // A date that is not assigned may still need the form of the row that it now duplicates.
+  for (const column of new Set(keys.flatMap(({ parts }) => parts.map((part) => part.column)))) {
+    const isAssigned = changes.some((change) => change.column === column);
+    if (!isAssigned && /^date/.test(column.type.kind)) pairs.push([sqlName(column.name), stored(column)]);
+  }
+  // SQLite evaluates a correlated subquery after the other conditions. A value that fails for an unmatched row
+  // would otherwise fail the statement.
+  const differs = changes.every(({ value }) => isGiven(value)) ? `(${tests})` : `(SELECT ${tests})`;
+  return {
+    list: pairs.map(([name, sql]) => `${name} = ${sql}`).join(", "),
+    differs: isCompared ? differs : undefined,
+  };
+}
+
+/** Whether the table has a trigger for an event, other than one that implements ON UPDATE CURRENT_TIMESTAMP. */
+export function hasTrigger({ schema }: TableFacts, event: string, timing = /./): boolean {
+  return schema.some((each) =>
+    each.type === "trigger" && !isTimestampTrigger(each) && eventOf(each.sql) === event &&
+    timing.test(each.sql)
+  );
 }

@@ -3,12 +3,14 @@ import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
 import { plainName } from "../literals.ts";
+import type { RowWrite } from "../row_write.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
   aloneText,
   calledAs,
   FOUND_ROWS_TABLE,
   foundText,
+  isUnfiltered,
   rejectReturning,
   returningText,
   targetOf,
@@ -39,15 +41,21 @@ export function deleteRows(writer: SqlWriter, tokens: Tokens): void {
   if (items.length !== 1) {
     throw syntaxFailure("A multi-table DELETE must list its target tables first: DELETE a FROM a JOIN b");
   }
+  const write = { ...description(writer, table!), isUnfiltered: isUnfiltered(clauses) };
   if (byName("LIMIT") !== undefined) {
     const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, joinedText(writer, items), clauses)}`;
-    return writer.add(`DELETE FROM ${aloneText(writer, table!)} WHERE _rowid_ IN (${rows})`);
+    return writer.add(`DELETE FROM ${aloneText(writer, table!)} WHERE _rowid_ IN (${rows})`, write);
   }
   writer.add(
     `DELETE FROM ${joinedText(writer, items, true)}${whereText(writer, clauses)}${
       returningText(writer, clauses)
     }`,
+    write,
   );
+}
+
+function description(writer: SqlWriter, item: TableItem): RowWrite {
+  return { verb: "DELETE", table: writer.tableFacts(item) };
 }
 
 /** Returns the table name in `t`, `db.t` or `t.*`. */
@@ -74,7 +82,10 @@ function joined(
     const rows = `SELECT ${calledAs(targets[0]!)}._rowid_${
       foundText(writer, joinedText(writer, items), clauses)
     }`;
-    return writer.add(`DELETE FROM ${nameOnly(writer, targets[0]!)} WHERE _rowid_ IN (${rows})`);
+    return writer.add(
+      `DELETE FROM ${nameOnly(writer, targets[0]!)} WHERE _rowid_ IN (${rows})`,
+      description(writer, targets[0]!),
+    );
   }
   const ids = targets.map((target, at) => `${calledAs(target)}._rowid_ AS r${at}`);
   writer.add(
@@ -84,7 +95,10 @@ function joined(
   );
   for (const same of tables.values()) {
     const rows = same.map((target) => `SELECT r${targets.indexOf(target)} FROM ${FOUND_ROWS_TABLE}`);
-    writer.add(`DELETE FROM ${nameOnly(writer, same[0]!)} WHERE _rowid_ IN (${rows.join(" UNION ALL ")})`);
+    writer.add(
+      `DELETE FROM ${nameOnly(writer, same[0]!)} WHERE _rowid_ IN (${rows.join(" UNION ALL ")})`,
+      description(writer, same[0]!),
+    );
   }
   writer.add(`DROP TABLE ${FOUND_ROWS_TABLE}`);
 }

@@ -1,14 +1,23 @@
 /** Translates INSERT and REPLACE, including the MySQL forms that SQLite lacks. */
 import { syntaxFailure } from "../../failure.ts";
-import { forSqlite } from "../expressions/conversions.ts";
 import { type Clause, clausesOf, cutAt, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
 import { isName, type TableName, tableNameAt } from "../grammar/tables.ts";
-import { asName, inBackticks, keyOf, plainName, toBinary } from "../literals.ts";
+import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { assignmentsOf, assignmentsText, isDefault, withDefaults } from "./assignments.ts";
+import {
+  assignmentsOf,
+  changesOf,
+  columnOf,
+  hasTrigger,
+  isDefault,
+  setText,
+  type Target,
+} from "./assignments.ts";
+import { type Insertion, insertQuery, insertValues, type Slot, type Upsert } from "./inserted_rows.ts";
 import { NewRow, type RowName } from "./new_row.ts";
 import { returningText } from "./joined_rows.ts";
+import { sqlName } from "./key_lookups.ts";
 import { queryOf } from "./query.ts";
 
 type Tokens = readonly Token[];
@@ -44,57 +53,54 @@ export interface Insert {
 
 export function insert(writer: SqlWriter, tokens: Tokens): void {
   const parsed = insertOf(tokens);
-  const { columns } = parsed;
-  const rows = columns === undefined ? withoutGenerated(writer, parsed) : parsed.rows;
-  const table = writer.table(parsed.name.database, parsed.name.table);
-  writer.tables.table(parsed.name.table.text, parsed.alias?.text);
-  const alias = parsed.alias === undefined ? "" : ` AS ${parsed.alias.text}`;
-  writer.failsOnWarnings = !parsed.verb.endsWith("IGNORE");
-  const { source } = writer.tableFacts(parsed.name);
-  const name = keyOf((parsed.alias ?? parsed.name.table).text);
-  writer.scope.sources.push({ name, columns: source }, { name: "excluded", columns: source });
-  const start = `${parsed.verb} INTO ${table.trim()}${alias}`;
+  const { verb, name, alias, rest } = parsed;
+  const table = writer.table(name.database, name.table).trim();
+  writer.tables.table(name.table.text, alias?.text);
+  writer.failsOnWarnings = !verb.endsWith("IGNORE");
+  const facts = writer.tableFacts(name);
+  const target = { facts, name: inBackticks(plainName((alias ?? name.table).text)) };
+  writer.scope.sources.push(
+    { name: keyOf(target.name), alias: target.name, columns: facts.source },
+    { name: "excluded", columns: facts.source },
+  );
+  const rows = parsed.columns === undefined ? withoutGenerated(writer, parsed) : parsed.rows;
+  const [end, upsert] = restOf(writer, parsed, target);
+  const insertion: Insertion = {
+    facts,
+    start: `${verb} INTO ${table}${alias === undefined ? "" : ` AS ${alias.text}`}`,
+    end,
+    rowCount: rows?.length,
+    replaces: verb.endsWith("REPLACE"),
+    hasReturning: rest.some(({ name }) => name === "RETURNING"),
+    upsert,
+  };
+  const hasDefaults = rows?.some((row) => row.some(isDefault)) === true;
+  const slots = slotsOf(writer, parsed, hasDefaults);
   if (rows === undefined) {
-    const isAmbiguous = parsed.rest.some(({ name }) => name === "ON");
-    const query = writer.inScope(
-      () => queryOf(writer, isAmbiguous ? withWhere(parsed.query) : parsed.query, "subquery"),
-      null,
-    ).text();
-    return writer.add(`${start}${columnsText(columns)}${spaced(query)}${restText(writer, parsed)}`);
+    const own = upsert === undefined ? parsed.query : withWhere(parsed.query);
+    return insertQuery(
+      writer,
+      insertion,
+      slots,
+      writer.inScope(() => queryOf(writer, own, "subquery"), null),
+    );
   }
-  const hasDefaults = rows.some((row) => row.some(isDefault));
-  const named = hasDefaults ? columns ?? columnsOf(writer, parsed.name) : columns;
-  for (
-    const { columns: kept, rows: own } of hasDefaults ? withoutDefaults(named!, rows) : [{ columns, rows }]
-  ) {
-    if (kept?.length === 0 || own[0]!.length === 0) {
-      for (const _ of own) writer.add(`${start} DEFAULT VALUES${restText(writer, parsed)}`);
-      continue;
-    }
-    let values = "";
-    for (const row of own) {
-      if (values !== "") values += ", ";
-      values += "(";
-      for (let at = 0; at < row.length; at += 1) {
-        values += (at === 0 ? "" : ", ") + storedText(writer, row[at]!);
-      }
-      values += ")";
-    }
-    writer.add(`${start}${columnsText(kept)} VALUES ${values}${restText(writer, parsed)}`);
+  if (!hasDefaults) {
+    return insertValues(writer, insertion, rows[0]!.length === 0 && !parsed.columns ? [] : slots, rows, 1);
+  }
+  for (const block of withoutDefaults(slots, rows)) {
+    insertValues(writer, insertion, block.slots, block.rows, block.first);
   }
 }
 
-function storedText(writer: SqlWriter, tokens: Tokens): string {
-  const value = writer.value(tokens);
-  return value.constant === undefined ? forSqlite(writer, value).sql : value.sql;
-}
-
-function columnsText(columns: Tokens | undefined): string {
-  return columns === undefined ? "" : ` (${columns.map(({ text }) => asName(text)).join(", ")})`;
-}
-
-function spaced(text: string): string {
-  return text.startsWith(" ") ? text : ` ${text}`;
+/** @param isListed whether the columns need names even if the client's statement has no column list */
+function slotsOf(writer: SqlWriter, { name, columns }: Insert, isListed: boolean): readonly Slot[] {
+  const facts = isListed && columns === undefined ? writer.existingTable(name) : writer.tableFacts(name);
+  return columns?.map((token) => ({ name: asName(token.text), column: columnOf(facts, token) })) ??
+    facts.columns.filter(({ isGenerated }) => !isGenerated).map((column) => ({
+      name: isListed ? sqlName(column.name) : undefined,
+      column: facts.schema[0]?.type === "view" ? undefined : column,
+    }));
 }
 
 /** @throws MysqlFailure if the statement is malformed */
@@ -117,7 +123,7 @@ export function insertOf(tokens: Tokens): Insert {
   const list = tokens[at]?.kind === "group" && !IS_QUERY.has(tokens[at]!.inner[0]?.word ?? "")
     ? tokens[at++]!
     : undefined;
-  const columns = list === undefined ? undefined : listOf(list.inner).map(columnOf);
+  const columns = list === undefined ? undefined : listOf(list.inner).map(nameIn);
   // Split at ON first, because the VALUES in `ON DUPLICATE KEY UPDATE a = VALUES(a)` does not start a clause.
   const clauses = clausesOf(tokens.slice(at), ENDS);
   const rest = clauses.filter((clause) => clause.name !== "");
@@ -128,7 +134,7 @@ export function insertOf(tokens: Tokens): Insert {
   return { verb, name, alias, query, rest, ...givenRows(first, columns, isQuery) };
 }
 
-function columnOf(tokens: Tokens): Token {
+function nameIn(tokens: Tokens): Token {
   const last = tokens.at(-1);
   if (last === undefined || !isName(last)) throw syntaxFailure("INSERT needs column names");
   return last;
@@ -174,32 +180,30 @@ function withoutGenerated(writer: SqlWriter, { name, rows }: Insert): Insert["ro
   return rows.map((row) => row.length === isGiven.length ? row.filter((_, at) => isGiven[at]) : row);
 }
 
-/** Returns all columns of a table in order. */
-function columnsOf(writer: SqlWriter, name: TableName): readonly Token[] {
-  return writer.existingTable(name).columns.filter(({ isGenerated }) => !isGenerated)
-    .map((column) => made("sqlite", inBackticks(toBinary(column.name))));
-}
-
 interface Block {
-  readonly columns: readonly Token[] | undefined;
-  readonly rows: readonly (readonly Tokens[])[];
+  readonly key: string;
+  readonly slots: readonly Slot[];
+  readonly rows: (readonly Tokens[])[];
+  /** The number of the first row. */
+  readonly first: number;
 }
 
 /**
  * Groups consecutive rows that use DEFAULT for the same columns into one statement. SQLite applies a default
  * only if the statement omits the column.
  */
-function withoutDefaults(columns: readonly Token[], rows: readonly (readonly Tokens[])[]): readonly Block[] {
-  const blocks: {
-    readonly key: string;
-    readonly columns: readonly Token[];
-    readonly rows: (readonly Tokens[])[];
-  }[] = [];
-  for (const row of rows) {
+function withoutDefaults(slots: readonly Slot[], rows: readonly (readonly Tokens[])[]): readonly Block[] {
+  const blocks: Block[] = [];
+  for (const [at, row] of rows.entries()) {
     const key = row.map((value) => isDefault(value) ? 0 : 1).join("");
     const kept = row.filter((value) => !isDefault(value));
     if (blocks.at(-1)?.key === key) blocks.at(-1)!.rows.push(kept);
-    else blocks.push({ key, columns: columns.filter((_, at) => key[at] !== "0"), rows: [kept] });
+    else {blocks.push({
+        key,
+        slots: slots.filter((_, place) => key[place] !== "0"),
+        rows: [kept],
+        first: at + 1,
+      });}
   }
   return blocks;
 }
@@ -214,39 +218,47 @@ function withWhere(query: Tokens): Tokens {
   return [...query, made("word", "WHERE"), made("word", "TRUE")];
 }
 
-function restText(writer: SqlWriter, { rest, row, columns = [], name, query }: Insert): string {
+/** Translates the ON DUPLICATE KEY UPDATE, ON CONFLICT and RETURNING clauses. */
+function restOf(
+  writer: SqlWriter,
+  { rest, row, rows, columns = [], name, query }: Insert,
+  target: Target,
+): readonly [text: string, upsert: Upsert | undefined] {
   let text = "";
+  let upsert: Upsert | undefined;
+  const hasReturning = rest.some(({ name }) => name === "RETURNING");
   for (const clause of rest) {
     const { body } = clause;
-    if (clause.name === "RETURNING") {
-      writer.isReturning = true;
-      text += returningText(writer, [clause]);
-      continue;
-    }
-    writer.updatesOthers = true;
-    if (body[0]?.word === "DUPLICATE") {
+    if (clause.name === "RETURNING") text += returningText(writer, [clause]);
+    else if (body[0]?.word === "DUPLICATE") {
       const newRow = new NewRow(row, query, columns, name.table);
-      const assigned = withDefaults(writer, name, assignmentsOf(body.slice(3)));
-      const changes = assigned.map((each) => ({ ...each, value: newRow.in(each.value) }));
+      const assignments = assignmentsOf(body.slice(3), writer.isSqliteDialect)
+        .map((each) => ({ ...each, value: newRow.in(each.value) }));
       writer.isUpsert = true;
-      text += ` ON CONFLICT DO UPDATE SET${assignmentsText(writer, changes, [name.table])}`;
+      const changes = changesOf(writer, target, assignments, "upsert");
       writer.isUpsert = false;
-    } else text += conflictText(writer, body);
+      // Skipping an unchanged row would also skip its triggers.
+      const isCounted = (rows !== undefined || !writer.facts.countsFound) && !hasReturning &&
+        target.facts.hasRowid && !hasTrigger(target.facts, "UPDATE");
+      const { list, differs } = setText(writer, target, changes, isCounted);
+      text += ` ON CONFLICT DO UPDATE SET ${list}${differs === undefined ? "" : ` WHERE ${differs}`}`;
+      upsert = { changes, skipsUnchanged: differs !== undefined };
+    } else {
+      text += conflictText(writer, body, target);
+      upsert = { changes: [], skipsUnchanged: false };
+    }
   }
-  return text;
+  return [text, upsert];
 }
 
 /** Translates SQLite's own `ON CONFLICT … DO UPDATE SET … WHERE …`, whose assignments are simultaneous. */
-function conflictText(writer: SqlWriter, tokens: Tokens): string {
+function conflictText(writer: SqlWriter, tokens: Tokens, target: Target): string {
   const [head, action] = cutAt(tokens, "SET");
   const start = ` ON ${writer.verbatim(head).trim()}`;
   if (action === undefined) return start;
   const [list, condition] = cutAt(action, "WHERE");
-  const assignments = listOf(list).map((part) => {
-    const [column, value = NO_TOKENS] = cutAt(part, "=");
-    return `${writer.verbatim(column).trim()} = ${storedText(writer, value)}`;
-  });
-  return `${start} SET ${assignments.join(", ")}${
+  const changes = changesOf(writer, target, assignmentsOf(list, true), "upsert", true);
+  return `${start} SET ${setText(writer, target, changes, false).list}${
     condition === undefined ? "" : ` WHERE ${writer.value(condition).sql}`
   }`;
 }

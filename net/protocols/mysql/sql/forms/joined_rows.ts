@@ -50,6 +50,10 @@ export function foundText(writer: SqlWriter, tables: string, clauses: readonly C
   return ` FROM ${tables}${whereText(writer, clauses)}${order}${limitText(writer, clauses)}`;
 }
 
+export function isUnfiltered(clauses: readonly Clause[]): boolean {
+  return !clauses.some(({ name }) => name === "WHERE" || name === "LIMIT");
+}
+
 export function whereText(writer: SqlWriter, clauses: readonly Clause[]): string {
   const where = clauses.find(({ name }) => name === "WHERE");
   return where === undefined ? "" : ` WHERE ${conditionOf(writer, where.body).sql}`;

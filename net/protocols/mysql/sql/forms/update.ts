@@ -1,28 +1,33 @@
-import { syntaxFailure, unsupported } from "../../failure.ts";
+import { MysqlFailure, syntaxFailure, unsupported } from "../../failure.ts";
 import { type Clause, clausesOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { type TableItem, tablesOf } from "../grammar/tables.ts";
-import { asName } from "../literals.ts";
+import { keyOf, plainName, toText } from "../literals.ts";
+import type { RowWrite } from "../row_write.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
   type Assignment,
   assignmentsOf,
-  assignmentsText,
-  inOrder,
-  valueText,
-  withDefaults,
+  type Change,
+  changedRow,
+  changesOf,
+  hasTrigger,
+  setText,
+  type Target,
 } from "./assignments.ts";
 import {
   aloneText,
   calledAs,
   FOUND_ROWS_TABLE,
   foundText,
+  isUnfiltered,
   rejectReturning,
   returningText,
   targetOf,
   whereText,
 } from "./joined_rows.ts";
 import { fromText, joinedText } from "./from.ts";
+import { hasParent, sqlName } from "./key_lookups.ts";
 
 type Tokens = readonly Token[];
 
@@ -42,23 +47,95 @@ export function update(writer: SqlWriter, tokens: Tokens): void {
   }
   const [first, set, ...clauses] = clausesOf(tokens.slice(start), CLAUSES);
   if (first?.name !== "" || set?.name !== "SET") throw syntaxFailure("UPDATE needs a table and SET");
-  writer.failsOnWarnings = verb === "UPDATE";
+  writer.failsOnWarnings = !verb.endsWith("IGNORE");
   const items = tablesOf(first.body);
-  const [table] = items;
-  if (items.length > 1) return joined(writer, verb, items, assignmentsOf(set.body), clauses);
-  const names = [table!.table, ...(table!.alias === undefined ? [] : [table!.alias])];
-  const target = joinedText(writer, items, true);
+  const assignments = assignmentsOf(set.body, writer.isSqliteDialect);
+  if (items.length > 1) joined(writer, verb, items, assignments, clauses);
+  else single(writer, verb, items[0]!, assignments, clauses);
+}
+
+function single(
+  writer: SqlWriter,
+  verb: string,
+  item: TableItem,
+  assignments: readonly Assignment[],
+  clauses: readonly Clause[],
+): void {
+  const has = (wanted: string): boolean => clauses.some(({ name }) => name === wanted);
+  const table = joinedText(writer, [item], true);
+  const target = { facts: writer.tableFacts(item), name: calledAs(item) };
   const from = clauses.find(({ name }) => name === "FROM");
-  const others = from === undefined ? "" : ` FROM ${fromText(writer, from.body)}`;
-  const text = `${verb} ${target} SET${
-    assignmentsText(writer, withDefaults(writer, table!, assignmentsOf(set.body)), names)
-  }`;
-  if (clauses.some(({ name }) => name === "LIMIT")) {
-    rejectReturning(clauses);
-    const rows = `SELECT ${calledAs(table!)}._rowid_${foundText(writer, target, clauses)}`;
-    return writer.add(`${text} WHERE _rowid_ IN (${rows})`);
+  const others = from && fromText(writer, from.body);
+  const changes = changesOf(writer, target, assignments, "update");
+  // Skipping unchanged rows also skips their triggers, which a subquery in SET has never done.
+  const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
+    !(changes.some(({ hasQuery }) => hasQuery) && hasTrigger(target.facts, "UPDATE"));
+  const { list, differs } = setText(writer, target, changes, isCounted);
+  const isOrdered = has("ORDER") && verb === "UPDATE" && from === undefined &&
+    needsOrder(writer, target, changes);
+  const where = isOrdered || has("LIMIT") ? undefined : whereText(writer, clauses);
+  const tables = others === undefined ? table : `${table}, ${others}`;
+  const found = where === undefined ? foundText(writer, tables, clauses) : ` FROM ${tables}${where}`;
+  const counter = has("RETURNING") || writer.isDefinition
+    ? undefined
+    : changes.find(({ keepsId }) => keepsId);
+  const end = counter === undefined ? returningText(writer, clauses) : ` RETURNING ${counter.name}`;
+  const write: RowWrite = {
+    ...description(writer, target, changes, found),
+    isUnfiltered: isUnfiltered(clauses),
+    returned: counter && { kind: "counter" },
+  };
+  const tests = [...differs === undefined ? [] : [differs], ...parentTests(writer, target, changes)];
+  if (isOrdered) {
+    // SQLite updates rows in an order of its own, but it inserts them in the order given. Each copy conflicts with
+    // its original, which is then updated.
+    const columns = target.facts.columns.filter(({ isGenerated, isId }) => !isGenerated && !isId);
+    const names = ["_rowid_", ...columns.map(({ name }) => sqlName(name))].join(", ");
+    return writer.add(
+      `INSERT INTO ${aloneText(writer, item)} (${names}) SELECT ${names}${found} ` +
+        `ON CONFLICT DO UPDATE SET ${list}${filtered("", tests)}${end}`,
+      write,
+    );
   }
-  writer.add(text + others + whereText(writer, clauses) + returningText(writer, clauses));
+  if (where === undefined) rejectReturning(clauses);
+  const rows = where ?? ` WHERE _rowid_ IN (SELECT ${target.name}._rowid_${found})`;
+  const source = others === undefined ? "" : ` FROM ${others}`;
+  writer.add(`${verb} ${table} SET ${list}${source}${filtered(rows, tests)}${end}`, write);
+}
+
+/** Whether the order of the rows decides if a unique key is violated, and whether an upsert can keep that order. */
+function needsOrder(writer: SqlWriter, { facts }: Target, changes: readonly Change[]): boolean {
+  return !writer.isDefinition && facts.hasRowid &&
+    facts.keys.some(({ parts }) =>
+      parts.some((part) => changes.some(({ column }) => column === part.column))
+    ) &&
+    !hasTrigger(facts, "INSERT", /^(?![^]*?\bAFTER\s+INSERT\b)/i);
+}
+
+/** Adds conditions to a WHERE clause, which may be empty. */
+function filtered(where: string, tests: readonly string[]): string {
+  if (tests.length === 0) return where;
+  const own = where === "" ? [] : [`(${where.slice(" WHERE ".length)})`];
+  return ` WHERE ${[...own, ...tests].join(" AND ")}`;
+}
+
+/** Returns the conditions with which UPDATE IGNORE skips a row that violates a foreign key. */
+function parentTests(writer: SqlWriter, target: Target, changes: readonly Change[]): readonly string[] {
+  if (!writer.skipsOrphans) return [];
+  return target.facts.references
+    .filter(({ columns }) => changes.some(({ column }) => columns.includes(column!)))
+    .map((reference) => hasParent(reference, changedRow(target, changes)));
+}
+
+function description(writer: SqlWriter, target: Target, changes: readonly Change[], from: string): RowWrite {
+  const values = new Map(
+    changes.flatMap(({ column, value }) => column === undefined ? [] : [[column, value.sql]]),
+  );
+  return {
+    verb: "UPDATE",
+    table: target.facts,
+    newRows: { ...writer.newRows(values, from), existing: target.name },
+  };
 }
 
 /** Computes all new values first, then writes them to each table in turn. */
@@ -71,31 +148,50 @@ function joined(
 ): void {
   rejectReturning(clauses);
   if (clauses.some(({ name }) => name === "FROM")) throw unsupported("UPDATE with several tables and FROM");
-  const tables = joinedText(writer, items);
-  const targets = new Map<TableItem, Assignment[]>();
-  for (const assignment of assignments) {
-    const target = targetOf(items, assignment.table);
-    targets.set(target, [...targets.get(target) ?? [], assignment]);
-  }
+  const from = foundText(writer, joinedText(writer, items), clauses);
   const found: string[] = [];
-  const writes = [...targets].map(([target, own], place) => {
-    found.push(`${calledAs(target)}._rowid_ AS r${place}`);
-    const names = [target.alias ?? target.table];
-    const set = inOrder(own, names).map(({ column, value }, at) => {
-      found.push(`${valueText(writer, column, value)} AS v${place}_${at}`);
-      return `${asName(column.text)} = f.v${place}_${at}`;
+  const groups = Map.groupBy(
+    assignments,
+    (each) => targetOf(items, each.table ?? ownerOf(writer, items, each.column)),
+  );
+  const writes = [...groups].map(([item, own], place) => {
+    const target = { facts: writer.tableFacts(item), name: calledAs(item) };
+    const changes = changesOf(writer, target, own, "update");
+    found.push(`${target.name}._rowid_ AS r${place}`);
+    const computed = changes.map((change, at) => {
+      found.push(`${change.value.sql} AS v${place}_${at}`);
+      return { ...change, isVolatile: false, value: { sql: `f.v${place}_${at}`, type: change.value.type } };
     });
-    return { target, set: set.join(", "), place };
+    if (changes.some(({ keepsId }) => keepsId)) {
+      throw unsupported("LAST_INSERT_ID(value) with several tables");
+    }
+    const isCounted = !writer.facts.countsFound && !hasTrigger(target.facts, "UPDATE");
+    const { list, differs } = setText(writer, target, computed, isCounted);
+    const tests = [`${target.name}._rowid_ = f.r${place}`, ...parentTests(writer, target, computed)];
+    const where = filtered("", differs === undefined ? tests : [...tests, differs]);
+    const write = description(writer, target, changes, from);
+    return (rows: string): void =>
+      writer.add(`${verb} ${aloneText(writer, item)} SET ${list} FROM ${rows} AS f${where}`, write);
   });
-  const rows = `SELECT ${found.join(", ")}${foundText(writer, tables, clauses)}`;
-  const write = ({ target, set, place }: typeof writes[number], from: string): void =>
-    writer.add(
-      `${verb} ${aloneText(writer, target)} SET ${set} FROM ${from} AS f WHERE ${
-        calledAs(target)
-      }._rowid_ = f.r${place}`,
-    );
-  if (writes.length === 1) return write(writes[0]!, `(${rows})`);
+  const rows = `SELECT ${found.join(", ")}${from}`;
+  if (writes.length === 1) return writes[0]!(`(${rows})`);
   writer.add(`CREATE TABLE ${FOUND_ROWS_TABLE} AS ${rows}`);
-  for (const each of writes) write(each, FOUND_ROWS_TABLE);
+  for (const write of writes) write(FOUND_ROWS_TABLE);
   writer.add(`DROP TABLE ${FOUND_ROWS_TABLE}`);
+}
+
+/** Returns the alias or name of the table that has a column. */
+function ownerOf(writer: SqlWriter, items: readonly TableItem[], column: Token): Token | undefined {
+  const key = keyOf(column.text);
+  const [first, second] = writer.scope.sources.filter(({ columns, merged }) =>
+    columns?.has(key) === true && merged?.has(key) !== true
+  );
+  if (second !== undefined) {
+    throw new MysqlFailure(
+      1052,
+      "23000",
+      `Column '${toText(plainName(column.text))}' in field list is ambiguous`,
+    );
+  }
+  return items.map(({ alias, table }) => alias ?? table).find(({ text }) => keyOf(text) === first?.name);
 }

@@ -78,7 +78,7 @@ export function passesThrough(tokens: Tokens): boolean {
       return has("UNION") &&
         tokens.find(({ word }) => word === "VALUES" || word === "SELECT")?.word === "VALUES";
     default:
-      return /^(?:SELECT|VALUES|WITH|UPDATE|DELETE)$/.test(tokens[0]?.word ?? "");
+      return /^(?:SELECT|VALUES|WITH)$/.test(tokens[0]?.word ?? "");
   }
 }
 
@@ -236,9 +236,9 @@ function callAt(writer: SqlWriter, tokens: Tokens, at: number): Step | undefined
   if (word === "VALUES" && writer.isUpsert && inner.length === 1) return [`excluded.${inner[0]!.text}`, 2];
   // YEAR(4) is a column type.
   if (!FUNCTIONS.has(word) || (word === "YEAR" && inner[0]!.kind === "number")) return undefined;
-  if (word === "LAST_INSERT_ID") {
-    if (tokens[at - 1]?.word !== "=") throw unsupported("LAST_INSERT_ID(value) outside of SET column = …");
-    writer.idColumn = tokens[at - 2]?.text;
+  // `assignments.ts` translates `SET column = LAST_INSERT_ID(value)`.
+  if (word === "LAST_INSERT_ID" && !writer.isDefinition) {
+    throw unsupported("LAST_INSERT_ID(value) outside of SET column = …");
   }
   return [rewritten(word, listOf(inner).map((part) => sqliteText(writer, part))), 2];
 }

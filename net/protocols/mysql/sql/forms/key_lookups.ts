@@ -1,0 +1,101 @@
+/** Builds the subqueries that look up a new row's values in unique keys and in the parents of foreign keys. */
+import { compare } from "../expressions/comparisons.ts";
+import { hasAnyForm } from "../expressions/date_forms.ts";
+import { type Context, isGiven, operand, type Value } from "../expressions/value.ts";
+import { inBackticks, toBinary } from "../literals.ts";
+import type { Column, ForeignKey, KeyPart, TableFacts, UniqueKey } from "../table_facts.ts";
+
+/** Returns a column's value in the row that is being written. */
+export type RowValues = (column: Column) => Value;
+
+export const sqlName = (name: string): string => inBackticks(toBinary(name));
+
+/** Returns the value of a column that an INSERT omits. */
+export function omittedValue({ defaultSql, type }: Column): Value {
+  return { sql: `(${toBinary(defaultSql ?? "NULL")})`, type };
+}
+
+/** Returns a FROM clause that renames the columns, so that they cannot hide a name in the new row's expressions. */
+function renamed(table: string, columns: readonly string[]): string {
+  return `FROM (SELECT ${columns.map((sql, at) => `${sql} AS walraft_${at}`).join(", ")} FROM ${
+    sqlName(table)
+  })`;
+}
+
+export function prefixText(sql: string, { length }: KeyPart): string {
+  return length === undefined ? sql : `substr(${sql}, 1, ${length})`;
+}
+
+/** Returns the condition under which a stored value and a new value are the same in a unique key. */
+function sameKey(context: Context | undefined, stored: string, part: KeyPart, value: Value): string {
+  const { column, length } = part;
+  const { type } = column;
+  if (context !== undefined && hasAnyForm(type)) {
+    const own = isGiven(value) && value.type.kind === "text" ? value : { sql: operand(value), type, column };
+    return operand(compare(context, { sql: stored, type, column }, "=", own));
+  }
+  const isFolded = length !== undefined && type.kind === "text" && type.collation === "insensitive";
+  return `${prefixText(stored, part)}${isFolded ? " COLLATE NOCASE" : ""} = ${
+    prefixText(operand(value), part)
+  }`;
+}
+
+/**
+ * Returns a query for the stored row that has the same key as the new row.
+ * @param result the expression to select from the stored row
+ * @param context if given, a date matches in every stored form
+ */
+export function rowWithKey(
+  { parts }: UniqueKey,
+  result: string,
+  valueOf: RowValues,
+  context?: Context,
+): string {
+  const from = renamed(parts[0]!.column.table, [result, ...parts.map(({ column }) => sqlName(column.name))]);
+  const tests = parts.map((part, at) => sameKey(context, `walraft_${at + 1}`, part, valueOf(part.column)));
+  return `SELECT walraft_0 ${from} WHERE ${tests.join(" AND ")}`;
+}
+
+/** Returns the condition that a new row satisfies a foreign key. */
+export function hasParent({ columns, parent, parentColumns }: ForeignKey, valueOf: RowValues): string {
+  const values = columns.map((column) => operand(valueOf(column)));
+  const tests = values.map((sql, at) => `walraft_${at} = ${sql}`).join(" AND ");
+  return `(${values.map((sql) => `${sql} IS NULL`).join(" OR ")} OR EXISTS (SELECT 1 ${
+    renamed(parent, parentColumns.map(sqlName))
+  } WHERE ${tests}))`;
+}
+
+/** Returns the unique keys in which SQLite would miss a duplicate, because a date may be stored in another form. */
+export function keysWithDates({ keys }: TableFacts): readonly UniqueKey[] {
+  return keys.filter(({ parts }) => parts.some(({ column }) => hasAnyForm(column.type)));
+}
+
+/**
+ * Returns a date in the form in which a row with the same key stores it, so that SQLite detects the duplicate.
+ * @param existing for an update, returns a value of the row before the change
+ */
+export function inStoredForm(
+  context: Context,
+  keys: readonly UniqueKey[],
+  column: Column,
+  valueOf: RowValues,
+  existing?: RowValues,
+): string {
+  const own = hasAnyForm(column.type)
+    ? keys.filter(({ parts }) => parts.some((part) => part.column === column))
+    : [];
+  if (own.length === 0) return valueOf(column).sql;
+  const found = own.map((key) => `(${rowWithKey(key, sqlName(column.name), valueOf, context)})`);
+  const sql = `coalesce(${found.join(", ")}, ${valueOf(column).sql})`;
+  if (existing === undefined) return sql;
+  // A row whose keys do not change keeps its form, even if an older release has let a duplicate in.
+  const tests = own.flatMap(({ parts }) => parts).map((part) =>
+    sameKey(
+      context,
+      existing(part.column).sql,
+      { ...part, column: { ...part.column, isIndexed: false } },
+      valueOf(part.column),
+    )
+  );
+  return `iif(${tests.join(" AND ")}, ${existing(column).sql}, ${sql})`;
+}

@@ -1,0 +1,190 @@
+/**
+ * Converts the values that a write assigns to a column: literals now, parameters when they are bound, and computed
+ * values at run time. `values/assignment.ts` has the rules.
+ */
+import type { SqlValue } from "../../../../../core/sql/values.ts";
+import { MysqlFailure } from "../../failure.ts";
+import {
+  type Assign,
+  assignerOf,
+  type Destination,
+  implicitDefault,
+  NUMBER_LIMITS,
+  warn,
+  type Warning,
+} from "../../values/assignment.ts";
+import { isNumeric, type MysqlType } from "../../values/types.ts";
+import { fits, isKept } from "../exact_numbers.ts";
+import { unrounded } from "../expressions/arithmetic.ts";
+import { asNumber, forSqlite, typeArgument } from "../expressions/conversions.ts";
+import { added, builtIn, constant, isGiven, type Value } from "../expressions/value.ts";
+import type { Token } from "../grammar/statement.ts";
+import { quoted, toBinary } from "../literals.ts";
+import type { SqlWriter } from "../sql_writer.ts";
+import type { Column } from "../table_facts.ts";
+import { storedIn } from "./definitions.ts";
+
+/**
+ * The context of an assignment. The assignments of `update` and `upsert` may never run, in which case a value that
+ * does not fit is not an error. `one row` is an INSERT with a single row, which rejects NULL even outside strict mode.
+ */
+export type Place = "one row" | "rows" | "update" | "upsert";
+
+/** Converts the values that one statement assigns to one column. */
+export class ColumnValues {
+  readonly #writer: SqlWriter;
+  readonly #column: Column;
+  readonly #place: Place;
+  readonly #destination: Destination;
+  readonly #conversion: Conversion;
+
+  constructor(writer: SqlWriter, column: Column, place: Place) {
+    const { mode, isSqliteDialect } = writer;
+    const { name, type, isId, isMarked } = column;
+    const isInsert = place === "one row" || place === "rows";
+    const isStrict = isMarked ? writer.isStrictWrite || writer.isDefinition : writer.isStrictMode;
+    [this.#writer, this.#column, this.#place] = [writer, column, place];
+    this.#destination = {
+      name,
+      // SQLite declares every AUTO_INCREMENT column as INTEGER, and its own INTEGER keys have 64 bits.
+      declared: isId && column.declared === "integer" ? "bigint" : column.declared,
+      isMarked,
+      isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
+      isStrict,
+      rejectsZeroDate: /NO_ZERO_DATE|TRADITIONAL/i.test(mode),
+      rejectsZeroInDate: /NO_ZERO_IN_DATE|TRADITIONAL/i.test(mode),
+    };
+    const isConverted = !isSqliteDialect && (isMarked || !(isId || writer.isDefinition));
+    this.#conversion = {
+      column,
+      assign: isConverted ? assignerOf(this.#destination) : undefined,
+      replacesNull: isConverted && isMarked && !isStrict && !column.isNullable && !isId &&
+        (place !== "one row" || !writer.failsOnWarnings),
+      replacesZero: isId && isInsert && !writer.isDefinition && !/NO_AUTO_VALUE_ON_ZERO/i.test(mode),
+    };
+  }
+
+  /** Translates and converts an expression. */
+  of(tokens: readonly Token[], row = 1): Value {
+    const value = this.#writer.value(tokens);
+    if (!this.#isExact(value)) this.#requireExactLiterals(tokens);
+    return this.stored(this.source(value), row);
+  }
+
+  /** Returns the form of a value that MySQL assigns, such as an ENUM's position or all digits of a quotient. */
+  source(value: Value): Value {
+    if (!this.#column.isMarked || this.#conversion.assign === undefined) return value;
+    const isLabel = value.isHex === true || (value.type.kind === "text" && value.type.members !== undefined);
+    return isLabel && isNumeric(this.#column.type) ? asNumber(this.#writer, value) : unrounded(value);
+  }
+
+  /** @param value a result of `source` */
+  stored(value: Value, row = 1): Value {
+    const writer = this.#writer;
+    const { type, isMarked } = this.#column;
+    const canWait = isMarked && !writer.isPortable;
+    if (value.constant !== undefined) {
+      try {
+        const own = converted(this.#conversion, value.constant, value.type, row, writer.warnings);
+        if (own !== value.constant) return constant(writer, own, isMarked ? type : value.type);
+        return isMarked && this.#conversion.assign !== undefined ? { ...value, type } : value;
+      } catch (error) {
+        const mayNotRun = canWait && this.#conversion.assign !== undefined && /^up/.test(this.#place);
+        if (!(error instanceof MysqlFailure) || !(mayNotRun || writer.isDefinition)) throw error;
+      }
+    }
+    // If a parameter of an UPDATE does not fit, the session checks whether any row matches.
+    const isLate = this.#place === "upsert" && canWait && this.#destination.isStrict &&
+      !writer.isSqliteDialect;
+    if (value.parameter !== undefined && !isLate) {
+      const { value: index, convert: before } = value.parameter;
+      const parameter = { value: index, convert: binder(this.#conversion, before, value.type, row) };
+      return { sql: writer.placeholder(parameter), type: isMarked ? type : value.type, parameter };
+    }
+    const own = this.#computed(value, row);
+    if (this.#conversion.replacesZero && isMarked) return builtIn(type, "nullif", own, 0);
+    return this.#conversion.replacesNull ? builtIn(type, "coalesce", own, this.implicitDefault()) : own;
+  }
+
+  implicitDefault(): Value {
+    const { declared, type, isMarked } = this.#column;
+    const value = implicitDefault(declared, type);
+    return constant(this.#writer, value instanceof Uint8Array && !isMarked ? "" : value, type);
+  }
+
+  #computed(value: Value, row: number): Value {
+    const writer = this.#writer;
+    const column = this.#column;
+    if (writer.isSqliteDialect) return value;
+    if (!column.isMarked || writer.isPortable) return storedIn(writer, value, column);
+    if (this.#conversion.assign === undefined) return forSqlite(writer, value);
+    if (alwaysFits(value, column)) return { ...value, type: column.type };
+    const destination = quoted(toBinary(JSON.stringify(this.#destination)));
+    return added(column.type, "assign", destination, value, typeArgument(value.type), row);
+  }
+
+  /** Whether `stored` detects a number that has too many digits. */
+  #isExact(value: Value): boolean {
+    return isGiven(value) ||
+      (this.#column.isMarked && !this.#writer.isPortable && this.#conversion.assign !== undefined);
+  }
+
+  #requireExactLiterals(tokens: readonly Token[]): void {
+    if (this.#writer.isDefinition) return;
+    for (const { kind, text, inner } of tokens) {
+      if (kind === "number" || kind === "string") requireExact(text, this.#column);
+      else this.#requireExactLiterals(inner);
+    }
+  }
+}
+
+/** How the literals and parameters for a column are converted. */
+interface Conversion {
+  readonly column: Column;
+  readonly assign: Assign | undefined;
+  /** Whether NULL is replaced with the column's implicit default. */
+  readonly replacesNull: boolean;
+  /** Whether 0 requests a generated id. */
+  readonly replacesZero: boolean;
+}
+
+/** This is not a method, because a prepared statement would then keep the writer and its tokens in memory. */
+function binder(
+  conversion: Conversion,
+  before: ((value: SqlValue) => SqlValue) | undefined,
+  from: MysqlType,
+  row: number,
+): (value: SqlValue, warnings?: Warning[]) => SqlValue {
+  return (value, warnings) => converted(conversion, before ? before(value) : value, from, row, warnings);
+}
+
+function converted(
+  { column, assign, replacesNull, replacesZero }: Conversion,
+  value: SqlValue,
+  from: MysqlType,
+  row: number,
+  warnings: Warning[] | undefined,
+): SqlValue {
+  if (value === null && replacesNull) {
+    warn(warnings, 1048, `Column '${column.name}' cannot be null`);
+    return implicitDefault(column.declared, column.type);
+  }
+  if (typeof value === "string" && (!column.isMarked || assign === undefined)) requireExact(value, column);
+  const own = assign === undefined ? value : assign(value, from, row, warnings);
+  return replacesZero && (own === 0 || own === "0") ? null : own;
+}
+
+/** @throws MysqlFailure if the text is a number that would lose digits in the column */
+function requireExact(text: string, { name, declared }: Column): void {
+  if (isKept(text) || fits(text, declared)) return;
+  const message = `Out of range value for column '${name}': ${text.slice(0, 70)} (${NUMBER_LIMITS})`;
+  throw new MysqlFailure(1264, "22003", message);
+}
+
+/** Whether the value is certain to be valid and in stored form. A call to `assign` would only slow the write. */
+function alwaysFits({ sql, type: from, column: source }: Value, { type: to, declared }: Column): boolean {
+  if (source?.isMarked === true && source.declared === declared) return true;
+  if (sql === "CURRENT_TIMESTAMP" || sql === "CURRENT_DATE") return from.kind === to.kind;
+  return from.kind === "integer" && to.kind === "integer" && from.bits < to.bits &&
+    (from.isUnsigned || !to.isUnsigned) && !/^(?:year|bit)\b/.test(declared);
+}

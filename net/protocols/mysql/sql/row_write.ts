@@ -1,0 +1,54 @@
+/** Describes a translated INSERT, REPLACE, UPDATE or DELETE, so that the session need not parse the SQL again. */
+import type { ClientValue, ParameterSources } from "./parameter_sources.ts";
+import type { Column, TableFacts } from "./table_facts.ts";
+
+export interface RowWrite {
+  /** REPLACE counts as INSERT. */
+  readonly verb: "INSERT" | "UPDATE" | "DELETE";
+  readonly table: TableFacts;
+  /** Whether the client's UPDATE or DELETE has neither WHERE nor LIMIT. */
+  readonly isUnfiltered?: boolean;
+  readonly newRows?: NewRows | undefined;
+  /**
+   * For each row of an INSERT, whether the server generates its id. For a parameter, that is the case if it is NULL.
+   * A single entry applies to all rows. The list is empty if the statement's ids cannot be reported.
+   */
+  readonly generatesIds?: readonly (boolean | ClientValue)[];
+  /** Whether an INSERT has IGNORE. */
+  readonly skipsRows?: boolean;
+  readonly isUpsert?: boolean;
+  /** Set if the statement's RETURNING clause is not for the client. */
+  readonly returned?: Returned | undefined;
+}
+
+/**
+ * The meaning of the returned rows:
+ * - `counter`: each row holds the value of `SET n = LAST_INSERT_ID(n + 1)`.
+ * - `optional`: the statement has no RETURNING clause yet, and one that returns the rowids may be appended.
+ * - `replaced`: each row holds the rowid and the total number of rows that REPLACE deleted.
+ * - `upserted`: each row holds the rowid, whether the row with the previous insert id existed, the previous and the
+ *   current insert id, and any value of LAST_INSERT_ID(value).
+ */
+export type Returned =
+  | { readonly kind: "counter" | "optional" | "replaced" }
+  /** `updatedCount` and `skippedCount` are the affected-row counts for a row that is returned and one that is not. */
+  | {
+    readonly kind: "upserted";
+    readonly rowCount: number;
+    readonly updatedCount: number;
+    readonly skippedCount: number;
+  };
+
+/** The parts of a query for the rows that a write tried to store. SQLite's errors do not include any values. */
+export interface NewRows {
+  /** The statement's WITH clause, if any. */
+  readonly prefix: string;
+  /** The expression for each assigned column. */
+  readonly values: ReadonlyMap<Column, string>;
+  /** The clauses from FROM on. */
+  readonly from: string;
+  /** For an UPDATE, the name that qualifies the columns of the existing row. */
+  readonly existing?: string;
+  /** Resolves the placeholders in these parts. */
+  readonly sources: ParameterSources;
+}

@@ -106,6 +106,11 @@ const TYPES: readonly Case[] = [
   ["SELECT * FROM zero", "0000-00-00 00:00:00,0000-00-00,0000-00-00 00:00:00"],
   ["CREATE TABLE wrong (d DATE DEFAULT 'soon')", 1067],
   ["CREATE TABLE wrong (n INT DEFAULT 'x')", 1067],
+  ["CREATE TABLE wrong (s CHAR(1) DEFAULT 'xy')", 1067],
+  `CREATE TABLE z (at DATETIME NOT NULL DEFAULT '0000-00-00 00:00:00', e ENUM('a', 'B') DEFAULT 'b', b BINARY(2) DEFAULT 'a',
+    n BIGINT UNSIGNED DEFAULT 0x10, f BIT(1) DEFAULT b'1', y YEAR DEFAULT '0000', j JSON DEFAULT ('{}'), r DOUBLE DEFAULT '-1.5')`,
+  "INSERT INTO z () VALUES ()",
+  ["SELECT at, e, HEX(b), n, f + 0, j, r FROM z", "0000-00-00 00:00:00,B,6100,16,1,{},-1.5"],
   `CREATE TABLE g (a DECIMAL(5,2) CHECK (a / 3 < 2), s VARCHAR(9), third DECIMAL(5,1) AS (a / 3),
     label VARCHAR(20) AS (CONCAT(s, a)) STORED, CHECK (TRIM(s) <> 'no' || a = 0), UNIQUE ((CONCAT(s, '!'))))`,
   "INSERT INTO g (a, s) VALUES (0.5, 'Al')",
@@ -117,6 +122,21 @@ const TYPES: readonly Case[] = [
   ["SELECT JSON_TYPE(JSON_EXTRACT(JSON_ARRAY(j), '$[0]')) FROM v", "OBJECT"],
   "CREATE TABLE c AS SELECT a, a * 3 AS b, CONCAT(s, 'x') AS name FROM g",
   ["SELECT a, b - 1.4 FROM c WHERE name = 'ALX'", "0.50,0.10"],
+];
+
+const CONVERSIONS: readonly Case[] = [
+  "CREATE TABLE m (s VARCHAR(9), d DECIMAL(6,2), e DECIMAL(6,2), at DATETIME, n INT, t TEXT)",
+  "INSERT INTO m VALUES ('abc', 1.25, 1.5, '2026-01-02 03:04:05', 300, '2026-1-2')",
+  trigger("locked BEFORE UPDATE ON m: SIGNAL SQLSTATE '45000'"),
+  ["ALTER TABLE m MODIFY s VARCHAR(2)", 1406],
+  ["ALTER TABLE m MODIFY s INT", 1366],
+  ["ALTER TABLE m MODIFY n TINYINT", 1264],
+  "ALTER TABLE m MODIFY d DECIMAL(6,1), CHANGE e f VARCHAR(9), MODIFY at DATE, MODIFY t DATETIME, MODIFY s VARBINARY(3)",
+  [
+    "SELECT d, f, at, t, n FROM m WHERE d = 1.3 AND s = x'616263'",
+    "1.3,1.50,2026-01-02,2026-01-02 00:00:00,300",
+  ],
+  ["UPDATE m SET n = 1", 1644],
 ];
 
 const COLLATIONS: readonly Case[] = [
@@ -175,6 +195,7 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
       await client.run("DROP VIEW v", "ALTER TABLE g RENAME COLUMN s TO t");
       match(await reload(client, "TABLE", "g"), /CONCAT\(`t`, /);
     });
+    await step("MODIFY", () => check(client, CONVERSIONS));
     await step("information_schema column names", async () => {
       const response = await client.query(
         "SELECT table_name, c.column_name, extra AS e FROM information_schema.columns c",

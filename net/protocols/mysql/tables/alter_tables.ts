@@ -12,6 +12,7 @@ import { type PlannedStatement, planOf, type TableState } from "../sql/definitio
 import { withColumnNames } from "../sql/definition/column_renames.ts";
 import { definitionTokens, nameOf } from "../sql/definition/definition_tokens.ts";
 import { GUARD, guardedTimestamps } from "../sql/definition/trigger_guards.ts";
+import { quotedName } from "../sql/literals.ts";
 import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
@@ -80,12 +81,24 @@ async function alterTable(
     if (change.kind === "add constraint" && needsTables) await requireReferencedTable(run, change.text);
   }
   for (const statement of planOf(present, renamed.changes)) await runPlanned(run, statement, table);
-  if (state.triggers.length > 0) {
-    await restoreGuards(
-      run,
-      changes.findLast((change) => change.kind === "rename table")?.to ?? table,
-    );
-  }
+  const name = changes.findLast((change) => change.kind === "rename table")?.to ?? table;
+  for (const change of changes) if (change.kind === "convert values") await convertValues(run, name, change);
+  if (state.triggers.length > 0) await restoreGuards(run, name);
+}
+
+/** Rewrites the values that change. The table's triggers are dropped meanwhile, because ALTER TABLE fires none. */
+async function convertValues(
+  run: Run,
+  table: string,
+  { column, value }: { readonly column: string; readonly value: string },
+): Promise<void> {
+  const [own, name] = [quotedName(table), quotedName(column)];
+  const where = `WHERE (${value}) IS NOT ${name} COLLATE BINARY`;
+  if ((await run(`SELECT 1 FROM ${own} ${where} LIMIT 1`)).length === 0) return;
+  const triggers = await run(TRIGGERS, [table]);
+  for (const [trigger] of triggers) await run(`DROP TRIGGER ${quotedName(String(trigger))}`);
+  await run(`UPDATE ${own} SET ${name} = ${value} ${where}`);
+  for (const [, sql] of triggers) await run(String(sql));
 }
 
 const TRIGGERS =

@@ -114,6 +114,7 @@ class Plan {
       case "count from":
         return this.#countFrom(change.next);
       case "rename column":
+      case "convert values":
         return;
     }
   }

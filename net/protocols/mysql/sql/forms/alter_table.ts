@@ -10,7 +10,7 @@ import type { KeyDefinition } from "../grammar/key_definition.ts";
 import type { Token } from "../grammar/statement.ts";
 import type { TableName } from "../grammar/tables.ts";
 import { CASE_SENSITIVE } from "../definition/marker.ts";
-import { keyOf, plainName, toText } from "../literals.ts";
+import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
   columnText,
@@ -20,6 +20,9 @@ import {
   optionsIgnoreCase,
   type TableTraits,
 } from "./columns.ts";
+import type { Column, TableFacts } from "../table_facts.ts";
+import { cast } from "../expressions/conversions.ts";
+import { ColumnValues } from "./stored_values.ts";
 import { constraintText, keyColumnText } from "./keys.ts";
 
 export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
@@ -33,7 +36,7 @@ export function alterTable(writer: SqlWriter, tokens: readonly Token[]): void {
   );
   writer.alterations.push({
     table: nameText(name.table),
-    changes: actions.flatMap((action) => changeOf(writer, action, table)),
+    changes: actions.flatMap((action) => changeOf(writer, action, table, writer.tableFacts(name).source)),
   });
 }
 
@@ -55,14 +58,22 @@ export function enterTable(
   return table;
 }
 
-function changeOf(writer: SqlWriter, action: AlterAction, table: TableTraits): readonly TableChange[] {
+function changeOf(
+  writer: SqlWriter,
+  action: AlterAction,
+  table: TableTraits,
+  before: TableFacts["source"],
+): readonly TableChange[] {
   switch (action.kind) {
     case "nothing":
       return [];
     case "add column":
       return [{ ...action, column: newColumn(writer, action.column, table) }];
     case "change column":
-      return [{ ...action, name: nameText(action.name), column: newColumn(writer, action.column, table) }];
+      return [
+        { ...action, name: nameText(action.name), column: newColumn(writer, action.column, table) },
+        ...conversionOf(writer, before.get(keyOf(action.name.text))?.column, action.column, table),
+      ];
     case "add key": {
       const { key, isConditional } = action;
       if (!/^(?:FOREIGN|CHECK|PRIMARY)$/.test(key.kind)) {
@@ -99,6 +110,28 @@ function changeOf(writer: SqlWriter, action: AlterAction, table: TableTraits): r
       ];
     }
   }
+}
+
+/** Converts the existing values of a marked table as if each were assigned to the new column. */
+function conversionOf(
+  writer: SqlWriter,
+  old: Column | undefined,
+  definition: ColumnDefinition,
+  table: TableTraits,
+): readonly TableChange[] {
+  const [, { name, column }] = newSourceColumn(writer, definition, table);
+  if (!table.isMarked || old === undefined || old.declared === column.declared) return [];
+  if (partOf(definition, "GENERATED") !== undefined) return [];
+  const stored = { sql: inBackticks(name), type: old.type };
+  // The table has its new definition by then, and SQLite has turned numbers in a text column into strings.
+  const value = old.type.kind === "decimal" || old.type.kind === "double"
+    ? cast(stored, "NUMERIC", old.type)
+    : stored;
+  [writer.isDefinition, writer.failsOnWarnings] = [false, true];
+  const values = new ColumnValues(writer, column, "update");
+  const { sql } = values.stored(values.source(value));
+  [writer.isDefinition, writer.failsOnWarnings] = [true, false];
+  return sql === stored.sql ? [] : [{ kind: "convert values", column: column.name, value: text(sql) }];
 }
 
 function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTraits): NewColumn {

@@ -1,8 +1,11 @@
 /** Translates the column definitions of CREATE TABLE and ALTER TABLE to SQLite syntax. */
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { mysqlTypeOf } from "../../functions/schema_functions.ts";
+import { assignerOf } from "../../values/assignment.ts";
+import { asNumber } from "../expressions/conversions.ts";
+import { constant, type Value } from "../expressions/value.ts";
 import { convertValue } from "../../values/convert.ts";
-import { digitsType, typeOfDeclared } from "../../values/types.ts";
+import { digitsType, isNumeric, typeOfDeclared } from "../../values/types.ts";
 import { NOW_WITH_FRACTION, nowFor } from "../definition/names.ts";
 import { columnText as parsedColumn } from "../definition/table_text.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
@@ -191,27 +194,43 @@ export function defaultText(writer: SqlWriter, tokens: readonly Token[], column:
     const now = nowFor(column.declared, column.isMarked && given.sql === NOW_WITH_FRACTION);
     return now === NOW_WITH_FRACTION ? `DEFAULT (${now})` : `DEFAULT ${now}`;
   }
-  const { sql, constant } = column === undefined ? given : storedIn(writer, given, column);
-  if (column?.isMarked === true && given.constant !== undefined && given.constant !== null) {
-    const { type, name } = column;
-    const isNumber = /^(?:integer|decimal|double)$/.test(type.kind);
-    if (
-      constant === null || (isNumber && typeof given.constant === "string" && !NUMBER.test(given.constant))
-    ) {
-      throw new MysqlFailure(1067, "42000", `Invalid default value for '${name}'`);
-    }
-    // Clients read a DECIMAL default with all its places. SQLite converts the string when it stores the value.
-    if (type.kind === "decimal") {
-      return `DEFAULT '${convertValue(given.constant, given.type, digitsType(type.scale))}'`;
-    }
-  }
+  const { sql, constant } = column === undefined
+    ? given
+    : column.isMarked && given.constant !== undefined
+    ? literalDefault(writer, given, column)
+    : storedIn(writer, given, column);
   const isBare = tokens[0]!.kind !== "group" && (constant !== undefined || /^(?:[\w$]+|`.*`)$/.test(sql));
   if (isBare && !sql.endsWith(")")) return `DEFAULT ${sql}`;
   const source = tokens.length === 1 && tokens[0]!.kind === "group" ? tokens[0]!.inner : tokens;
   return `DEFAULT ${constant === undefined ? noted(writer, source, `(${sql})`) : `(${sql})`}`;
 }
 
-const NUMBER = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
+/** @throws MysqlFailure if the literal does not fit the column */
+function literalDefault(writer: SqlWriter, given: Value, { name, declared, type }: Column): Value {
+  const assign = assignerOf({
+    name,
+    declared,
+    isMarked: true,
+    isCaseSensitive: type.kind === "text" && type.collation !== "insensitive",
+    isStrict: true,
+    rejectsZeroDate: false,
+    rejectsZeroInDate: false,
+  });
+  if (assign === undefined) return given;
+  const value = given.isHex === true && isNumeric(type) ? asNumber(writer, given) : given;
+  try {
+    const stored = assign(value.constant!, value.type, 1);
+    // Clients read a DECIMAL default with all its places. SQLite converts the string when it stores the value.
+    return constant(
+      writer,
+      type.kind === "decimal" ? convertValue(stored, type, digitsType(type.scale)) : stored,
+      type,
+    );
+  } catch (error) {
+    if (!(error instanceof MysqlFailure)) throw error;
+    throw new MysqlFailure(1067, "42000", `Invalid default value for '${name}'`);
+  }
+}
 
 /**
  * Translates a clause such as `REFERENCES t (a) ON DELETE CASCADE`.

@@ -8,6 +8,7 @@ import { markingUndone } from "../group/final_call.ts";
 import type { Group } from "../group/group.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
+import { schemaIndexOf } from "../pages/file_shape.ts";
 import type { MemberPreferences } from "../raft/membership.ts";
 import { API_FORMATS, ResultWriters } from "../sql/results/result_formats.ts";
 import { writeStoredResult } from "../sql/results/stored_result.ts";
@@ -246,6 +247,11 @@ export class Node implements NodeService {
   changeIndex(name: string): LogIndex {
     const database = this.#group.options.store.find(name);
     return database === undefined ? 0 : describeDatabase(database).index;
+  }
+
+  schemaIndex(name: string): LogIndex | null {
+    const database = this.#group.options.store.find(name);
+    return database === undefined ? 0 : schemaIndexOf(database);
   }
 
   async listDatabases(

@@ -8,6 +8,7 @@ const WRITE_VERSION_OFFSET = 18;
 const READ_VERSION_OFFSET = 19;
 const CHANGE_COUNTER_OFFSET = 24;
 const PAGE_COUNT_OFFSET = 28;
+const SCHEMA_COOKIE_OFFSET = 40;
 const ENCODING_OFFSET = 56;
 const UTF_8 = 1;
 const VERSION_VALID_FOR_OFFSET = 92;
@@ -102,4 +103,9 @@ export function presentAsView(page: Uint8Array, index: number, pageCount: number
   const view = new DataView(page.buffer, page.byteOffset, HEADER_BYTES);
   view.setUint32(CHANGE_COUNTER_OFFSET, index % 0x1_0000_0000);
   view.setUint32(VERSION_VALID_FOR_OFFSET, index % 0x1_0000_0000);
+}
+
+/** Returns the number that SQLite increments with each schema change. */
+export function schemaCookieOf(header: Uint8Array): number {
+  return new DataView(header.buffer, header.byteOffset).getUint32(SCHEMA_COOKIE_OFFSET);
 }

@@ -24,3 +24,9 @@ export function fileShapeOf({ database, index, namedAt }: View): FileShape {
 export function changeIndexOf(database: Database): LogIndex {
   return Math.max(database.published, database.namedAt());
 }
+
+/** See `Databases.schemaIndex`. */
+export function schemaIndexOf(database: Database): LogIndex | null {
+  const { index } = database.schemaChanges;
+  return index > database.published && database.hasUnpublished ? null : Math.max(index, database.namedAt());
+}

@@ -147,6 +147,7 @@ const NODE: Members<NodeService> = {
   activity: READS,
   cancel: READS,
   changeIndex: READS,
+  schemaIndex: READS,
   listDatabases: READS,
   describeDatabase: READS,
   createDatabase: CHANGES,

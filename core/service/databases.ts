@@ -13,6 +13,11 @@ export interface Databases {
    */
   changeIndex(name: string): LogIndex | Promise<LogIndex>;
   /**
+   * Like `changeIndex`, but most changes to rows leave this index unchanged. It changes as soon as this node
+   * receives a schema change, and is null until the node knows whether that change committed.
+   */
+  schemaIndex(name: string): LogIndex | null | Promise<LogIndex | null>;
+  /**
    * Lists databases in name order.
    *
    * @param level `stale` returns this node's local list and needs no leader

@@ -1,11 +1,9 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/ids.ts";
-import { presentAsView } from "../pages/database_header.ts";
+import { presentAsView, schemaCookieOf } from "../pages/database_header.ts";
 import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REJECTED } from "./engine.ts";
 import type { ViewSource } from "./page_source.ts";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
-
-const SCHEMA_COOKIE_OFFSET = 40;
 
 /** A reader's file system, which exposes one read-only database as of one Raft log index. */
 export class ViewFiles implements EngineFileSystem {
@@ -104,8 +102,7 @@ class ViewDatabaseFile implements EngineFile {
 
   schemaCookie(): number {
     if (this.#pageCount === 0) return 0;
-    const page = this.#readFirstPage();
-    return new DataView(page.buffer, page.byteOffset).getUint32(SCHEMA_COOKIE_OFFSET);
+    return schemaCookieOf(this.#readFirstPage());
   }
 
   #readFirstPage(): Uint8Array {

@@ -119,6 +119,10 @@ export class FakeNodeService implements NodeService {
     return this.databases.has(name) ? 12 : 0;
   }
 
+  schemaIndex(name: string): number {
+    return this.changeIndex(name);
+  }
+
   listDatabases(_level?: unknown, range: NameRange = {}): Promise<DatabaseDescription[]> {
     return this.#respond(() => inRange([...this.databases.keys()].sort().map(describe), range));
   }

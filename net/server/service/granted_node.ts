@@ -51,6 +51,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   httpAddresses: "nothing",
   traits: "nothing",
   changeIndex: "nothing",
+  schemaIndex: "nothing",
   // Clients use this to discover the leader and the other nodes.
   cluster: "token",
   traffic: "token",
@@ -97,6 +98,7 @@ const OVERRIDES: {
     : never;
 } = {
   changeIndex: (client, name) => client.knows(name) ? client.node.changeIndex(name) : 0,
+  schemaIndex: (client, name) => client.knows(name) ? client.node.schemaIndex(name) : 0,
   async listDatabases(client, level, range = {}) {
     const { node, principal: { role, grants } } = client;
     if (role !== "client") return await node.listDatabases(level, range);

@@ -1,8 +1,13 @@
+import type { LogIndex } from "../../../../core/base/ids.ts";
+import type { Databases } from "../../../../core/service/databases.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { type TableFacts, TableNeeded } from "../sql/table_facts.ts";
 import { factsOf } from "./table_columns.ts";
 
-/** How long a definition is used before it is read again. A change through this node clears the cache sooner. */
+/**
+ * How long a definition is used before it is read again. A schema change invalidates it sooner, unless this node is a
+ * spare or has not received the change.
+ */
 const KNOWN_MS = 1_000;
 /** Bounds the memory that a node spends on definitions. */
 const TABLES_KNOWN_MAX = 10_000;
@@ -10,19 +15,23 @@ const TABLES_KNOWN_MAX = 10_000;
 interface Known {
   readonly facts: TableFacts;
   readonly untilMs: number;
+  /** The `schemaIndex` before the definition was read. */
+  readonly index: LogIndex | null;
 }
+
+type Node = Sql & Pick<Databases, "schemaIndex">;
 
 /** Each node's cache, keyed by database and table name. Connections share it, because many are short-lived. */
 const CACHES = new WeakMap<Sql, Map<string, Known>>();
 
 /** Loads and caches the table definitions that translation needs. */
 export class KnownTables {
-  readonly #node: Sql;
+  readonly #node: Node;
   readonly #cache: Map<string, Known>;
   /** The definitions that were loaded for the current statement. They cannot expire while it is translated. */
   readonly #loaded = new Map<string, TableFacts>();
 
-  constructor(node: Sql) {
+  constructor(node: Node) {
     this.#node = node;
     const cache = CACHES.get(node) ?? new Map<string, Known>();
     CACHES.set(node, this.#cache = cache);
@@ -30,9 +39,20 @@ export class KnownTables {
 
   get(database: string, name: string): TableFacts | undefined {
     const key = `${database}/${name}`;
+    const loaded = this.#loaded.get(key);
+    if (loaded !== undefined) return loaded;
+    const index = this.#node.schemaIndex(database);
+    if (!(index instanceof Promise)) return this.#valid(key, index);
+    // The node runs in another process. `#load` requests the index again and reports any error.
+    index.catch(() => undefined);
+    return undefined;
+  }
+
+  #valid(key: string, index: LogIndex | null): TableFacts | undefined {
     const known = this.#cache.get(key);
-    return this.#loaded.get(key) ??
-      (known !== undefined && known.untilMs > performance.now() ? known.facts : undefined);
+    return known?.index === index && index !== null && known.untilMs > performance.now()
+      ? known.facts
+      : undefined;
   }
 
   /** Clears the cache when a client changes the schema. */
@@ -58,10 +78,15 @@ export class KnownTables {
 
   async #load({ database, table }: TableNeeded): Promise<void> {
     const key = `${database}/${table}`;
-    const facts = await factsOf(this.#node, database, table, this.#cache.get(key)?.facts);
+    const index = await this.#node.schemaIndex(database);
+    const valid = this.#valid(key, index);
+    const facts = valid ?? await factsOf(this.#node, database, table, this.#cache.get(key)?.facts);
     this.#loaded.set(key, facts);
+    if (valid !== undefined) return;
     if (this.#cache.size >= TABLES_KNOWN_MAX) this.#cache.clear();
     // A missing table is not cached, because another client may create it at any moment.
-    if (facts.columns.length > 0) this.#cache.set(key, { facts, untilMs: performance.now() + KNOWN_MS });
+    if (facts.columns.length > 0) {
+      this.#cache.set(key, { facts, untilMs: performance.now() + KNOWN_MS, index });
+    }
   }
 }

@@ -21,6 +21,8 @@ export interface Comparison {
 const INVALID = [1052, 1054, 1055, 1056, 1064, 1111, 1140, 1146, 1210, 1253, 1267, 1270, 1271, 3995];
 /** Errors from evaluating an expression for one row. In a filter, the query plan decides whether they occur. */
 const PER_ROW = [1292, 1365, 1366, 1411, 1441, 1525, 1690, 3140, 3141, 3146, 3854];
+/** Errors for a value that a column or a constraint rejects. */
+const REJECTED_VALUE = [1048, 1062, 1264, 1265, 1292, 1364, 1366, 1406, 1452, 3140];
 const UNSUPPORTED = [1235, 1305];
 
 export const errorOf = (result: Result): number => "error" in result ? result.error : 0;
@@ -67,6 +69,25 @@ export const DOCUMENTED: Readonly<Record<string, (comparison: Comparison) => boo
     const involved = [text, result.message, ...values.filter((value) => !stored.includes(value))];
     return /(?:\d\.?){16}|15 (?:significant )?digits/.test(involved.join(" "));
   },
+  "Trailing zeros": ({ text, expected, actual }) => {
+    const trimmed = ({ result }: Outcome): string[] | undefined =>
+      "rows" in result
+        ? result.rows.map((row) =>
+          JSON.stringify(
+            row.map((value) => value?.replace(/\.0+$|(?<=\.\d*[1-9])0+$/, "").replace(/^-0$/, "0")),
+          )
+        ).sort()
+        : undefined;
+    const isPossible = /\bIF\(|\bCASE\b/.test(text) || JSON.stringify(expected.result).includes('"-0"');
+    return isPossible && "rows" in expected.result &&
+      !isSame(expected.result.rows, "rows" in actual.result && actual.result.rows) &&
+      isSame(trimmed(expected), trimmed(actual));
+  },
+  // Both servers reject the statement and store nothing, but they notice different problems first.
+  "Choice of error": ({ expected, actual }) =>
+    [expected, actual].every(({ result }) => REJECTED_VALUE.includes(errorOf(result))) &&
+    [expected, actual].some(({ result }) => [1062, 1452].includes(errorOf(result))) &&
+    isSame(expected.table?.rows, actual.table?.rows),
   // A unique key folds only ASCII letters, so walraft stores a value that is a duplicate in MySQL.
   "Non-ASCII letters": ({ actual: { table } }) =>
     table !== undefined && table.columns.some(({ name, type }, at) => {

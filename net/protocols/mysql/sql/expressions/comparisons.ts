@@ -267,10 +267,8 @@ function needsUnicode([subject, ...others]: readonly Value[]): boolean {
   if (isAscii(subject!) || others.every(isAscii)) return false;
   const values = [subject!, ...others];
   if (values.some(isGivenUnicode)) return true;
-  // The other operand is known only at run time. Joins and indexed lookups must not turn into nested scans.
-  const columns = values.flatMap(({ column }) => column === undefined ? [] : [column]);
-  const isJoin = columns.some(({ table }) => table !== columns[0]!.table);
-  return !isJoin && !columns.some(({ isIndexed }) => isIndexed);
+  // The operands are known only at run time. A lookup or join that has an index must not turn into a scan.
+  return !values.some(({ column }) => column?.isIndexed === true);
 }
 
 function collationName(context: Context, type: TextType, foldsUnicode: boolean): string {

@@ -224,7 +224,9 @@ function subquery(writer: SqlWriter, tokens: Tokens): Value {
   }
   // SQLite would ignore every row after the first.
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
-  return { sql: `(WITH \`one row\`(v) AS (${query.text()}) SELECT ${checked} FROM \`one row\`)`, type };
+  // The empty first SELECT only gives the column a name.
+  const rows = `SELECT NULL AS v WHERE 0 UNION ALL SELECT * FROM (${query.text()})`;
+  return { sql: `(SELECT ${checked} FROM (${rows}))`, type };
 }
 
 /** Translates IN with a subquery. The subquery's columns are converted inside the subquery. */

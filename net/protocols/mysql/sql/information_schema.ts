@@ -19,6 +19,9 @@ const IN_VIEW = `${PREFIX}view_column((SELECT sql FROM main.sqlite_schema WHERE 
 const DECLARED =
   `iif(t.type = 'view' AND ${IN_VIEW} ->> 'stored' IS NULL, coalesce(${IN_VIEW} ->> 'declared', c.type), c.type)`;
 
+/** Whether a column is a FLOAT(m,d) or a DOUBLE(m,d). */
+const HAS_PLACES = "type IN ('float', 'double') AND size LIKE '%,%'";
+
 /** Named queries over SQLite's schema, on which the tables below are built. */
 const FACTS: Readonly<Record<string, string>> = {
   schema_tables: `SELECT l.name, l.type, l.wr, s.sql AS definition FROM pragma_table_list l
@@ -133,6 +136,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     // SQLite reports a default as SQL text, whereas MySQL reports a constant default as its value.
     COLUMN_DEFAULT: `CASE WHEN upper(default_text) = 'NULL' THEN NULL
         WHEN upper(default_text) IN ('TRUE', 'FALSE') THEN iif(upper(default_text) = 'TRUE', '1', '0')
+        WHEN default_text LIKE 'CURRENT_TIMESTAMP' AND ${PREFIX}default_from${OF_COLUMN} LIKE 'now()' THEN 'now()'
         WHEN default_text LIKE 'CURRENT_TIMESTAMP' OR default_text = ${
       quoted(NOW_WITH_FRACTION)
     } THEN 'CURRENT_TIMESTAMP' || size
@@ -147,16 +151,16 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     CHARACTER_OCTET_LENGTH:
       `CASE WHEN type IN ('varchar', 'char') THEN 4 * CAST(substr(size, 2) AS INTEGER) WHEN type LIKE '%binary' THEN CAST(substr(own, instr(own, '(') + 1) AS INTEGER) WHEN type LIKE '%text' OR type LIKE '%blob' THEN 4294967295 END`,
     NUMERIC_PRECISION:
-      `CASE type WHEN 'bigint' THEN 19 WHEN 'int' THEN 10 WHEN 'mediumint' THEN 7 WHEN 'smallint' THEN 5 WHEN 'tinyint' THEN 3 WHEN 'double' THEN 22 WHEN 'float' THEN 12 WHEN 'decimal' THEN CAST(substr(size, 2) AS INTEGER) END`,
+      `CASE type WHEN 'bigint' THEN 19 WHEN 'int' THEN 10 WHEN 'mediumint' THEN 7 WHEN 'smallint' THEN 5 WHEN 'tinyint' THEN 3 WHEN 'double' THEN iif(${HAS_PLACES}, CAST(substr(size, 2) AS INTEGER), 22) WHEN 'float' THEN iif(${HAS_PLACES}, CAST(substr(size, 2) AS INTEGER), 12) WHEN 'decimal' THEN CAST(substr(size, 2) AS INTEGER) END`,
     NUMERIC_SCALE:
-      `CASE WHEN type LIKE '%int' THEN 0 WHEN type = 'decimal' THEN CAST(substr(size, instr(size || ',', ',') + 1) AS INTEGER) END`,
+      `CASE WHEN type LIKE '%int' THEN 0 WHEN type = 'decimal' OR ${HAS_PLACES} THEN CAST(substr(size, instr(size || ',', ',') + 1) AS INTEGER) END`,
     DATETIME_PRECISION:
       "iif(type IN ('datetime', 'timestamp', 'time'), CAST(substr(size, 2) AS INTEGER), NULL)",
     CHARACTER_SET_NAME: `iif(${IN_TEXT}, '${CHARSET}', NULL)`,
     COLLATION_NAME:
       `iif(${IN_TEXT}, iif(of_type = 'view' AND view_collation IS NOT 'sensitive' OR ${IGNORES_CASE}, '${COLLATION}', '${EXACT_COLLATION}'), NULL)`,
     COLUMN_TYPE:
-      `coalesce(own, type || CASE WHEN declared LIKE '%unsigned' THEN ' unsigned' WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN '(1)' WHEN type IN ('varchar', 'char', 'decimal', 'datetime', 'timestamp', 'time', 'bit') THEN replace(size, ' ', '') ELSE '' END)`,
+      `coalesce(own, type || CASE WHEN declared LIKE '%unsigned' THEN ' unsigned' WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN '(1)' WHEN type IN ('varchar', 'char', 'decimal', 'datetime', 'timestamp', 'time', 'bit') OR ${HAS_PLACES} THEN replace(size, ' ', '') ELSE '' END)`,
     COLUMN_KEY:
       `CASE WHEN pk > 0 THEN 'PRI' ELSE coalesce((SELECT CASE WHEN min(k.non_unique) = 0 AND NOT EXISTS (SELECT 1 FROM schema_keys m WHERE m.of_table = k.of_table AND m.name = k.name AND m.position = 2) THEN 'UNI' ELSE 'MUL' END FROM schema_keys k WHERE k.of_table = c.of_table AND k.of_column = c.name AND k.position = 1 HAVING count(*) > 0), '') END`,
     EXTRA:

@@ -176,6 +176,7 @@ export const TEXT_CALLS: CallForms = {
     const values = converted(context, "i", given);
     return context.isPortable ? added(TEXT, "char", ...values) : added(BINARY, "char_bytes", ...values);
   }),
+  CHAR_OF_CODE: scalar("i", TEXT, { sql: "iif($1 IS NULL, '', char($1))" }),
   CHARACTER_LENGTH: CHAR_LENGTH,
   CHARSET: describing(
     ASCII_TEXT,

@@ -205,7 +205,7 @@ export function row(items: readonly Value[]): Value {
     : { sql: `(${items.map(({ sql }) => sql).join(", ")})`, type: UNKNOWN, items };
 }
 
-function domainOf(all: readonly Value[]): Domain {
+export function domainOf(all: readonly Value[]): Domain {
   const values = all.filter(({ type }) => type.kind !== "null");
   const has = (kind: MysqlType["kind"]): boolean => values.some(({ type }) => type.kind === kind);
   if (has("unknown") || values.length === 0) return "unknown";

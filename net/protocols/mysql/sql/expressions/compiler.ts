@@ -10,7 +10,7 @@ import type { Token } from "../grammar/statement.ts";
 import { asName, keyOf } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
-import { among, between, comparable, compare, row } from "./comparisons.ts";
+import { among, between, comparable, compare, domainOf, row } from "./comparisons.ts";
 import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
@@ -199,18 +199,20 @@ function collated(context: Context, given: Value, name: string): Value {
 
 function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Value {
   const given = branches.map(([test]) => compile(writer, test));
-  const compared = subject && withoutJson(writer, [compile(writer, subject), ...given]);
-  const [tested, tests] = [compared?.[0], compared?.slice(1) ?? given];
-  const conditions = tests.map((test) =>
-    tested === undefined ? asChoice(writer, test) : compare(writer, tested, "=", test)
-  );
+  const tested = subject && compile(writer, subject);
+  // MySQL chooses a comparison for each WHEN value.
+  const pairs = tested === undefined ? [] : given.map((test) => withoutJson(writer, [tested, test]));
+  const conditions = tested === undefined
+    ? given.map((test) => asChoice(writer, test))
+    : pairs.map(([left, right]) => compare(writer, left!, "=", right!));
   const last = otherwise === undefined ? { sql: "NULL", type: NULL } : compile(writer, otherwise);
   const [type, results] = unify(writer, [...branches.map(([, result]) => compile(writer, result)), last]);
-  // Evaluate the subject only once, unless it is simple enough to repeat. It may be a call such as RAND().
-  const isRepeated = tested === undefined || subject!.kind === "column";
+  // The subject may be a call such as RAND(). Repeat it only if it is a column or needs several conversions.
+  const isRepeated = tested === undefined || subject!.kind === "column" ||
+    new Set(pairs.map(domainOf)).size > 1;
   const [head, ...whens] = isRepeated
     ? [undefined, ...conditions]
-    : comparable(writer, [tested, ...tests], false);
+    : comparable(writer, withoutJson(writer, [tested, ...given]), false);
   const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
   const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
   return { sql: `CASE${head === undefined ? "" : ` ${head.sql}`}${body}${end}`, type };

@@ -199,6 +199,11 @@ export function defaultText(writer: SqlWriter, tokens: readonly Token[], column:
     : column.isMarked && given.constant !== undefined
     ? literalDefault(writer, given, column)
     : storedIn(writer, given, column);
+  // Schema synchronization tools compare defaults as text. MySQL reports 2 as `2`, or as `2.00` in a FLOAT(5,2).
+  if (column?.type.kind === "double" && /^-?\d+\.\d+$/.test(sql) && tokens[0]!.kind !== "group") {
+    const places = /,\s*([12]?\d)\)/.exec(column.declared)?.[1];
+    return `DEFAULT ${places === undefined ? sql.replace(/\.0$/, "") : Number(sql).toFixed(Number(places))}`;
+  }
   const isBare = tokens[0]!.kind !== "group" && (constant !== undefined || /^(?:[\w$]+|`.*`)$/.test(sql));
   if (isBare && !sql.endsWith(")")) return `DEFAULT ${sql}`;
   const source = tokens.length === 1 && tokens[0]!.kind === "group" ? tokens[0]!.inner : tokens;

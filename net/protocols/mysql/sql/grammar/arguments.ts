@@ -78,9 +78,10 @@ function inCharset(value: Expression, [charset]: Tokens): Expression {
 function characters(parser: Parser, inner: Tokens): Expression {
   const [numbers, charset] = cutAt(inner, "USING");
   const values = parser.list(numbers);
-  return charset === undefined
-    ? { ...call("CHAR"), values }
-    : inCharset({ ...call("CHAR_OF_BYTES"), values }, charset);
+  if (charset === undefined) return { ...call("CHAR"), values };
+  // In these character sets, a single number is a code point. Django's Chr depends on that.
+  const isCodePoint = values.length === 1 && /^(?:utf16|utf32|ucs2|latin1)$/i.test(charset[0]?.text ?? "");
+  return inCharset({ ...call(isCodePoint ? "CHAR_OF_CODE" : "CHAR_OF_BYTES"), values }, charset);
 }
 
 /** `EXTRACT(MONTH FROM a)` becomes `EXTRACT('MONTH', a)`. */

@@ -4,6 +4,7 @@
  */
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
+import { plainName } from "../literals.ts";
 import { callOf } from "./arguments.ts";
 import { listOf } from "./clauses.ts";
 import { call, type Expression, operator, type Ordering, type Parser, word } from "./expression_tree.ts";
@@ -244,8 +245,9 @@ export class ExpressionParser implements Parser {
     }
     let value = this.#primary(token);
     for (;;) {
-      if (this.#accept("COLLATE")) value = { kind: "collate", value, collation: this.#next().text };
-      else if (this.#word() === "->" || this.#word() === "->>") value = this.#arrow(value);
+      if (this.#accept("COLLATE")) {
+        value = { kind: "collate", value, collation: plainName(this.#next().text) };
+      } else if (this.#word() === "->" || this.#word() === "->>") value = this.#arrow(value);
       else return value;
     }
   }

@@ -45,3 +45,38 @@ Deno.test("a schema cannot use the collation that folds Unicode", async () => {
     deepStrictEqual(printed(result), "error 1235");
   });
 });
+
+Deno.test("comparisons find the strings in the numeric and TIME columns of an unmarked table", async () => {
+  await withClient(async (client) => {
+    await client.run(
+      "SET walraft_dialect = sqlite",
+      "CREATE TABLE t (id INT, done BOOLEAN, at TIME, KEY (at))",
+      "INSERT INTO t VALUES (1, 'true', '9:05'), (2, 0, '08:00:00')",
+      "SET walraft_dialect = mysql",
+    );
+    for (const test of ["done = 'true'", "done <> '0.0'", "at = '9:05'", "at IN ('9:05')", "at > '8:30'"]) {
+      deepStrictEqual(await client.rows(`SELECT id FROM t WHERE ${test}`), [["1"]], test);
+    }
+    deepStrictEqual(printed(await client.query("SELECT MAX(at) FROM t")), "09:05:00");
+    const keys = "SELECT index_name FROM information_schema.statistics WHERE non_unique = '1'";
+    deepStrictEqual(printed(await client.query(keys)), "at");
+  });
+});
+
+Deno.test("a statement is rejected before it expands beyond the limits", async () => {
+  await withClient(async (client) => {
+    const list = (item: string, count: number): string => Array(count).fill(item).join();
+    const long = `CONCAT('${"a".repeat(60_000)}', 'b')`;
+    const results = [
+      await client.query(`SELECT ${long} x HAVING 1 IN (${list("x", 20_000)})`),
+      await client.query(`SELECT 1 FROM ${list("(SELECT 1) t", 65)}`),
+    ];
+    deepStrictEqual(results.map(printed), ["error 1153", "error 1116"]);
+  });
+});
+
+Deno.test("a string cannot be the exponent of a number", async () => {
+  await withClient(async (client) => {
+    deepStrictEqual(printed(await client.query("SELECT 1e+'1, 2'")), "error 1064");
+  });
+});

@@ -357,14 +357,18 @@ export function withSchema(text: string, facts: SchemaFacts): string {
   return withOwn === undefined ? `WITH ${all}\n${own}` : `WITH RECURSIVE ${all},\n${withOwn}`;
 }
 
+/** These columns need integer affinity, because clients compare them with strings such as `'0'`. */
+const INTEGER_COLUMN = /^(?:NON_UNIQUE|SEQ_IN_INDEX|\w+_(?:POSITION|LENGTH|PRECISION|SCALE))$/;
+
 function tableText(name: string, gathered: string | undefined): string {
   const [columns, from] = Object.hasOwn(ALL_TABLES, name) ? ALL_TABLES[name]! : [];
   if (columns === undefined) {
     throw new MysqlFailure(1109, "42S02", `Unknown table '${name}' in information_schema`);
   }
-  const shown = Object.entries(columns).map(([column, value], at) =>
-    `${gathered === undefined ? value : `value ->> ${at}`} AS ${column}`
-  ).join();
+  const shown = Object.entries(columns).map(([column, value], at) => {
+    const sql = gathered === undefined ? value : `value ->> ${at}`;
+    return `${INTEGER_COLUMN.test(column) ? `CAST(${sql} AS INTEGER)` : sql} AS ${column}`;
+  }).join();
   const source = gathered === undefined ? from : `json_each(${gathered})`;
   return `SELECT ${shown}${source === undefined ? "" : ` FROM ${source}`}`;
 }

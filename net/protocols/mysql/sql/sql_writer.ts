@@ -84,6 +84,8 @@ export class SqlWriter implements Context {
   scope = new Scope(undefined);
   /** The nesting depth of the current expression. */
   depth = 0;
+  /** The total length of the expressions that are translated so far. See `counted`. */
+  length = 0;
   /** The databases that qualify the statement's tables. An empty string stands for an unqualified table. */
   readonly #databases = new Set<string>();
   readonly #parameterTypes: readonly MysqlType[];
@@ -149,6 +151,16 @@ export class SqlWriter implements Context {
     this.#written.push({ ...this.#sources.numbered(whole), into: this.into, ...write && { write } });
     this.prefix = "";
     this.into = undefined;
+  }
+
+  /**
+   * Adds an expression to `length`. An alias, `*` or a conversion can expand a few tokens into a large amount of SQL,
+   * so translation must stop before the statement is assembled. The factor allows for expressions that are discarded.
+   */
+  counted(value: Value): Value {
+    this.length += value.sql.length;
+    if (this.length > 2 * LIMITS.statementBytesMax) throw tooLong();
+    return value;
   }
 
   /** Calls `write` and returns its statements as one string for a trigger body, instead of adding them. */

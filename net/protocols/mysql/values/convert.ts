@@ -23,6 +23,7 @@ export function convertValue(value: SqlValue, from: MysqlType, to: MysqlType, is
     case "integer":
       return toInteger(numeric(value, from, isStrict, "INTEGER"), from, to.isUnsigned);
     case "double": {
+      if ("isCompared" in to && /^-?\d{1,19}$/.test(textOf(value))) return numberOfDigits(textOf(value));
       const number = numberOf(numeric(value, from, isStrict, "DOUBLE"));
       return Math.max(-Number.MAX_VALUE, Math.min(number, Number.MAX_VALUE));
     }
@@ -71,6 +72,8 @@ function toInteger(value: Given, from: MysqlType, isUnsigned: boolean): SqlValue
   if (typeof value === "bigint") integer = value;
   else if (typeof value === "string" && (from.kind === "text" || from.kind === "binary")) {
     integer = BigInt(/^\s*([+-]?\d{1,30})/.exec(value)?.[1] ?? 0);
+  } else if (typeof value === "number" && !Number.isFinite(value)) {
+    integer = value < 0 ? -(2n ** 64n) : 2n ** 64n;
   } else if (typeof value === "number" && from.kind === "double") {
     integer = BigInt(Math.abs(value % 1) === 0.5 ? 2 * Math.round(value / 2) : Math.round(value));
   } else integer = BigInt(digitsOf(decimalOf(value), 0));

@@ -72,6 +72,8 @@ export type MysqlType =
 export const UNKNOWN: MysqlType = { kind: "unknown" };
 export const NULL: MysqlType = { kind: "null" };
 export const DOUBLE: MysqlType = { kind: "double" };
+/** The target for a string that is compared with a number. A 64-bit id stays exact, which it would not as a double. */
+export const COMPARED_NUMBER = { kind: "double", isCompared: true } as const;
 export const BINARY: MysqlType = { kind: "binary" };
 export const JSON_TYPE: MysqlType = { kind: "json" };
 export const BIGINT: IntegerType = { kind: "integer", bits: 63, isUnsigned: false };

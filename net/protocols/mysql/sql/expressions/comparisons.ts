@@ -7,10 +7,11 @@ import { MysqlFailure } from "../../failure.ts";
 import { textOf } from "../../functions/arguments.ts";
 import { dateTimeOf } from "../../functions/date_times.ts";
 import { convertValue } from "../../values/convert.ts";
-import { numberOfDigits } from "../../values/decimals.ts";
+import { NUMERIC_PREFIX } from "../../values/decimals.ts";
 import {
   BINARY,
   BOOLEAN,
+  COMPARED_NUMBER,
   DATE,
   DOUBLE,
   INT,
@@ -25,8 +26,8 @@ import {
   UNKNOWN,
 } from "../../values/types.ts";
 import { unrounded } from "./arithmetic.ts";
-import { asNumber, asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
-import { dateKey, hasAnyForm, withDateIndex } from "./date_forms.ts";
+import { asSqliteNumber, cast, convert, forSqlite, textTypeOf } from "./conversions.ts";
+import { canonicalTime, dateKey, hasAnyForm, withDateIndex } from "./date_forms.ts";
 import {
   comparableJson,
   jsonLookup,
@@ -162,8 +163,13 @@ export function comparable(context: Context, values: readonly Value[], isOrdered
   }
   const domain = domainOf(values);
   switch (domain) {
-    case "number":
-      return values.map((value) => comparedNumber(context, value));
+    case "number": {
+      const holdsStrings = values.some(isLegacyNumber) &&
+        values.filter((value) => !isGiven(value)).length === 1;
+      return values.map((value) =>
+        holdsStrings && asStored(context, value) || comparedNumber(context, value)
+      );
+    }
     case "text":
       return comparableTexts(context, values, isOrdered);
     case "binary":
@@ -172,11 +178,19 @@ export function comparable(context: Context, values: readonly Value[], isOrdered
       return comparableJson(context, values);
     case "unknown":
       return values.map((value) =>
-        value.type.kind === "json" ? sqlValueOf(value) : forSqlite(context, value)
+        value.type.kind === "json"
+          ? sqlValueOf(value)
+          : row((value.items ?? [value]).map((item) => forSqlite(context, item)))
       );
     default: {
+      // A join keeps the stored form, so that it can use an index.
+      const isJoin = values.filter((value) => !isGiven(value)).length > 1;
       const converted = values.map((value) =>
-        convert(context, value, { kind: domain, scale: 0, isCompared: true })
+        convert(context, isJoin && !isOrdered ? value : canonicalTime(context, value), {
+          kind: domain,
+          scale: 0,
+          isCompared: true,
+        })
       );
       return domain === "time" && isOrdered ? converted.map((value) => sortKey(context, value)) : converted;
     }
@@ -232,16 +246,25 @@ export function domainOf(all: readonly Value[]): Domain {
     : "datetime";
 }
 
+/** A numeric column of an unmarked table may hold strings, such as `true` or a date. */
+function isLegacyNumber({ type, column }: Value): boolean {
+  return isNumeric(type) && column?.isMarked === false && !column.isId;
+}
+
+/** Converts a given string only if all of it is a number. Otherwise `true` would match every row that holds 0. */
+function asStored(context: Context, value: Value): Value | undefined {
+  if (value.type.kind !== "text") return undefined;
+  return precomputed(context, value, UNKNOWN, (given) => {
+    const isNumber = textOf(given).replace(NUMERIC_PREFIX, "").trim() === "";
+    return isNumber ? convertValue(given, value.type, COMPARED_NUMBER) : given;
+  });
+}
+
 function comparedNumber(context: Context, value: Value): Value {
   const { type } = value;
-  if (type.kind !== "text" || type.members !== undefined) return asSqliteNumber(context, unrounded(value));
-  // Drivers send 64-bit ids as strings, and a double would lose their last digits.
-  return precomputed(context, value, UNKNOWN, (given) => {
-    const text = textOf(given);
-    return /^-?\d{1,19}$/.test(text)
-      ? numberOfDigits(text)
-      : convertValue(given, type, DOUBLE, context.isStrictWrite);
-  }) ?? asNumber(context, value);
+  return type.kind !== "text" || type.members !== undefined
+    ? asSqliteNumber(context, unrounded(value))
+    : convert(context, value, COMPARED_NUMBER);
 }
 
 function comparedBytes(context: Context, value: Value, all: readonly Value[]): Value {
@@ -374,6 +397,6 @@ export function sortKey(context: Context, value: Value): Value {
   // An index keeps its order, which is wrong only where one day has forms both with and without a T.
   if (hasAnyForm(value.type)) return value.column?.isIndexed === true ? value : dateKey(context, value);
   if (value.type.kind === "json") return jsonSortKey(context, value);
-  if (value.type.kind === "time") return convert(context, value, DOUBLE);
+  if (value.type.kind === "time") return convert(context, canonicalTime(context, value), DOUBLE);
   return asSqliteNumber(context, value);
 }

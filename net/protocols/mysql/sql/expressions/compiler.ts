@@ -11,7 +11,7 @@ import { asName, keyOf } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { calculate, combineBits, divideWhole, invertBits, negate } from "./arithmetic.ts";
 import { among, between, comparable, compare, domainOf, row } from "./comparisons.ts";
-import { asNumber, asString, convert, stringTypeOf, unify } from "./conversions.ts";
+import { asNumber, asString, convert, forSqlite, stringTypeOf, unify } from "./conversions.ts";
 import { withQueryDateIndex } from "./date_forms.ts";
 import { withoutJson } from "./json_values.ts";
 import { hexLiteral, keywordLiteral, numberLiteral, stringLiteral } from "./literal_values.ts";
@@ -23,11 +23,12 @@ type Tokens = readonly Token[];
 /** @throws MysqlFailure, or TableNeeded */
 export function compile(writer: SqlWriter, expression: Expression): Value {
   if (++writer.depth > LIMITS.parserDepthMax) throw tooLong();
+  const { length } = writer;
   const value = compileNode(writer, expression);
-  // Some translations repeat an operand, so nesting can make the SQL grow exponentially.
-  if (value.sql.length > LIMITS.statementBytesMax) throw tooLong();
   writer.depth -= 1;
-  return value;
+  // The value contains its operands, so they must not count twice.
+  writer.length = length;
+  return writer.counted(value);
 }
 
 function compileNode(writer: SqlWriter, node: Expression): Value {
@@ -211,7 +212,7 @@ function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Valu
   const isRepeated = tested === undefined || subject!.kind === "column" ||
     new Set(pairs.map(domainOf)).size > 1;
   const [head, ...whens] = isRepeated
-    ? [undefined, ...conditions]
+    ? [undefined, ...conditions.map((condition) => writer.counted(condition))]
     : comparable(writer, withoutJson(writer, [tested, ...given]), false);
   const body = whens.map((when, at) => ` WHEN ${when!.sql} THEN ${results[at]!.sql}`).join("");
   const end = otherwise === undefined ? " END" : ` ELSE ${results.at(-1)!.sql} END`;
@@ -221,9 +222,8 @@ function choice(writer: SqlWriter, { subject, branches, otherwise }: Case): Valu
 function subquery(writer: SqlWriter, tokens: Tokens): Value {
   const query = writer.query(tokens);
   const type = query.columns?.length === 1 ? query.columns[0]!.type : UNKNOWN;
-  if (query.isSingleRow === true || writer.isPortable || type.kind === "unknown") {
-    return { sql: `(${query.text()})`, type };
-  }
+  if (type.kind === "unknown") return { sql: `(${query.text((value) => forSqlite(writer, value))})`, type };
+  if (query.isSingleRow === true || writer.isPortable) return { sql: `(${query.text()})`, type };
   // SQLite would ignore every row after the first.
   const checked = `CASE WHEN count(*) > 1 THEN ${added(type, "too_many_rows", "count(*)").sql} ELSE v END`;
   // The empty first SELECT only gives the column a name.

@@ -83,7 +83,8 @@ function exactSql(value: Value, to: MysqlType): Value | undefined {
   switch (to.kind) {
     case "double":
       if (from.kind === "time") return cast(builtIn(to, "replace", value, "':'", "''"), "REAL", to);
-      return printsAlike && !isTemporal(from) ? cast(value, "REAL", to) : undefined;
+      if (!printsAlike || isTemporal(from)) return undefined;
+      return cast(value, "isCompared" in to ? "NUMERIC" : "REAL", to);
     case "decimal":
       return isDigits(from) && to.isDigits !== true && from.scale <= to.scale
         ? cast(value, "NUMERIC", to)

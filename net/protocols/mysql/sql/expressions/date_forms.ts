@@ -2,7 +2,15 @@
  * Matches the dates of unmarked tables, where one point in time may be stored as `2026-01-02`, `2026-01-02 00:00:00`,
  * `2026-01-02 00:00:00.000` or `2026-01-02T00:00:00Z`. The SQL is built-in, so it also runs during an upgrade.
  */
-import { BOOLEAN, DATETIME, type MysqlType, scaleOf, TEMPORAL_SCALE_MAX, TEXT } from "../../values/types.ts";
+import {
+  BOOLEAN,
+  DATETIME,
+  type MysqlType,
+  scaleOf,
+  TEMPORAL_SCALE_MAX,
+  TEXT,
+  TIME,
+} from "../../values/types.ts";
 import type { Query } from "../forms/query.ts";
 import { convert } from "./conversions.ts";
 import { type Context, isGiven, Level, operand, type Value } from "./value.ts";
@@ -41,6 +49,20 @@ export function canonicalDateTime(context: Context, value: Value): Value {
   };
 }
 
+function isLegacyTime({ type, column }: Value): boolean {
+  return type.kind === "time" && column?.isMarked === false;
+}
+
+/** Converts a TIME column of an unmarked table, which may hold `9:05` for `09:05:00`. Other values are unchanged. */
+export function canonicalTime(context: Context, value: Value): Value {
+  if (!isLegacyTime(value) || context.isPortable) return value;
+  return convert(context, { ...value, type: TEXT }, {
+    ...TIME,
+    scale: scaleOf(value.type),
+    isCompared: true,
+  });
+}
+
 /** Returns an expression that is the same for all forms of a date. */
 export function dateKey(context: Context, value: Value): Value {
   const kind = value.type.kind === "date" ? "date" : "datetime";
@@ -66,12 +88,19 @@ export function withDateIndex(
       exact,
     );
   }
+  const isEqual = sign === "=" || sign === "<=>";
+  if (isLegacyTime(subject) && subject.column!.isIndexed && isEqual && values.every(isGiven)) {
+    const forms = values.flatMap((
+      value,
+    ) => [value.sql, convert(context, value, { ...TIME, isCompared: true }).sql]);
+    const found = `${subject.sql} IN (${forms.join(", ")})`;
+    return both(sign === "=" ? found : `(${subject.sql} IS NULL OR ${found})`, exact);
+  }
   if (sign === "<>" || values.length === 0 || !needsIndex(context, subject, values)) return exact;
   const { sql } = subject;
   const keys = values.map((value) => convert(context, value, COMPARED).sql);
   // A subquery cannot repeat an aggregate of the outer query, so a computed value is looked up as a range.
-  const isListed = (sign === "=" || sign === "<=>") &&
-    values.every((value) => isGiven(value) || value.column !== undefined);
+  const isListed = isEqual && values.every((value) => isGiven(value) || value.column !== undefined);
   if (!isListed && keys.length > 1) return exact;
   const rows = keys.map((key, at) => `(${key}, ${values[at]!.sql})`).join(", ");
   const found = isListed ? `${sql} IN (${formsOf(`VALUES ${rows}`)})` : [

@@ -22,7 +22,7 @@ export function numberLiteral(context: Context, text: string): Value {
   if (/^0b[01]{1,63}$/.test(text)) return numberLiteral(context, String(BigInt(text)));
   const [isNumber, fraction, exponent] = NUMBER.exec(text) ?? [];
   // SQLite reports the error, or accepts a form of its own such as 1_000.
-  if (isNumber === undefined) return { sql: text, type: UNKNOWN };
+  if (isNumber === undefined || !Number.isFinite(Number(text))) return { sql: text, type: UNKNOWN };
   if (exponent !== undefined) return { sql: text, type: DOUBLE, constant: Number(text) };
   if (fraction === undefined && (text.length < 19 || isInt64(BigInt(text)))) {
     const value = numberOfDigits(text);

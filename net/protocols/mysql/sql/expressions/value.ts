@@ -117,7 +117,9 @@ export function constant(context: Context, value: SqlValue, type: MysqlType): Va
     return { sql, type, constant: value };
   }
   const digits = value === null ? "NULL" : String(value);
-  const sql = type.kind === "double" && /^-?\d+$/.test(digits) ? `${digits}.0` : digits;
+  const sql = type.kind === "double" && !("isCompared" in type) && /^-?\d+$/.test(digits)
+    ? `${digits}.0`
+    : digits;
   return { sql, type, constant: value, level: sql.startsWith("-") ? Level.unary : Level.atom };
 }
 

@@ -1,4 +1,5 @@
 /** Translates table references, and adds their columns to the current scope. */
+import { MysqlFailure } from "../../failure.ts";
 import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { compile } from "../expressions/compiler.ts";
@@ -13,6 +14,9 @@ import { queryOf, sourceColumns } from "./query.ts";
 import { conditionOf } from "./select.ts";
 
 type Tokens = readonly Token[];
+
+/** SQLite's limit. It is checked here too, because each column name is searched for in every table. */
+const TABLES_MAX = 64;
 
 /** @param isResponse whether the tables' columns are returned to the client */
 export function fromText(writer: SqlWriter, tokens: Tokens, isResponse = false): string {
@@ -62,6 +66,9 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): str
       : facts.columns.length > 0
       ? facts.source
       : undefined;
+  }
+  if (writer.scope.sources.length >= TABLES_MAX) {
+    throw new MysqlFailure(1116, "HY000", `Too many tables; a join can use at most ${TABLES_MAX}`);
   }
   const named = alias ?? (table.kind === "group" ? undefined : table);
   const name = named && inBackticks(named.kind === "string" ? named.text : plainName(named.text));

@@ -11,6 +11,7 @@ import type { Token } from "../grammar/statement.ts";
 import { inBackticks, keyOf, ownVariable, plainName } from "../literals.ts";
 import { FOUND_ROWS, type SqlWriter } from "../sql_writer.ts";
 import { sqliteStatement } from "../sqlite_dialect/text.ts";
+import { aliased } from "./results.ts";
 import { limitText, orderingText, selectOf } from "./select.ts";
 
 type Tokens = readonly Token[];
@@ -86,8 +87,15 @@ export function queryOf(
   // A parenthesized query that follows the definitions belongs to the main query.
   const end = first.body.findIndex((token, at) => isQuery(token) && first.body[at - 1]!.kind === "group");
   const definitions = end < 0 ? first.body : first.body.slice(0, end);
+  const names = listOf(definitions.slice(definitions[1]?.word === "RECURSIVE" ? 2 : 1))
+    .map(([name]) => keyOf(name?.text ?? ""));
+  const hidden = names.filter((name) => writer.queries.has(name))
+    .map((name) => [name, writer.queries.get(name)] as const);
   const prefix = withText(writer, definitions);
   const main = queryOf(writer, tokens.slice(definitions.length), use);
+  // Outside this query, the names refer to tables or to outer definitions again.
+  for (const name of names) writer.queries.delete(name);
+  for (const [name, columns] of hidden) writer.queries.set(name, columns);
   return { ...main, text: (map) => `${prefix} ${main.text(map)}` };
 }
 
@@ -111,7 +119,7 @@ function membersOf(clauses: readonly Clause[]): readonly Member[] {
       const option = /^(?:ALL|DISTINCT)$/.exec(body[0]?.word ?? "")?.[0];
       const rest = option === undefined ? body : body.slice(1);
       const sign = ` ${name}${option === "ALL" ? " ALL" : ""} `;
-      if (name === "INTERSECT" && members.some((member) => /UNION|EXCEPT/.test(member.sign))) {
+      if (name === "INTERSECT" && /UNION|EXCEPT/.test(members.at(-1)!.sign)) {
         throw unsupported("INTERSECT after UNION or EXCEPT without parentheses");
       }
       members.push({ sign, clauses: rest.length === 0 ? [] : [{ name: "", head: [], body: rest }] });
@@ -188,25 +196,32 @@ function commonColumns(queries: readonly Query[]): Query["columns"] {
 
 /**
  * Adds ORDER BY and LIMIT to a compound query. SQLite can sort such a query only by its result columns, so a query
- * that is sorted by anything else is wrapped in another SELECT.
+ * that is sorted by anything else, or whose results are converted, is wrapped in another SELECT.
  */
 function sorted(writer: SqlWriter, inner: Query, tail: readonly Clause[], isRecursive: boolean): Query {
   const results = inner.columns?.map(({ name, type }, at) => ({
     name,
     position: at + 1,
-    value: { sql: inBackticks(name), type },
+    value: { sql: `\`column ${at + 1}\``, type },
   }));
   const order = tail.find(({ name }) => name === "ORDER");
-  const { text: keys, isByResults } = writer.inScope(() => {
+  const ordering = writer.inScope(() => {
     writer.scope.sources.push({ name: "", columns: sourceColumns(inner.columns) });
     return orderingText(writer, order, results ?? []);
   });
-  const end = keys + limitText(writer, tail);
-  const isWrapped = !isByResults && results !== undefined && !isRecursive;
-  return {
-    columns: inner.columns,
-    text: (map) => isWrapped ? `SELECT * FROM (${inner.text(map)})${end}` : inner.text(map) + end,
+  const limit = limitText(writer, tail);
+  const text: Query["text"] = (map) => {
+    if (results === undefined || isRecursive || (ordering.isByResults && (map === undefined || !order))) {
+      return inner.text(map) + ordering.text + limit;
+    }
+    // An empty SELECT renames the columns, because several may have the same name.
+    const values = results.map(({ value }) => value);
+    const list = results.map(({ name, value }, at) => aliased((map?.(value, at) ?? value).sql, name));
+    const header = `SELECT ${values.map(({ sql }) => `NULL AS ${sql}`).join(", ")} WHERE 0`;
+    return `SELECT ${list.join(", ")} FROM (${header} UNION ALL SELECT * FROM (${inner.text()}))` +
+      ordering.after(new Set(values)) + limit;
   };
+  return { columns: inner.columns, text };
 }
 
 /**

@@ -49,7 +49,12 @@ export function resultsOf(writer: SqlWriter, tokens: Tokens, use: QueryUse): Res
   if (writer.isSqliteDialect) {
     return { columns: undefined, positioned: [], named: [], text: () => sqliteResults(writer, tokens) };
   }
-  const entries = listOf(tokens).map((part) => isStar(part) ? star(writer, part) : single(writer, part, use));
+  const entries = listOf(tokens).map((part) => {
+    if (!isStar(part)) return single(writer, part, use);
+    const entry = star(writer, part);
+    for (const { value } of entry.results ?? []) writer.counted(value);
+    return entry;
+  });
   if (use === "result") {
     writer.tables.columns(
       entries.map(({ qualifier }) => qualifier),
@@ -163,7 +168,7 @@ function defaultName(writer: SqlWriter, expression: Expression, tokens: Tokens):
   return writer.statement.textOf(tokens[0]!.start, tokens.at(-1)!.end);
 }
 
-function aliased(sql: string, name: string): string {
+export function aliased(sql: string, name: string): string {
   const canBeName = name.length <= COLUMN_NAME_MAX && !name.includes("\0") && toText(name) !== undefined;
   return canBeName ? `${sql} AS ${inBackticks(name)}` : sql;
 }

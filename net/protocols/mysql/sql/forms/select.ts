@@ -51,24 +51,29 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
     const groups = group && groupingOf(writer, group.body, results.positioned);
     let kept = having && havingOf(writer, having.body, groups?.names ?? []);
     const windows = window === undefined ? "" : windowsText(writer, window.body);
-    const end = windows + orderingText(writer, order, results.positioned, results.named).text +
-      limitText(writer, clauses);
+    const ordering = orderingText(writer, order, results.positioned, results.named);
+    const limit = limitText(writer, clauses);
     if (kept !== undefined && group === undefined && !scope.hasAggregate) {
       // MySQL applies HAVING to the rows of a query without aggregates, but SQLite rejects it there.
       filter = filter === undefined ? kept : infix(BOOLEAN, filter, "AND", kept, Level.and);
       kept = undefined;
     }
     const rest = tables + (filter ? ` WHERE ${filter.sql}` : "") + (groups?.text ?? "") +
-      (kept ? ` HAVING ${kept.sql}` : "") + end;
+      (kept ? ` HAVING ${kept.sql}` : "") + windows;
     return {
       columns: results.columns,
-      isSingleRow: isDual || (scope.hasAggregate && group === undefined) || end.endsWith(" LIMIT 1"),
-      text: (map) =>
-        isDistinct
-          ? `SELECT DISTINCT ${
-            results.text((value, at) => groupKey(writer, map?.(value, at) ?? value))
-          }${rest}`
-          : `SELECT ${results.text(map)}${rest}`,
+      isSingleRow: isDual || (scope.hasAggregate && group === undefined) || limit === " LIMIT 1",
+      text: (map) => {
+        const converted = new Set<Value>();
+        const list = results.text(
+          map === undefined && !isDistinct ? undefined : (value, at) => {
+            const own = map?.(value, at) ?? value;
+            if (own.sql !== value.sql) converted.add(value);
+            return isDistinct ? groupKey(writer, own) : own;
+          },
+        );
+        return `SELECT ${isDistinct ? "DISTINCT " : ""}${list}${rest}${ordering.after(converted)}${limit}`;
+      },
     };
   });
 }
@@ -93,7 +98,7 @@ function groupingOf(
     if (expression.kind === "number") {
       const value = results[Number(expression.text) - 1]?.value;
       const type = value?.type ?? UNKNOWN;
-      return groupKey(writer, hasAnyForm(type) ? value! : { sql: expression.text, type });
+      return groupKey(writer, hasAnyForm(type) ? writer.counted(value!) : { sql: expression.text, type });
     }
     return withoutPosition(groupKey(writer, compile(writer, expression)));
   });
@@ -126,46 +131,68 @@ function windowsText(writer: SqlWriter, tokens: Tokens): string {
   return ` WINDOW ${windows.join(", ")}`;
 }
 
+export interface OrderClause {
+  readonly text: string;
+  /** Whether all keys are result columns. */
+  readonly isByResults: boolean;
+  /** Returns the clause for a query that converts these results. The rows must sort by the original values. */
+  after(converted: ReadonlySet<Value>): string;
+}
+
 /**
  * Translates ORDER BY, in which a name or number may refer to a result column.
  * @param positioned the leading result columns, whose positions are known
  * @param named all result columns whose names are known
- * @returns the clause, and whether all its keys are result columns
  */
 export function orderingText(
   writer: SqlWriter,
   order: Clause | undefined,
   positioned: readonly Result[] = [],
   named = positioned,
-): { readonly text: string; readonly isByResults: boolean } {
+): OrderClause {
   let isByResults = true;
-  if (order === undefined) return { text: "", isByResults };
-  const keys = writer.parser.orderings(order.body).map(({ expression, direction }) => {
-    const result = resultOf(expression, positioned, named);
+  if (order === undefined) return { text: "", isByResults, after: () => "" };
+  // The first result with a name wins, but an alias hides a column.
+  const byName = new Map(
+    [...named.filter(({ isAliased }) => isAliased), ...named].reverse().map((
+      each,
+    ) => [each.name.toLowerCase(), each]),
+  );
+  const keyText = (expression: Expression, result: Result | undefined): string => {
     if (result !== undefined && sortsAsItIs(result.value.type) && result.value.type.kind !== "binary") {
       // Refer to the result instead of repeating its expression, which may be a call such as RAND().
-      const byName = result.isAliased === true ? inBackticks(result.name) : operand(result.value);
-      const sql = expression.kind === "number" ? expression.text : String(result.position ?? byName);
-      return sortKey(writer, { sql, type: result.value.type }).sql + direction;
+      const own = result.isAliased === true ? inBackticks(result.name) : operand(result.value);
+      const sql = expression.kind === "number" ? expression.text : String(result.position ?? own);
+      return sortKey(writer, { sql, type: result.value.type }).sql;
     }
-    if (result === undefined && expression.kind === "number") return expression.text + direction;
-    const value = result?.value ?? compile(writer, expression);
+    if (result === undefined && expression.kind === "number") return expression.text;
+    const value = result === undefined ? compile(writer, expression) : writer.counted(result.value);
     isByResults &&= value.type.kind === "unknown" && expression.kind === "column";
-    return withoutPosition(sortKey(writer, value)).sql + direction;
+    return withoutPosition(sortKey(writer, value)).sql;
+  };
+  const keys = writer.parser.orderings(order.body).map(({ expression, direction }) => {
+    const result = resultOf(expression, positioned, byName);
+    return { sql: keyText(expression, result), direction, value: result?.value };
   });
-  return { text: ` ORDER BY ${keys.join(", ")}`, isByResults };
+  const after: OrderClause["after"] = (converted) => {
+    const texts = keys.map(({ sql, direction, value }) => {
+      if (value === undefined || !converted.has(value)) return sql + direction;
+      // The plus sign makes SQLite prefer a table column to a result with the same name.
+      return `+${operand(withoutPosition(sortKey(writer, writer.counted(value))))}${direction}`;
+    });
+    return ` ORDER BY ${texts.join(", ")}`;
+  };
+  return { text: after(new Set()), isByResults, after };
 }
 
 function resultOf(
   expression: Expression,
   positioned: readonly Result[],
-  named: readonly Result[],
+  byName: ReadonlyMap<string, Result>,
 ): Result | undefined {
   if (expression.kind === "number") return positioned[Number(expression.text) - 1];
   if (expression.kind !== "column" || expression.path.length > 1) return undefined;
-  const key = keyOf(expression.path[0]!.text);
-  const found = named.filter(({ name }) => name.toLowerCase() === key);
-  return found.find(({ isAliased }) => isAliased) ?? found[0];
+  return byName.get(keyOf(expression.path[0]!.text));
 }
 
 /** Returns the LIMIT clause, if there is one. MySQL's idiom for no limit, 18446744073709551615, becomes -1. */

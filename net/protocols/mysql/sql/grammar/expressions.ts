@@ -267,6 +267,7 @@ export class ExpressionParser implements Parser {
       case "number":
         // The tokenizer splits `1e-5` at its sign.
         if (!/[\d.]e$/i.test(text) || !/^[+-]$/.test(this.#word())) return { kind, text };
+        if (this.#tokens[this.#at + 1]?.kind !== "number") throw unexpected(token);
         return { kind, text: text + this.#next().text + this.#next().text };
       case "string":
         return { kind, text: text + this.#adjacentStrings() };

@@ -16,20 +16,6 @@ export function splitList(text: string): string[] {
   return parts.map((part) => part.trim());
 }
 
-/** Splits the text into words, numbers, quoted names, strings and symbols. A parenthesized group is one chunk. */
-export function chunksOf(text: string): string[] {
-  const chunks: string[] = [];
-  let depth = 0;
-  for (const [chunk] of text.matchAll(/'[^']*'|(?:`[^`]*`)+|[()]|\s+|[\w$.\x80-\uffff]+|[^]/g)) {
-    const isInside = depth > 0;
-    if (chunk === "(") depth += 1;
-    else if (chunk === ")") depth -= 1;
-    if (isInside) chunks[chunks.length - 1] += chunk;
-    else if (chunk.trim() !== "") chunks.push(chunk);
-  }
-  return chunks;
-}
-
 /** Returns the offset of an uppercase keyword at the top level, or -1 if it is absent. */
 export function positionOf(word: string, text: string): number {
   return positionOfAny(new Set([word]), text) ?? -1;

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { withClient } from "./with_server.ts";
 
-/** The stored forms of four points in time, in order. A row's id is ten times the point's number plus its position. */
+/** The stored forms of four points in time, in order. A row's id is 10 × the point's index + the form's index. */
 const POINTS = [
   ["2026-01-02", "2026-01-02 00:00:00", "2026-01-02 00:00:00.000", "2026-01-02T00:00:00.000Z"],
   [

@@ -5,7 +5,7 @@ import { withServer } from "./with_server.ts";
 
 const TOKEN = "a token for the administrator";
 const N = "SELECT n FROM t WHERE id = 1";
-/** Fails with 3572 exactly if another connection holds the write lock. */
+/** This query fails with error 3572 if and only if another connection holds the write lock. */
 const PROBE = "SELECT count(*) > 0 FROM t FOR UPDATE NOWAIT";
 
 type Connect = (user?: string, password?: string) => Promise<PacketClient>;

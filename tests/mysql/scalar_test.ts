@@ -1,4 +1,7 @@
-/** Compares string and number functions with results that MySQL 8.4 returned. A number stands for an error. */
+/**
+ * Compares string and number functions with results that MySQL 8.4 returned. A numeric result is an error
+ * number.
+ */
 import { deepStrictEqual } from "node:assert/strict";
 import RECORDED from "./scalar_results.json" with { type: "json" };
 import { withClient } from "./with_server.ts";

@@ -9,7 +9,10 @@ export class MysqlFailure extends Error {
     super(message);
   }
 
-  /** The whole error as a message. A SQL function can pass only a message to SQLite. */
+  /**
+   * The error number, SQLSTATE and message as one string, because a SQL function can pass only a string to
+   * SQLite.
+   */
   get encoded(): string {
     return `MySQL error ${this.number} (${this.state}): ${this.message}`;
   }

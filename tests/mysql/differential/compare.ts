@@ -9,7 +9,10 @@ export interface Options {
   /** The number of statements per seed. */
   readonly statements: number;
   readonly shrinksMax: number;
-  /** The loopback ports of running reference servers. A server without a port is started from the PATH. */
+  /**
+   * The loopback ports of running reference servers. If a port is omitted, that server is started from the
+   * PATH.
+   */
   readonly mysqlPort?: number | undefined;
   readonly mariadbPort?: number | undefined;
   /** A checkout of an older release. */

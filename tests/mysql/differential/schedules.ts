@@ -17,7 +17,10 @@ interface Step {
 export interface Schedule {
   readonly name: string;
   readonly steps: readonly Step[];
-  /** The error with which walraft may abort one connection, because it has one writer and is serializable. */
+  /**
+   * The error that walraft may use to abort one connection, because walraft is serializable and allows only
+   * one writer.
+   */
   readonly documentedError?: number;
 }
 
@@ -135,7 +138,8 @@ export async function runSchedule(server: Connection, steps: readonly Step[]): P
       await connection.run("ROLLBACK", "UNLOCK TABLES");
     });
     if (!waitsOn?.includes(server.product)) await pending[side];
-    // These round trips let a step that wrongly does not wait finish first. A correct result never depends on them.
+    // If the step should block but does not, these round trips give it time to finish. A correct result never
+    // depends on them.
     else for (let trip = 0; trip < 5; trip++) await server.query("SELECT COUNT(*) FROM t");
   }
   await Promise.all([pending.A, pending.B]);

@@ -42,7 +42,7 @@ export class StatementGenerator {
     return { ...shape, tree: shape.hasFixedErrors && !shape.writes ? clause(...tree.parts) : tree };
   }
 
-  /** Returns an INSERT with a value that fits for every column. */
+  /** Returns an INSERT that gives every column a valid value. */
   fill({ name, columns }: Table, id: number): Statement {
     const values = columns.map(({ name, type, edges }) => {
       if (name === "id") return String(id);

@@ -271,7 +271,11 @@ function* withFewerRows({ tables, statement }: Case): Iterable<Case> {
   }
 }
 
-/** Drops the tables and columns that the statement does not name, with all keys or only with the unused keys. */
+/**
+ * Yields cases without the tables and columns that the statement does not use. The first case drops all keys,
+ * the second keeps only unique and foreign keys, and the third keeps all keys. A key that is kept also keeps
+ * its columns.
+ */
 function* withSmallerSchema({ tables, statement }: Case): Iterable<Case> {
   for (const kept of [/^$/, /^(?:UNIQUE|FOREIGN)/, /./]) {
     const keysOf = (table: Table): string[] => table.keys.filter((key) => kept.test(key));

@@ -173,7 +173,10 @@ function timeAdded(start: Given, length: Given, direction: 1 | -1): string | nul
   return own === undefined ? null : lengthText(own + time * direction);
 }
 
-/** Returns an integer, or a string of digits if `scale` is not 0. An invalid date gives 0. */
+/**
+ * Returns the Unix time as an integer if `scale` is 0, and as a decimal string otherwise. An invalid date
+ * gives 0.
+ */
 function unixTime(value: Given, scale: number): SqlValue {
   const found = realDateTime(value);
   const dateTime = found && roundedDateTime(inUtc(found, textOf(value)), scale);
@@ -218,10 +221,10 @@ export function movedText(value: Given, amount: Given, unit: string, direction: 
   return dateTimeText(months === 0 ? moved(start, micros) : movedMonths(start, months));
 }
 
-/** Returns the numbers of a compound interval, and at most one more than the unit has parts. */
+/** Parses the numbers in a compound interval. Parsing stops after one more number than the unit has parts. */
 function compoundAmounts(text: string, names: readonly string[]): readonly number[] {
   const digits = text.matchAll(/\d+/g).take(names.length + 1).map(([each]) => each).toArray();
-  // The microseconds are a fraction, so `1.5` means 500,000 of them.
+  // The last number is a fraction of a second, so the 5 in `1.5` means 500,000 microseconds.
   if (names.at(-1) === "MICROSECOND" && digits.length > 0) digits.push(digits.pop()!.padEnd(6, "0"));
   return digits.map((each) => text.trimStart().startsWith("-") ? -Number(each) : Number(each));
 }

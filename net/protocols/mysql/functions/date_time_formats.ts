@@ -156,7 +156,7 @@ function written(parts: Parts, format: string): string | null {
   return dateTimeText({ year, month, day, ...time });
 }
 
-/** Returns the date that a day of the year, or a week and a weekday, refer to. */
+/** Computes the date from the day of the year, or from the week number and the weekday. */
 function countedDate(
   year: number,
   { dayOfYear, week, weekday }: Parts,

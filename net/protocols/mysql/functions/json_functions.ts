@@ -86,7 +86,7 @@ function removed(document: Json, steps: readonly Step[]): Json {
   if (last === undefined) {
     throw new MysqlFailure(3153, "42000", "The path expression '$' is not allowed in this context.");
   }
-  // `[0]` of a value that is not an array is that value.
+  // If a value is not an array, `[0]` selects the value itself.
   const [found, above] = [steps, steps.slice(0, -1)].map((path) => find(document, path)[0]?.path);
   if (found !== undefined && found === above && steps.length > 1) {
     return removed(document, steps.slice(0, -1));
@@ -142,7 +142,7 @@ export const JSON_FUNCTIONS: Functions = {
     throw new MysqlFailure(3158, "22032", "JSON documents may not contain NULL member names.");
   }),
   json_merge_patch: lenient([1, Infinity], (values) => {
-    // A patch that is not an object replaces the document, even one that is NULL.
+    // If a patch is not an object, it replaces the document, even if the document is NULL.
     const result = values.map((value) => value === null ? undefined : parseJson(value)).reduce((
       target,
       patch,
@@ -191,9 +191,12 @@ export const JSON_FUNCTIONS: Functions = {
   ),
   /** The second argument is 1 if strings must stay strings. */
   json_sort_key: strict([1, 2], ([value, keepsStrings]) => sortKeyOf(parseJson(value!), keepsStrings === 1)),
-  /** Returns a key for a comparison with a date or time, which is greater than JSON values of all other types. */
+  /**
+   * Returns the key for comparing a JSON value with a date or time. Values of other types sort before dates
+   * and times.
+   */
   json_temporal_key: strict(1, ([value]) => PRINTED_TEMPORAL.test(textOf(value)) ? textOf(value) : ""),
-  /** Returns the string in a JSON value, or the printed form of any other value. */
+  /** Returns a JSON string without its quotes. Any other JSON value is returned in its printed form. */
   json_text: strict(1, ([given]) => {
     const value = parseJson(given!);
     return typeof value === "string" ? value : printJson(value);
@@ -203,7 +206,7 @@ export const JSON_FUNCTIONS: Functions = {
     const text = textOf(value);
     return /^".*"$/s.test(text) ? parseJson(text) as string : text;
   }),
-  /** Only translations for a cluster that is being upgraded call this function. */
+  /** Translated statements call this function only while the cluster is being upgraded. */
   json_value: atPath((value) =>
     isNumber(value)
       ? numberOfDigits(printJson(value))

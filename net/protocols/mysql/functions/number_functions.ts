@@ -18,7 +18,7 @@ import {
 } from "./arguments.ts";
 
 const IPV4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/;
-/** A longer string is not an IP address, so it is not split into parts. */
+/** A string longer than this cannot be an IP address, so it is rejected without being parsed. */
 const ADDRESS_LENGTH_MAX = 64;
 /** No double has a digit beyond this many places on either side of the point. */
 const PLACES_MAX = 330;
@@ -67,12 +67,15 @@ export const NUMBER_FUNCTIONS: Functions = {
     4,
     ([value, places, how, scale]) => digitsOf(rounded(value!, places!, how!), scaleOf(scale)),
   ),
-  /** Returns an integer, or its digits if SQLite cannot hold it. */
+  /** Rounds to an integer. If the integer does not fit in 64 bits, it is returned as a string. */
   decimal_whole: strict(2, ([value, how]) => {
     const digits = digitsOf(rounded(value!, 0, how!), 0);
     return isInt64(BigInt(digits)) ? BigInt(digits) : digits;
   }),
-  /** Limits a number to the range of DECIMAL(precision, scale). In a strict write, a larger number is an error. */
+  /**
+   * Clamps a number to the range of DECIMAL(precision, scale). In strict mode, an out-of-range number is an
+   * error.
+   */
   decimal_clamp: strict(4, ([value, precision, scale, isStrict]) => {
     const [number, places] = [decimalOf(value!), scaleOf(scale)];
     const most = decimalOf(`1e${wholeOf(precision) - places}`).minus(`1e-${places}`);
@@ -167,7 +170,7 @@ function scaleOf(value: SqlValue | undefined): number {
   return Math.max(0, Math.min(wholeOf(value), DECIMAL_SCALE_MAX));
 }
 
-/** Rounds the decimal digits of a number, so 1.005 becomes 1.01. Negative places lie before the point. */
+/** Rounds in decimal, so 1.005 becomes 1.01. If `places` is negative, rounds to tens, hundreds and so on. */
 function rounded(value: Given, places: Given, how: Given): Decimal {
   const unit = `1e${-Math.max(-PLACES_MAX, Math.min(wholeOf(places), PLACES_MAX))}`;
   const mode = ROUNDINGS.get(textOf(how)) ?? Decimal.ROUND_HALF_UP;

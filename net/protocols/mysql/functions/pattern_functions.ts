@@ -61,7 +61,10 @@ export function globOf(pattern: string, escape: string): string {
   });
 }
 
-/** Converts a LIKE pattern to one whose escape character is a backslash, and is never the last character. */
+/**
+ * Rewrites a LIKE pattern to use a backslash as its escape character. The result never ends in an incomplete
+ * escape.
+ */
 export function withBackslashes(pattern: string, escape: string): string {
   if (escape === "\\" && !pattern.endsWith(escape)) return pattern;
   return rewritten(
@@ -73,7 +76,7 @@ export function withBackslashes(pattern: string, escape: string): string {
 
 export const PATTERN_FUNCTIONS: Functions = {
   glob_of: strict(2, ([pattern, escape]) => globOf(textOf(pattern), textOf(escape))),
-  /** Returns a string with one character for each byte, and without a NUL, at which GLOB would stop. */
+  /** Returns a string with one character per byte. NUL is replaced, because GLOB would treat it as the end. */
   byte_letters: strict(1, ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
   fold_case: strict(1, ([text]) => foldCase(textOf(text))),
   // `MATCH … AGAINST` returns the number of search terms found.

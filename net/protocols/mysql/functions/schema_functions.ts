@@ -104,7 +104,10 @@ export const SCHEMA_FUNCTIONS: Functions = {
     3,
     ([sql, name, table]) => JSON.stringify(triggerOf(textOf(sql), textOf(name), textOf(table))),
   ),
-  /** Returns the prefix length or the expression of one part of a key, given its index or its table. */
+  /**
+   * Returns the prefix length or the expression of one key part. The first argument is a CREATE INDEX
+   * statement, or a CREATE TABLE statement for the primary key.
+   */
   key_part: strict(2, ([given, at]) => {
     const sql = textOf(given);
     const key = sql.startsWith("CREATE TABLE")

@@ -56,7 +56,7 @@ function onStrings(
   });
 }
 
-/** As the subject of `onStrings`, makes the function binary if any argument is. */
+/** Pass this as the `subject` of `onStrings` to return a blob if any argument is a blob. */
 const ANY = -1;
 
 function isBlob(value: SqlValue): value is Uint8Array {
@@ -252,7 +252,7 @@ function sliced(text: string, from: number, count: number): string {
   return count <= 0 ? "" : text.slice(offsetOf(text, from), offsetOf(text, from + count));
 }
 
-/** Like MySQL, this function keeps a letter such as ß, whose uppercase form has several characters. */
+/** As in MySQL, a letter such as ß stays unchanged, because its uppercase form has several characters. */
 function upperCase(text: string): string {
   const upper = text.toUpperCase();
   if (upper.length === text.length) return upper;
@@ -269,7 +269,10 @@ function joined(values: readonly SqlValue[], between: string): string | null {
   return length > LIMITS.valueBytesMax ? null : texts.join(between);
 }
 
-/** Returns the text before a delimiter, or after it if `count` is negative and so counts from the end. */
+/**
+ * Returns the text before occurrence number `count` of the delimiter. If `count` is negative, counts from the
+ * end and returns the text after the delimiter.
+ */
 function delimited(text: string, delimiter: string, count: number): string {
   if (delimiter === "" || count === 0) return "";
   const step = delimiter.length;

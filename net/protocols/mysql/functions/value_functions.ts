@@ -1,4 +1,4 @@
-/** Functions behind conversions and operators. Clients cannot call them by a MySQL name. */
+/** Internal functions that implement conversions and operators. They have no MySQL names. */
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
@@ -71,7 +71,10 @@ function checkedInteger(value: Given, isUnsigned: boolean): SqlValue {
   );
 }
 
-/** Caches the rules for each column, up to a total length of their descriptions. */
+/**
+ * Caches each column's conversion function. The cache is cleared when the total length of its keys exceeds
+ * the limit.
+ */
 const assigners = new Map<string, Assign | undefined>();
 const DESTINATIONS_LENGTH_MAX = 1024 * 1024;
 let destinationsLength = 0;

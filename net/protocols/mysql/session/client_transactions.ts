@@ -152,8 +152,8 @@ export class ClientTransactions {
   }
 
   /**
-   * Prepares the transaction for a statement. If autocommit is off, the first use of a table begins one.
-   * @returns false if the statement needs no further execution
+   * Prepares the transaction for a statement. If autocommit is off, the first statement that uses a table
+   * begins a transaction. @returns false if the statement needs no further execution
    */
   async enter({ kind, text }: ClientStatement, signal: CancelSignal): Promise<boolean> {
     if (!this.session.hasTransaction && (kind !== "read" || readsTables(text))) {
@@ -203,7 +203,8 @@ export class ClientTransactions {
     isReadOnly ||= !this.#mayWrite(this.#database) && !mayCallSome(principal, this.#database);
     this.#settings.consume();
     this.#hasWritten = false;
-    // A serializable transaction takes the write lock at a savepoint, which protects it from later conflicts.
+    // A serializable transaction does not defer savepoints. Taking the write lock early prevents later
+    // conflicts.
     this.#savepoints = isolation === "serializable" ? undefined : new DeferredSavepoints();
     // The isolation level makes no difference in a locked database, because no other client can change it.
     if (session === this.#unlocked) session.isolation = isolation;
@@ -339,7 +340,7 @@ export class ClientTransactions {
     return this.variables.get("autocommit") === 1;
   }
 
-  /** Whether the open transaction, or otherwise the next one, is read-only. */
+  /** Whether the open transaction is read-only. If none is open, this describes the next transaction. */
   get #isReadOnly(): boolean {
     return this.session.hasTransaction ? this.session.onlyReads : this.#settings.isReadOnly;
   }

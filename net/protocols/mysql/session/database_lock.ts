@@ -25,9 +25,10 @@ const UNDO: Statement = { sql: "ROLLBACK TO statements_under_lock_tables", param
 const SQLITE_ABORT_ROLLBACK = 516;
 
 /**
- * The lock that LOCK TABLES holds on one database: the write lock, or a snapshot if all tables are locked for
- * reading. A session uses it in place of the node. The session's statements and transactions then all run in
- * one underlying transaction, which keeps the write lock across commits.
+ * The lock that LOCK TABLES holds on one database. It is a snapshot if all tables are locked for reading, and
+ * the write lock otherwise. A session sends its requests to this object instead of the node. The session's
+ * statements and transactions then all run in one underlying transaction, which keeps the write lock across
+ * commits.
  */
 export class DatabaseLock implements SessionNode {
   readonly #node: Sql;
@@ -36,7 +37,10 @@ export class DatabaseLock implements SessionNode {
   #held: Transaction;
   /** Whether a statement ran since the last commit. */
   #isUsed = true;
-  /** Whether the leader is too old to keep the lock across commits. If so, each commit releases the lock. */
+  /**
+   * Whether the leader's version is too old to keep the lock across commits. If so, each commit releases the
+   * lock.
+   */
   #isLeaderOlder = false;
 
   constructor(node: Sql, database: string, options: TransactionOptions, held: Transaction) {
@@ -96,7 +100,8 @@ export class DatabaseLock implements SessionNode {
   }
 
   async beginTransaction(_database: string, { access, client }: TransactionOptions): Promise<Transaction> {
-    // The client's settings apply only at the start of a SQLite transaction, so end the one that queries began.
+    // The client's settings take effect only when a SQLite transaction starts, so commit the transaction that
+    // earlier queries opened.
     if (this.#isUsed) await this.#commit();
     const isHeld = (): boolean => this.#isHeld;
     let [isOver, hasSavepoint] = [false, false];

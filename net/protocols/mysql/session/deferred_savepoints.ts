@@ -5,13 +5,14 @@ const SAVEPOINT_STATEMENT = new RegExp(
   `^(?:(SAVEPOINT)|(RELEASE)\\s+SAVEPOINT|ROLLBACK\\s+TO(?:\\s+SAVEPOINT)?)\\s+(${NAME})$`,
   "i",
 );
-/** These limits bound a connection's memory. Beyond them, savepoints are created in SQLite. */
+/** These limits bound a connection's memory use. If either is exceeded, the savepoints are created in SQLite. */
 const SAVEPOINTS_MAX = 100;
 const TEXT_LENGTH_MAX = 256;
 
 /**
- * The savepoints of a transaction that has not written yet. SQLite needs the write lock for a savepoint, so
- * they are created just before the first write. Otherwise, `mysqldump --single-transaction` would block writers.
+ * The savepoints of a transaction that has not written yet. SQLite needs the write lock to create a
+ * savepoint, so creation is deferred until just before the first write. Otherwise, `mysqldump
+ * --single-transaction` would block writers.
  */
 export class DeferredSavepoints {
   readonly #names: string[] = [];

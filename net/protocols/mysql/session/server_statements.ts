@@ -34,7 +34,7 @@ export async function changeDatabases(
   return true;
 }
 
-/** A hidden view marks a case-sensitive database, so that backups and branches keep the collation. */
+/** A hidden view marks the database as case-sensitive, so that backups and branches keep the collation. */
 async function setCollation(node: Sql, database: string, options: string): Promise<void> {
   const collation = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
   if (collation === undefined || isExact(collation) === await hasTable(node, database, CASE_SENSITIVE)) {

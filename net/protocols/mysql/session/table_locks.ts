@@ -18,7 +18,7 @@ const FIRST_MISSING = `SELECT value FROM json_each(?1) WHERE lower(value) NOT IN
 /** The locks that one connection took with LOCK TABLES. Each lock covers a whole database. */
 export class TableLocks {
   readonly #locked = new Map<string, Locked>();
-  /** Whether LOCK TABLES is in effect. It may hold no lock if it named only system tables. */
+  /** Whether LOCK TABLES is in effect. If the statement named only system tables, no lock is held. */
   isActive = false;
 
   get(database: string): Locked | undefined {

@@ -87,7 +87,7 @@ export function sessionAction(writer: SqlWriter, tokens: Tokens): Action | undef
   return undefined;
 }
 
-/** Returns a name that may be quoted, or may contain hyphens and dots without quotes. */
+/** Parses a name that is either quoted or unquoted. An unquoted name may contain hyphens and dots. */
 function nameOf(writer: SqlWriter, tokens: Tokens): string {
   const [first] = tokens;
   if (first === undefined) return "";

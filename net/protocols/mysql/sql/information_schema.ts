@@ -382,7 +382,7 @@ const VIEWS: ReadonlySet<string> = new Set([
     .split(" "),
 ]);
 
-/** Applies MySQL's rules to a client's query for naming result columns, and for HAVING without GROUP BY. */
+/** Rewrites a client's query to follow MySQL's rules for result column names and for HAVING without GROUP BY. */
 export function asMysqlReads(text: string): string {
   const having = positionOf("HAVING", text);
   const isAboutResponse = having >= 0 && positionOf("GROUP", text) < 0;

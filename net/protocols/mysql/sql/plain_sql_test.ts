@@ -25,7 +25,7 @@ const literal = fc.constantFrom(
 );
 const column = fc.constantFrom("t.a", "`t`.`b`", "c", "main.t.b", "t . a");
 const operator = fc.constantFrom("+", "-", "*", " AND ", " OR ");
-/** MySQL and SQLite rank these differently, so each use is parenthesized. */
+/** These operators have different precedence in MySQL and SQLite, so each use is parenthesized. */
 const comparisonOrBitwise = fc.constantFrom(
   "=",
   "<>",

@@ -46,7 +46,7 @@ export class PreparedStatement {
     return statement;
   }
 
-  /** Returns facts that add a check to `checks` for each thing that the translation reads. */
+  /** Wraps the server facts so that each read during translation adds a check to `checks`. */
   #recording(checks: (() => boolean)[]): ServerFacts {
     const facts = this.#facts;
     const seen = new Set<string>();

@@ -51,7 +51,10 @@ export class QueryTablesReader implements QueryTables {
     this.written = qualifiers.map((name) => name === undefined ? undefined : textOf(name));
   }
 
-  /** Records the result types. SQLite reports a type only for a column of a table, but clients need them all. */
+  /**
+   * Records the result types. SQLite reports types only for table columns, but clients need a type for every
+   * column.
+   */
   resultTypes(columns: readonly SourceColumn[] = []): void {
     const types = columns.map(({ type, column }) =>
       column === undefined || hasAnyForm(type) ? declaredName(type) : scaledName(column)

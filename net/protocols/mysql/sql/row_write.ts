@@ -10,8 +10,9 @@ export interface RowWrite {
   readonly isUnfiltered?: boolean;
   readonly newRows?: NewRows | undefined;
   /**
-   * For each row of an INSERT, whether the server generates its id. For a parameter, that is the case if it is NULL.
-   * A single entry applies to all rows. The list is empty if the statement's ids cannot be reported.
+   * For each row of an INSERT, whether the server generates the id. If the entry is a parameter, a NULL value
+   * generates an id. A list with one entry applies to all rows. The list is empty if the statement's ids
+   * cannot be reported.
    */
   readonly generatesIds?: readonly (boolean | ClientValue)[];
   /** Whether an INSERT has IGNORE. */
@@ -31,7 +32,10 @@ export interface RowWrite {
  */
 export type Returned =
   | { readonly kind: "counter" | "optional" | "replaced" }
-  /** `updatedCount` and `skippedCount` are the affected-row counts for a row that is returned and one that is not. */
+  /**
+   * Each returned row adds `updatedCount` to the affected-row count if it was updated. Each skipped row adds
+   * `skippedCount`.
+   */
   | {
     readonly kind: "upserted";
     readonly rowCount: number;
@@ -39,7 +43,10 @@ export type Returned =
     readonly skippedCount: number;
   };
 
-/** The parts of a query for the rows that a write tried to store. SQLite's errors do not include any values. */
+/**
+ * The parts of a query that selects the rows that a write tried to store. SQLite's errors do not include the
+ * values.
+ */
 export interface NewRows {
   /** The statement's WITH clause, if any. */
   readonly prefix: string;

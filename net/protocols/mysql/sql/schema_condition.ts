@@ -7,11 +7,9 @@ const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
 
 /**
- * Returns the databases to which an `information_schema` query is restricted by a comparison between a schema
- * column and a value.
- * @param text the output of `translate`
- * @param parameters the statement's parameters in order
- * @returns a subset of `databases`, or undefined if the query may match any database
+ * If an `information_schema` query compares a schema column with a value, returns the databases that can
+ * match. @param text the output of `translate` @param parameters the statement's parameters in order @returns
+ * a subset of `databases`, or undefined if the query may match any database
  */
 export function schemasOf(
   text: string,

@@ -66,7 +66,7 @@ const SCHEMA_OF_ALL = "information_schema";
 const BEFORE_TABLES: ReadonlySet<string> = new Set(
   "FROM JOIN INTO UPDATE TABLE VIEW ON DESCRIBE DESC EXPLAIN".split(" "),
 );
-/** A subquery takes this many times as much of the call stack as an operator does. */
+/** The stack usage of a subquery, as a multiple of the stack usage of an operator. */
 const QUERY_DEPTH = 4;
 const PIPES_CONCATENATE = /PIPES_AS_CONCAT|ANSI(?!_)/i;
 const STRICT = /STRICT_|TRADITIONAL/i;
@@ -74,11 +74,11 @@ const STRICT = /STRICT_|TRADITIONAL/i;
 export class SqlWriter implements Context {
   readonly facts: ServerFacts;
   readonly statement: Statement;
-  /** Whether the client speaks the dialect of version 0.2. See `sqlite_dialect/`. */
+  /** Whether the client uses the SQL dialect of version 0.2. See `sqlite_dialect/`. */
   readonly isSqliteDialect: boolean;
   readonly parser = new ExpressionParser(() => PIPES_CONCATENATE.test(this.mode));
   readonly tables = new QueryTablesReader();
-  /** The columns of the queries that WITH defines, by the `keyOf` each query's name. */
+  /** The columns of each query that WITH defines. The map key is `keyOf(name)`. */
   readonly queries = new Map<string, Source["columns"]>();
   /** The names that the current expression can refer to. */
   scope = new Scope(undefined);
@@ -154,8 +154,9 @@ export class SqlWriter implements Context {
   }
 
   /**
-   * Adds an expression to `length`. An alias, `*` or a conversion can expand a few tokens into a large amount of SQL,
-   * so translation must stop before the statement is assembled. The factor allows for expressions that are discarded.
+   * Adds an expression's length to `length`. An alias, `*` or a conversion can expand a few tokens into a
+   * large amount of SQL, so the limit is checked before the statement is assembled. It is doubled because
+   * some expressions are discarded.
    */
   counted(value: Value): Value {
     this.length += value.sql.length;

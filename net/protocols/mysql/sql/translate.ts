@@ -109,7 +109,10 @@ const FORMS: ReadonlyMap<string, (writer: SqlWriter, tokens: Tokens) => void> = 
   ["DEALLOCATE", deallocate],
 ]);
 const SQL: Action = { kind: "sql" };
-/** The actions of the statements whose translation does not choose one. An empty word begins `(SELECT …) UNION …`. */
+/**
+ * The default action for each first keyword. The empty keyword matches statements such as `(SELECT …) UNION
+ * …`.
+ */
 const ACTIONS: ReadonlyMap<string, Action> = new Map<string, Action>([
   ...["SET", "PREPARE", "DEALLOCATE"].map((word) => [word, { kind: "set" }] as const),
   ...["", "SELECT", "WITH", "SHOW", "DESCRIBE", "DESC", "EXPLAIN"].map((word) =>

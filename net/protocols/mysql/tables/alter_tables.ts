@@ -86,7 +86,10 @@ async function alterTable(
   if (state.triggers.length > 0) await restoreGuards(run, name);
 }
 
-/** Rewrites the values that change. The table's triggers are dropped meanwhile, because ALTER TABLE fires none. */
+/**
+ * Updates the values that need conversion. Triggers are temporarily dropped, because ALTER TABLE must not
+ * fire them.
+ */
 async function convertValues(
   run: Run,
   table: string,

@@ -70,14 +70,17 @@ function keyName(table: string, key: UniqueKey | undefined): string | undefined 
   return name?.startsWith(`${table}.`) ? name.slice(table.length + 1) : name;
 }
 
-/** SQLite does not report the value, so look for the first new row that duplicates a stored row or an earlier one. */
+/**
+ * SQLite does not report the value, so find the first new row that duplicates a stored row or an earlier new
+ * row.
+ */
 async function duplicateEntry(
   { newRows, isUpsert, table }: RowWrite,
   key: UniqueKey,
   place: WritePlace,
 ): Promise<string | undefined> {
   const columns = key.parts.map(({ column }) => column);
-  // The duplicate of an upsert comes from its update, not from the new rows.
+  // In an upsert, the update causes the duplicate, so the new rows do not contain the value.
   if (newRows === undefined || isUpsert === true || columns.some(({ isGenerated }) => isGenerated)) {
     return undefined;
   }

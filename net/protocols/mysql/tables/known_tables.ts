@@ -5,7 +5,7 @@ import { type TableFacts, TableNeeded } from "../sql/table_facts.ts";
 import { factsOf } from "./table_columns.ts";
 
 /**
- * How long a definition is used before it is read again. A schema change invalidates it sooner, unless this node is a
+ * How long a table definition is cached. A schema change invalidates the entry sooner, unless this node is a
  * spare or has not received the change.
  */
 const KNOWN_MS = 1_000;

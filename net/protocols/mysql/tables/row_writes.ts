@@ -110,7 +110,7 @@ function updatedRows(rows: Rows): readonly boolean[] {
   let previous = integerOf(rows[0]?.[2]);
   return rows.map((row) => {
     const [id, last] = [integerOf(row[0]), integerOf(row[3])];
-    // A new row may get the same id as the previous insert, if that was into another table or has been deleted.
+    // A new row can reuse the previous insert id if the previous row is in another table or was deleted.
     const isUpdated = last === previous && (exists || id !== last);
     exists ||= !isUpdated;
     previous = last;

@@ -141,7 +141,8 @@ function inView(column: Column, recorded: ViewColumn | undefined): Column {
     collation === "insensitive" || collation === "sensitive" ? collation : "sqlite",
   );
   const facts = { ...column, isMarked: stored?.isMarked !== false, isIndexed: stored?.isIndexed === true };
-  // SQLite reports a table column's current type, which ALTER TABLE may have changed. Only its generic types hide more.
+  // Prefer the type that SQLite reports, because ALTER TABLE may have changed it. If that type is generic,
+  // the recorded type is more precise.
   const current = typeOfDeclared(column.declared, "sqlite");
   const isGeneric = current.kind === "text" || current.kind === "binary" || column.declared === "integer";
   const isRecorded = stored === undefined || (isGeneric && type.kind === current.kind);
@@ -164,10 +165,7 @@ function columnType(declared: string, text: ColumnText | undefined, isMarked: bo
   return type.kind === "integer" && !isMarked ? { ...type, bits: 63 } : type;
 }
 
-/**
- * Whether the database has a `sqlite_sequence` table, which SQLite creates only once a table uses
- * AUTO_INCREMENT.
- */
+/** Whether the database has a `sqlite_sequence` table. SQLite creates it with the first AUTO_INCREMENT table. */
 export async function hasCounters(node: Sql, database: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'";
   return (await rowsOf(node, database, sql, [], "linearizable")).length > 0;

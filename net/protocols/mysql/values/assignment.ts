@@ -91,8 +91,8 @@ export function assignerOf(to: Destination): Assign | undefined {
       throw new MysqlFailure(result.code, STATES[result.code] ?? "HY000", message);
     }
     warn(warnings, result.warningCode, message);
-    // Version 0.2 stored every value, so an unmarked table rejects none. Its INTEGER and date columns often hold
-    // Unix times, which must survive outside strict mode too.
+    // Version 0.2 accepted every value, so tables without `TABLE_MARKER` still do. Their INTEGER and date
+    // columns often hold Unix times, which must be preserved even outside strict mode.
     const isKept = !to.isMarked &&
       (to.isStrict || (typeof value !== "string" && UNIX_TIME.test(to.declared)));
     return isKept ? value : result.closest ?? value;
@@ -326,7 +326,7 @@ function binary(length: number, isPadded: boolean): Rule {
   };
 }
 
-/** Defines the rule for ENUM or SET. Both also accept a number: a position, or a bit for each member. */
+/** Defines the rule for ENUM or SET. Both also accept a number: a position for ENUM, and a bit mask for SET. */
 function choice(members: readonly string[], isSet: boolean, to: Destination): Rule {
   const keyOf = (label: string): string => to.isCaseSensitive ? label : foldCase(label);
   const positions = new Map(members.map((member, at) => [keyOf(member), at]));

@@ -10,7 +10,7 @@ export type { Decimal };
 
 /** Matches the leading number of a string, which is all that MySQL reads. */
 export const NUMERIC_PREFIX = /^\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)/i;
-/** A longer number is cut, because arithmetic takes quadratic time and MySQL keeps at most 81 digits. */
+/** Longer numbers are truncated, because arithmetic takes quadratic time and MySQL keeps at most 81 digits. */
 const LENGTH_MAX = 400;
 const INTEGER_DIGITS_MAX = 81;
 const INT64_MAX = 2n ** 63n - 1n;
@@ -22,8 +22,8 @@ export function decimalOf(value: NonNullable<SqlValue>): Decimal {
 }
 
 /**
- * Prints a number with exactly `scale` decimal places, rounding halves away from zero unless it is truncated.
- * @throws MysqlFailure if the number is beyond MySQL's DECIMAL range
+ * Prints a number with exactly `scale` decimal places. Halves round away from zero unless `isTruncated` is
+ * set. @throws MysqlFailure if the number is beyond MySQL's DECIMAL range
  */
 export function digitsOf(value: Decimal, scale: number, isTruncated = false): string {
   if (!value.isFinite() || value.e >= INTEGER_DIGITS_MAX) {

@@ -8,7 +8,7 @@ interface Position {
   readonly isFromEnd: boolean;
 }
 
-/** One step of a path. Only `key` and `index` select at most one value. */
+/** One step of a path. `key` and `index` select at most one value. The other kinds may select several. */
 export type Step =
   | { readonly kind: "key"; readonly key: string }
   | { readonly kind: "index" | "range"; readonly from: Position; readonly to: Position }
@@ -26,7 +26,7 @@ const STEP = new RegExp(
     String.raw`\[\s*${POSITION}(?:\s+to\s+${POSITION})?\s*\])`,
   "y",
 );
-/** Twice MySQL's greatest document depth, because `**` may precede every other step. */
+/** The limit is twice MySQL's maximum document depth, because each step may be preceded by `**`. */
 const STEPS_MAX = 200;
 
 /** @throws MysqlFailure */
@@ -112,12 +112,15 @@ function next(start: Found, step: Step): readonly Found[] {
   const length = isArray(value) ? value.length : 1;
   const first = "from" in step ? Math.max(indexOf(step.from, length), 0) : 0;
   const end = "to" in step ? Math.max(indexOf(step.to, length) + 1, 0) : length;
-  // A position treats any other value as an array of one item.
+  // An index or range treats a non-array value as an array with one item.
   if (!isArray(value)) return "from" in step && first === 0 && end > 0 ? [start] : [];
   return value.slice(first, end).map((item, at) => ({ value: item, path: `${path}[${first + at}]` }));
 }
 
-/** Returns a copy in which the value at a single path is changed. If no such value exists, nothing changes. */
+/**
+ * Returns a copy with `change` applied to the value at the path. The path must select at most one value. If
+ * it selects none, nothing changes.
+ */
 export function changed(value: Json, steps: readonly Step[], change: (old: Json) => Json): Json {
   const [step, ...rest] = steps;
   if (step === undefined) return change(value);

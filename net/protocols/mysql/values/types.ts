@@ -10,12 +10,15 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
  */
 export type Collation = "insensitive" | "sensitive" | "sqlite";
 
-/** MySQL's coercibility. When strings with different collations meet, the lowest value decides. */
+/**
+ * MySQL's coercibility levels. If strings have different collations, the string with the lowest level
+ * determines the collation.
+ */
 export const Coercibility = { explicit: 0, column: 2, literal: 4 } as const;
 
 export interface IntegerType {
   readonly kind: "integer";
-  /** The magnitude is at most 2 to this power. Arithmetic that cannot overflow needs no range check. */
+  /** The magnitude is at most 2^bits. Arithmetic that cannot overflow needs no range check. */
   readonly bits: number;
   readonly isUnsigned: boolean;
   /** Whether the value is the result of a condition. JSON functions store such a value as `true` or `false`. */
@@ -38,7 +41,7 @@ export interface TextType {
   readonly kind: "text";
   readonly collation: Collation;
   readonly coercibility: number;
-  /** Whether the string is known to be pure ASCII, which SQLite can compare without case on its own. */
+  /** Whether the string is known to be ASCII. SQLite has built-in case-insensitive comparison for such strings. */
   readonly isAscii?: boolean;
   /** The values of an ENUM column, in declaration order. */
   readonly members?: readonly string[];
@@ -50,8 +53,9 @@ export interface TemporalType {
   /** The number of fractional digits that MySQL prints. */
   readonly scale: number;
   /**
-   * Marks the target of a conversion for a comparison. Such a conversion does not round, keeps a time of day
-   * other than midnight even for a date, and leaves a value unchanged if it cannot be parsed.
+   * Set on the target type when a value is converted for a comparison. Such a conversion does not round, and
+   * leaves an unparsable value unchanged. Even if the target is a date, it keeps any time of day other than
+   * midnight.
    */
   readonly isCompared?: boolean;
   /** Whether the value comes from an unmarked table, and so may be stored in any form. See `date_forms.ts`. */
@@ -72,7 +76,10 @@ export type MysqlType =
 export const UNKNOWN: MysqlType = { kind: "unknown" };
 export const NULL: MysqlType = { kind: "null" };
 export const DOUBLE: MysqlType = { kind: "double" };
-/** The target for a string that is compared with a number. A 64-bit id stays exact, which it would not as a double. */
+/**
+ * The target type for a string that is compared with a number. Unlike a plain double, it keeps a 64-bit id
+ * exact.
+ */
 export const COMPARED_NUMBER = { kind: "double", isCompared: true } as const;
 export const BINARY: MysqlType = { kind: "binary" };
 export const JSON_TYPE: MysqlType = { kind: "json" };
@@ -117,7 +124,7 @@ export function isAscii(text: string): boolean {
   return !NON_ASCII.test(text);
 }
 
-/** Returns the type of a parameter or variable. Values that translate alike get the same object. */
+/** Returns the type of a parameter or variable. Values that need the same translation share one type object. */
 export function typeOfValue(value: SqlParameter): MysqlType {
   if (value === null) return NULL;
   if (typeof value === "string") return isAscii(value) ? ASCII_TEXT : TEXT;

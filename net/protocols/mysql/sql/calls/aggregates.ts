@@ -46,7 +46,10 @@ export interface Aggregate {
 
 type AggregateForm = readonly [least: number, most: number, translate: (call: Aggregate) => Value];
 
-/** The most digits that a double keeps. Up to this precision, a DECIMAL column can be added up as integers. */
+/**
+ * The number of digits that a double preserves. A DECIMAL column with at most this precision can be summed as
+ * integers.
+ */
 const DOUBLE_DIGITS = 15;
 
 function count({ context, values, isDistinct, over }: Aggregate): Value {
@@ -59,7 +62,8 @@ function count({ context, values, isDistinct, over }: Aggregate): Value {
     );
   }
   if (!isDistinct) throw wrongCount("COUNT");
-  // SQLite counts one expression, so join the quoted values. A row that has a NULL is not counted.
+  // SQLite's COUNT takes only one expression, so concatenate the quoted values. Rows with a NULL are not
+  // counted.
   const keys = values.map((value) => {
     const isFolded = value.type.kind === "text" && value.type.collation === "insensitive";
     const key = !isFolded
@@ -114,7 +118,8 @@ function extreme(name: "max" | "min"): AggregateForm[2] {
       return over(text, name, groupKey(context, value!));
     }
     if (type.kind === "json" && !context.isPortable) return over(type, name, collatedJson(value!));
-    // These types do not sort as SQLite holds them, so find the extreme number and convert it back.
+    // SQLite would sort these types incorrectly. Take the minimum or maximum of a numeric key, then convert
+    // it back.
     if (isDigits(type) || (type.kind === "time" && !context.isPortable)) {
       const key = sortKey(context, value!);
       return convert(

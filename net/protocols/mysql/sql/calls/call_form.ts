@@ -17,7 +17,7 @@ export interface CallForm {
 /** Function translations by uppercase name. */
 export type CallForms = Readonly<Record<string, CallForm>>;
 
-/** Defines a function. `Infinity` as the greatest count allows any number of arguments. */
+/** Defines a function. A maximum `count` of `Infinity` allows any number of arguments. */
 export function form(count: number | CallForm["count"], translate: CallForm["translate"]): CallForm {
   return { count: typeof count === "number" ? [count, count] : count, translate };
 }

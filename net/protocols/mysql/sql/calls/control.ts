@@ -1,4 +1,4 @@
-/** Translates the functions that choose one of their arguments, and those that are operators in disguise. */
+/** Translates functions that return one of their arguments, and functions that are equivalent to operators. */
 import { BOOLEAN, DOUBLE, INT, isDigits, isNumeric, isTemporal, type MysqlType } from "../../values/types.ts";
 import { calculate } from "../expressions/arithmetic.ts";
 import { comparable, compare, groupKey } from "../expressions/comparisons.ts";
@@ -80,7 +80,8 @@ export const CONTROL_CALLS: CallForms = {
   NULLIF: form(2, (context, [a, b]) => {
     const type = a!.type.kind === "text" ? textTypeOf([a!.type]) : a!.type;
     const [left, right] = comparable(context, [a!, b!], false);
-    // SQLite's own function evaluates its argument only once, but returns that argument after conversion.
+    // SQLite's `nullif` evaluates its first argument only once. Use it only if that argument needs no
+    // conversion, because it would return the converted value.
     if (left!.sql === a!.sql) return builtIn(type, "nullif", a!, right!);
     return builtIn(type, "iif", compare(context, a!, "=", b!), "NULL", a!);
   }),

@@ -20,8 +20,8 @@ import { added, type Context, precomputed, type Value } from "../expressions/val
 const FRACTION = /(?::\d\d?|^\s*-?\d+)\.(\d{1,6})(?!\d*\.)/;
 
 /**
- * Whether a value may be in any of the forms that SQLite's date functions accept. Such a value goes to those
- * functions unchanged, which also keeps existing indexes on expressions such as `date(at)` in use.
+ * Whether a value may be in any format that SQLite's date functions accept. Such a value is passed to those
+ * functions unchanged, so queries can still use existing indexes on expressions such as `date(at)`.
  */
 export function isSqliteDate({ type, column, constant }: Value): boolean {
   if (type.kind === "unknown" || (typeof constant === "string" && /^now$/i.test(constant))) return true;
@@ -32,13 +32,16 @@ export function hasDate({ kind }: MysqlType): boolean {
   return kind === "date" || kind === "datetime";
 }
 
-/** Returns the number of fractional digits in a number of seconds. */
+/** Returns the number of fractional digits that a value has when it is interpreted as seconds. */
 export function secondsScale({ type }: Value): number {
   const isUnlimited = ["double", "text", "binary", "json"].includes(type.kind);
   return isUnlimited ? TEMPORAL_SCALE_MAX : Math.min(scaleOf(type), TEMPORAL_SCALE_MAX);
 }
 
-/** Returns the largest number of fractional digits among dates and times. A string literal keeps its own digits. */
+/**
+ * Returns the largest number of fractional digits among the values. For a string literal, counts the digits
+ * as written.
+ */
 export function timeScale(...values: readonly Value[]): number {
   return values.reduce((most, value) => {
     const own = value.type.kind === "text" && value.constant !== undefined
@@ -82,7 +85,7 @@ function timePrefix(context: Context, value: Value): Value {
   return precomputed(context, value, value.type, prefix) ?? value;
 }
 
-/** Converts a value explicitly. The result is no longer the column, whose precision may differ. */
+/** Performs an explicit cast. If the precision changes, the result is no longer treated as a column reference. */
 export function castToTemporal(context: Context, value: Value, type: TemporalType): Value {
   const converted = convert(context, type.kind === "time" ? timePrefix(context, value) : value, type);
   return converted.column === undefined || scaleOf(value.type) === type.scale
@@ -90,7 +93,10 @@ export function castToTemporal(context: Context, value: Value, type: TemporalTyp
     : { sql: converted.sql, type };
 }
 
-/** Calls one of walraft's functions. They return six fractional digits or none, which is not the stored form. */
+/**
+ * Calls a walraft function. These functions return either zero or six fractional digits, so a result that may
+ * have a fraction is converted to the stored form.
+ */
 export function called(
   context: Context,
   type: MysqlType,

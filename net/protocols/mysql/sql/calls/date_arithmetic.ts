@@ -19,7 +19,7 @@ import {
   timeScale,
 } from "./date_arguments.ts";
 
-/** Arithmetic on a time is done on this day, and the day is then subtracted again. */
+/** To do arithmetic on a time, the SQL attaches the time to this arbitrary day and subtracts the day afterward. */
 const ANY_DAY = "'2000-01-01 00:00:00'";
 
 export const DATE_ARITHMETIC_CALLS: CallForms = {

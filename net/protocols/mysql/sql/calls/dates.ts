@@ -69,12 +69,13 @@ export const DATE_CALLS: CallForms = {
   WEEKOFYEAR: ofDate(INT, (date) => `CAST(strftime('%V', ${date}) AS INTEGER)`),
   LAST_DAY: form(1, (context, [value]) => {
     const date = asDate(context, value!);
-    // The second form also works in December 9999 and for a zero day, but older SQLite versions lack `floor`.
+    // The form with `floor` also handles December 9999 and day 0, but older SQLite versions do not support
+    // `floor`.
     return context.isDefinition || isSqliteDate(date)
       ? builtIn(DATE, "date", date, "'start of month'", "'+1 month'", "'-1 day'")
       : builtIn(DATE, "date", `substr(${date.sql}, 1, 8) || '31'`, "'floor'");
   }),
-  // With any other number of arguments than one, DATE and TIME are SQLite's functions.
+  // Unless they have exactly one argument, DATE and TIME refer to SQLite's functions.
   DATE: form(
     [0, Infinity],
     (context, values) =>
@@ -127,7 +128,10 @@ function named(names: string, define: (name: string) => CallForm): CallForms {
   return Object.fromEntries(names.split(" ").map((name) => [name, define(name)]));
 }
 
-/** Defines a call to walraft's function of the same name. A time gets the fractional digits of the last argument. */
+/**
+ * Defines a call to the walraft function of the same name. A TIME result has as many fractional digits as the
+ * last argument.
+ */
 function own(
   name: string,
   result: MysqlType,

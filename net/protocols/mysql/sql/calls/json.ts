@@ -30,7 +30,7 @@ function document(context: Context, value: Value): Value {
       "Invalid data type for JSON data; a JSON string or JSON type is required.",
     );
   }
-  // A schema keeps the plain argument, so that its expressions match those in existing indexes.
+  // In a schema, leave the argument unconverted, so that the expression matches existing indexes.
   return context.isPortable ? value : asDocument(context, value);
 }
 
@@ -193,7 +193,7 @@ export const JSON_CALLS: CallForms = {
     throw unsupported("JSON_TABLE (use json_each)");
   }),
   JSON_TYPE: form([1, 2], (context, [target, path]) =>
-    // The form with a path is SQLite's. SHOW CREATE TABLE may print it for `->>`.
+    // Only SQLite's version of this function takes a path. SHOW CREATE TABLE may print such a call for `->>`.
     path === undefined
       ? added({ ...JSON_TEXT, isAscii: true }, "json_type", document(context, target!))
       : builtIn(JSON_TEXT, "json_type", target!, path)),

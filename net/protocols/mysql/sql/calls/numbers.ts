@@ -85,7 +85,10 @@ function format(context: Context, values: readonly Value[]): Value {
   return added(ASCII_TEXT, "format", number, digits!, ...locale);
 }
 
-/** Defines a function that reads the digits of its first argument. A hexadecimal literal is a number there. */
+/**
+ * Defines a function that parses the digits of its first argument. A hexadecimal literal is treated as a
+ * number.
+ */
 function ofDigits(own: string, count: number): CallForm {
   return form(count, (context, [value, ...bases]) => {
     const isNumber = value!.isHex === true;

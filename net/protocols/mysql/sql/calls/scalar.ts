@@ -8,21 +8,21 @@ import { added, type Context, isGiven, operand, precomputed, type Value } from "
 import { type CallForm, form, typesOf } from "./call_form.ts";
 
 export interface Implementation {
-  /** The name of walraft's function. Without one, `sql` is exact for all arguments. */
+  /** The name of the walraft function. If it is omitted, `sql` must give MySQL's result for all arguments. */
   readonly own?: string;
   /** Built-in SQL, in which `$1` is the first argument. It stands in for `own` wherever SQL must be portable. */
   readonly sql?: string | ((values: readonly Value[]) => string);
-  /** Whether `sql` is exact if the first argument is an ASCII string. Built-in SQL is faster than `own`. */
+  /** Whether `sql` gives MySQL's result when the first argument is ASCII. Built-in SQL is faster than `own`. */
   readonly isExactForAscii?: boolean;
   /** Whether `own` takes linear time, so that it may run during translation. */
   readonly isLinear?: boolean;
 }
 
 /**
- * Defines a function.
- * @param signature one letter per argument: `s` for a string that is binary only if the first argument is, `a` for
- * any string, `i` for an integer and `d` for a double. The arguments after `?` are optional, and `*` repeats the last.
- * @param result the result's type, or `first` for a string with the collation of the first argument
+ * Defines a function. @param signature one letter per argument: `s` for a string that is binary only if the
+ * first argument is binary, `a` for any string, `i` for an integer and `d` for a double. The arguments after
+ * `?` are optional, and `*` repeats the last argument. @param result the result's type, or `first` for a
+ * string with the collation of the first argument
  */
 export function scalar(signature: string, result: MysqlType | "first", how: Implementation): CallForm {
   const letters = signature.replace(/[?*]/g, "");
@@ -46,7 +46,7 @@ export function converted(context: Context, letters: string, given: readonly Val
   });
 }
 
-/** Converts a value to a string. SQLite holds the result as a blob exactly if it is a binary string. */
+/** Converts a value to a string. SQLite holds a binary string as a blob, and any other string as text. */
 export function stringArgument(context: Context, given: Value): Value {
   if (given.isBinary === true) return convert(context, given, BINARY);
   const value = asString(context, given);
@@ -55,14 +55,14 @@ export function stringArgument(context: Context, given: Value): Value {
   return isUncertain ? cast(value, "BLOB", BINARY) : value;
 }
 
-/** Converts a value to a string that is binary exactly if `model` is. */
+/** Converts a value to a binary string if `model` is binary, and to text otherwise. */
 export function inKindOf(context: Context, model: MysqlType, given: Value): Value {
   const value = stringArgument(context, given);
   if (model.kind === "binary") return convert(context, value, BINARY);
   return value.type.kind === "binary" ? convert(context, value, TEXT) : value;
 }
 
-/** Returns the type of a string that has the collation of the first value and characters from any of them. */
+/** Returns the type of a string built from the values. The first value determines the collation. */
 export function likeFirst(values: readonly Value[]): MysqlType {
   const { type } = values[0]!;
   if (type.kind === "binary") return type;
@@ -84,11 +84,15 @@ export function implemented(
   const exact = added(type, own, ...values);
   const isRepeatable = values.every((value) => value.column !== undefined || isGiven(value));
   if (isExactForAscii !== true || !isRepeatable || values[0]!.type.kind !== "text") return exact;
-  // The lengths also differ if the string contains a NUL, at which SQLite's functions stop.
+  // Equal lengths mean that the string is ASCII and has no NUL, which SQLite's functions would treat as the
+  // end.
   return filled(type, "iif(length($1) = octet_length($1), $2, $3)", [values[0]!, plain(), exact]);
 }
 
-/** Inserts values into SQL that is a call or is in parentheses. */
+/**
+ * Substitutes values for `$1`, `$2` and so on. The template must be a function call or be enclosed in
+ * parentheses.
+ */
 export function filled(type: MysqlType, template: string, values: readonly Value[]): Value {
   const sql = template.replace(/(?<=\(|, )\$(\d)(?=[,)])|\$(\d)/g, (_, alone?: string, other?: string) => {
     const value = values[Number(alone ?? other) - 1]!;
@@ -109,9 +113,9 @@ const COMPUTED_DEPTH_MAX = 3;
 const depths = new WeakMap<object, number>();
 
 /**
- * Runs one of walraft's functions during translation, or when its one parameter is bound. SQLite then sees a plain
- * value, which it needs in order to use an index for `name LIKE CONCAT(?, '%')`.
- * @returns undefined if the function must run in SQLite
+ * Evaluates a walraft function during translation. If one argument is a parameter, evaluation happens when
+ * that parameter is bound. SQLite then sees a plain value, so it can use an index for `name LIKE CONCAT(?,
+ * '%')`. @returns undefined if the function must run in SQLite
  */
 export function computed(
   context: Context,

@@ -30,7 +30,10 @@ import {
   stringArgument,
 } from "./scalar.ts";
 
-/** A version 4 UUID. It is not a subquery, because SQLite would run that only once for all rows. */
+/**
+ * Generates a version 4 UUID. A subquery cannot be used, because SQLite would evaluate it only once for all
+ * rows.
+ */
 const UUID =
   "lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || " +
   "'-a' || substr(hex(randomblob(2)), 2) || '-' || hex(randomblob(6)))";
@@ -65,7 +68,7 @@ function caseChange(name: "lower" | "upper"): CallForm {
   });
 }
 
-/** With a second argument, the function is SQLite's, which removes any of the given characters. */
+/** A call with two arguments refers to SQLite's function, which trims any of the given characters. */
 function trimming(name: "trim" | "ltrim" | "rtrim"): CallForm {
   return form([1, 2], (context, given) => {
     const values = converted(context, "s", given);
@@ -81,7 +84,10 @@ function space(context: Context): Value {
   return constant(context, " ", ASCII_TEXT);
 }
 
-/** Converts strings that contribute equally to the result, which is binary if any of them is. */
+/**
+ * Converts the arguments to strings and returns them with the result type, which is binary if any argument is
+ * binary.
+ */
 function together(context: Context, given: readonly Value[]): readonly [MysqlType, readonly Value[]] {
   const values = given.map((value) => stringArgument(context, value));
   const type = stringTypeOf(typesOf(values));
@@ -262,7 +268,7 @@ export const TEXT_CALLS: CallForms = {
   UCASE: caseChange("upper"),
   UNHEX: form([1, 2], (context, given) => {
     const values = converted(context, "a", given);
-    // With a second argument, the function is SQLite's, which ignores the given characters.
+    // A call with two arguments refers to SQLite's function, which ignores the given characters.
     if (values.length > 1) return builtIn(UNKNOWN, "unhex", ...values);
     return context.isPortable ? builtIn(BINARY, "unhex", ...values) : added(BINARY, "unhex", ...values);
   }),

@@ -139,7 +139,7 @@ class Plan {
     return [...this.#before, ...own, ...this.#after, ...this.#last];
   }
 
-  /** Creates and drops hidden indexes, so that they match the keys and columns. */
+  /** Creates and drops the hidden indexes that enforce unique prefixes, to match the current keys and columns. */
   #settlePrefixes(): void {
     const { table, columns, constraints } = this.#draft;
     if (!hasMarker(constraints)) return;

@@ -4,7 +4,7 @@ import { type DefinitionToken, definitionTokens, nameOf, partsOf, textOf } from 
 
 type Tokens = readonly DefinitionToken[];
 
-/** One part of a key that is an expression instead of a column. */
+/** A key part that is an expression rather than a column. */
 export interface KeyExpression {
   /** The SQLite expression as a binary string, without COLLATE. */
   readonly sql: string;

@@ -5,7 +5,7 @@
 import { TABLE_MARKER } from "../table_facts.ts";
 import type { ConstraintText, Part } from "./table_text.ts";
 
-/** The prefix of the constraints, tables and views that MySQL clients do not see. */
+/** The name prefix of constraints, tables and views that are hidden from MySQL clients. */
 export const HIDDEN = "walraft mysql ";
 /** The name of the constraint or view that makes a table's or a database's default collation case-sensitive. */
 export const CASE_SENSITIVE = `${HIDDEN}case-sensitive`;

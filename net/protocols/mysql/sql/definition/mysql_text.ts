@@ -14,7 +14,7 @@ interface Piece {
 }
 
 const COLLATIONS: Readonly<Record<string, string>> = { NOCASE: COLLATION, BINARY: EXACT_COLLATION };
-/** Synonyms for the SQLite functions whose names mean something else in MySQL. */
+/** Some SQLite function names mean something else in MySQL. This maps each of them to an unambiguous synonym. */
 const FUNCTIONS: Readonly<Record<string, string>> = { FORMAT: "printf", LENGTH: "char_length" };
 /** Matches the cast that earlier releases wrote for a number that is compared with a string. */
 const NUMBER = /^CAST\((-?[\d.]+) AS NUMERIC\)$/;

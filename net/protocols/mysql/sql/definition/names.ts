@@ -21,7 +21,10 @@ export function keyNameOf(table: string, index: string): string {
 /** The translation of NOW(3) through NOW(6). */
 export const NOW_WITH_FRACTION = "replace(strftime('%Y-%m-%d %H:%M:%f', 'now'), '.000', '')";
 
-/** Returns the current time for the default or ON UPDATE of a column. Only marked tables store milliseconds. */
+/**
+ * Returns the current-time SQL for a DEFAULT or ON UPDATE clause. Only tables with `TABLE_MARKER` store
+ * milliseconds.
+ */
 export function nowFor(declared: string, isMarked: boolean): string {
   const hasFraction = isMarked && /^(?:datetime|timestamp)\s*\(\s*[3-6]/i.test(declared);
   return hasFraction ? NOW_WITH_FRACTION : "CURRENT_TIMESTAMP";

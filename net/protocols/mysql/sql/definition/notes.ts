@@ -10,7 +10,10 @@ import { definitionTokens } from "./definition_tokens.ts";
 export interface Note {
   /** The MySQL text of the expression, query or trigger body. */
   readonly source?: string | undefined;
-  /** The `checksumOf` the SQL after the note. SQLite rewrites that SQL in a rename, which outdates `source`. */
+  /**
+   * The checksum of the SQL after the note. A rename makes SQLite rewrite that SQL, so a mismatch means that
+   * `source` is out of date.
+   */
   readonly checksum?: number;
   /** The columns of a view. */
   readonly columns?: readonly ViewColumn[];

@@ -6,7 +6,7 @@ import { inBackticks } from "../literals.ts";
 import { definitionTokens, isSame, nameOf, partsOf, textOf } from "./definition_tokens.ts";
 import type { ColumnText } from "./table_text.ts";
 
-/** The hidden index is named after the key's index, followed by this suffix. */
+/** The hidden index's name is the name of the key's index plus this suffix. */
 export const PREFIX_SUFFIX = " (prefixes)";
 
 /** Returns the comment that records a prefix length. It must be followed by a token such as ASC. */

@@ -2,7 +2,10 @@
 export type TableChange =
   | { readonly kind: "add column"; readonly column: NewColumn; readonly isConditional: boolean }
   | { readonly kind: "change column"; readonly name: string; readonly column: NewColumn }
-  /** Replaces the values of a redefined column with `value`, which fails if a value does not fit the new type. */
+  /**
+   * Replaces the values of a redefined column with the expression `value`. The expression fails if an
+   * existing value does not fit the new type.
+   */
   | { readonly kind: "convert values"; readonly column: string; readonly value: string }
   | { readonly kind: "drop column"; readonly name: string; readonly isConditional: boolean }
   | { readonly kind: "add key"; readonly key: NewKey; readonly isConditional: boolean }

@@ -35,7 +35,10 @@ export function eventOf(sql: string): string {
   return definitionTokens(sql).find(({ word }) => /^(?:INSERT|UPDATE|DELETE)$/.test(word))?.word ?? "";
 }
 
-/** Returns the statements that recreate a table's timestamp triggers with guards, which also makes them fire first. */
+/**
+ * Returns statements that recreate a table's timestamp triggers with the sentinel check. Recreating these
+ * triggers also makes them fire first.
+ */
 export function guardedTimestamps(triggers: readonly StoredTrigger[]): readonly string[] {
   return triggers.filter(isTimestampTrigger).flatMap(({ name, sql }) => {
     const tokens = definitionTokens(sql);

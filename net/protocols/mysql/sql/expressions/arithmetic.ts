@@ -16,7 +16,7 @@ import { added, builtIn, constant, type Context, infix, Level, operand, type Val
 
 /** The number of digits that a division adds to the scale of the dividend, MySQL's `div_precision_increment`. */
 const QUOTIENT_DIGITS = 4;
-/** MySQL computes decimals in words of nine digits, and a quotient fills its last word. */
+/** MySQL computes decimals in groups of nine digits, and extends a quotient to a whole number of groups. */
 const WORD_DIGITS = 9;
 const SIGNED_BITS = 63;
 
@@ -173,7 +173,7 @@ export function invertBits(context: Context, value: Value): Value {
   });
 }
 
-/** Converts an operand to a 64-bit integer, of which only the bits matter. */
+/** Converts an operand of a bitwise operator to a 64-bit integer. Signedness does not matter. */
 function asBits(context: Context, value: Value): Value {
   const { type, intermediate } = value;
   if (type.kind === "integer" || type.kind === "unknown") return intermediate ?? value;

@@ -51,7 +51,7 @@ import {
 /** The kind of values that MySQL compares after it has converted the operands. */
 type Domain = "number" | "text" | "binary" | "json" | "unknown" | TemporalType["kind"];
 
-/** The longest IN list that is looked up in an index on JSON. SQLite limits the depth of an expression. */
+/** The maximum length of an IN list that can use a JSON index. SQLite limits the depth of an expression. */
 const LOOKUPS_MAX = 100;
 
 /** Translates `=`, `<=>`, `<>`, `<`, `<=`, `>` or `>=`. */
@@ -89,9 +89,9 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
 }
 
 /**
- * Handles a string that is compared with a date but is not one. A literal is an error, and a parameter becomes NULL.
- * Unmarked tables are exempt, because they may hold any string.
- * @param isBound whether the value is a bound of BETWEEN, which MySQL replaces with the zero date instead
+ * Handles a string that is compared with a date but is not a valid date. A literal causes an error, and a
+ * parameter becomes NULL. Tables without `TABLE_MARKER` are exempt, because they may hold any string. @param
+ * isBound whether the value is a bound of BETWEEN; MySQL replaces an invalid bound with the zero date
  */
 function checkedDate(context: Context, value: Value, { type }: Value, isBound = false): Value {
   if (value.type.kind !== "text" || !isTemporal(type) || type.kind === "time") return value;
@@ -117,7 +117,10 @@ export function between(context: Context, value: Value, low: Value, high: Value)
   return withRange(context, bounded, value, low, high);
 }
 
-/** Translates IN with a list. MySQL chooses a comparison for each item, so items of different kinds are tested apart. */
+/**
+ * Translates IN with a list. MySQL chooses a comparison for each item, so each kind of item is tested
+ * separately.
+ */
 export function among(context: Context, value: Value, list: readonly Value[]): Value {
   const groups = Map.groupBy(list, (item) => isString(value) ? domainOf([value, item]) : "unknown");
   if (list.length === 0) groups.set("unknown", []);
@@ -239,7 +242,8 @@ export function domainOf(all: readonly Value[]): Domain {
   ) {
     return "number";
   }
-  // A datetime column stays as it is. Otherwise, prefer dates, because any datetime can be compared with them.
+  // Do not convert a datetime column. Otherwise, prefer the date type, which can be compared with any
+  // datetime.
   return has("date") &&
       !temporals.some(({ type, column }) => type.kind === "datetime" && column !== undefined)
     ? "date"
@@ -251,7 +255,10 @@ function isLegacyNumber({ type, column }: Value): boolean {
   return isNumeric(type) && column?.isMarked === false && !column.isId;
 }
 
-/** Converts a given string only if all of it is a number. Otherwise `true` would match every row that holds 0. */
+/**
+ * Converts a literal or parameter only if the whole string is numeric. Otherwise `true` would match rows that
+ * hold 0.
+ */
 function asStored(context: Context, value: Value): Value | undefined {
   if (value.type.kind !== "text") return undefined;
   return precomputed(context, value, UNKNOWN, (given) => {
@@ -284,7 +291,7 @@ function comparableTexts(context: Context, values: readonly Value[], isOrdered: 
   return isImplied ? values : values.with(0, collate(values[0]!, name));
 }
 
-/** Whether a test for equality should fold all of Unicode, at the price of not using an index. */
+/** Whether an equality test should ignore case for all Unicode letters. Such a test cannot use an index. */
 function needsUnicode([subject, ...others]: readonly Value[]): boolean {
   const isAscii = ({ type }: Value): boolean => type.kind !== "text" || type.isAscii === true;
   if (isAscii(subject!) || others.every(isAscii)) return false;
@@ -328,8 +335,9 @@ function withRange(
 }
 
 /**
- * Lets an index narrow a range of times. The index has string order, in which negative times come first but are
- * reversed, and three-digit hours are mixed with two-digit hours. The added condition is wide enough for both.
+ * Adds a range condition on a time column so that SQLite can use an index. The index sorts times as strings:
+ * negative times come first in reverse order, and three-digit hours are mixed with two-digit hours. The added
+ * range is wide enough to cover both cases.
  */
 function withTimeRange(
   context: Context,
@@ -352,13 +360,17 @@ function withTimeRange(
   return { sql: tests.filter((test) => test !== undefined).join(" AND "), type: BOOLEAN, level: Level.and };
 }
 
-/** Each of these positions in an upper bound costs one index lookup. After them, the range is widened instead. */
+/**
+ * The number of leading characters of an upper bound that each get an index lookup. A longer bound widens the
+ * range.
+ */
 const ACCENT_POSITIONS = 8;
 
 /**
- * Returns a condition that accepts at least the strings between two ASCII bounds, and that a NOCASE index can answer.
- * Accented letters follow `z` in such an index, so `Mélanie` is beyond the upper bound `Mia`. The condition therefore
- * also accepts every string in which a prefix of the upper bound is followed by a non-ASCII character.
+ * Returns a condition that matches every string between two ASCII bounds and can use a NOCASE index. It may
+ * match other strings too. The index sorts accented letters after `z`, so `Mélanie` is beyond the upper bound
+ * `Mia`. The condition therefore also matches any prefix of the upper bound followed by a non-ASCII
+ * character.
  */
 export function foldedRange(subject: string, low: string | undefined, high: string | undefined): string {
   const from = low === undefined ? "" : `${subject} >= ${low}`;
@@ -373,7 +385,10 @@ export function foldedRange(subject: string, low: string | undefined, high: stri
   return `${from && `${from} AND `}${subject} <= ${end}${accented.join("")}`;
 }
 
-/** Returns an expression that SQLite groups and deduplicates as MySQL does the value. Both yield the same result. */
+/**
+ * Returns a key for grouping and deduplication that gives MySQL's results in SQLite. The key can replace the
+ * value.
+ */
 export function groupKey(context: Context, value: Value): Value {
   const { type } = value;
   if (isLegacyBinary(value)) return cast(value, "BLOB", type);
@@ -384,17 +399,18 @@ export function groupKey(context: Context, value: Value): Value {
   return value.column !== undefined && ownCollation(value) === name ? value : collate(value, name);
 }
 
-/** Whether `sortKey` adds at most a collation to a value of this type. */
+/** Whether `sortKey` leaves a value of this type unchanged, apart from adding a collation. */
 export function sortsAsItIs(type: MysqlType): boolean {
   return type.kind === "text"
     ? type.members === undefined
     : type.kind !== "time" && type.kind !== "json" && !isDigits(type) && !hasAnyForm(type);
 }
 
-/** Returns an expression that SQLite sorts as MySQL does the value. */
+/** Returns a key that makes SQLite sort the value in MySQL's order. */
 export function sortKey(context: Context, value: Value): Value {
   if (sortsAsItIs(value.type)) return groupKey(context, value);
-  // An index keeps its order, which is wrong only where one day has forms both with and without a T.
+  // Sort an indexed column as stored. That order is wrong only if values on the same day mix `T` and space
+  // separators.
   if (hasAnyForm(value.type)) return value.column?.isIndexed === true ? value : dateKey(context, value);
   if (value.type.kind === "json") return jsonSortKey(context, value);
   if (value.type.kind === "time") return convert(context, canonicalTime(context, value), DOUBLE);

@@ -26,7 +26,7 @@ export function compile(writer: SqlWriter, expression: Expression): Value {
   const { length } = writer;
   const value = compileNode(writer, expression);
   writer.depth -= 1;
-  // The value contains its operands, so they must not count twice.
+  // The value's SQL includes its operands, so reset the length to avoid counting them twice.
   writer.length = length;
   return writer.counted(value);
 }
@@ -193,7 +193,8 @@ function collated(context: Context, given: Value, name: string): Value {
   const type: MysqlType = /^RTRIM$/i.test(name)
     ? UNKNOWN
     : { ...text, collation, coercibility: Coercibility.explicit };
-  // A literal or parameter stays one, so that a pattern can be converted before SQLite sees it.
+  // Keep treating the value as a literal or parameter, so that a pattern can be converted before SQLite sees
+  // it.
   const kept = isGiven(value) && type.kind === "text" ? value : {};
   return { ...kept, sql, level: Level.collate, type, isBinary: /^BINARY$/i.test(name) };
 }

@@ -75,7 +75,10 @@ function isSameForm(from: MysqlType, to: MysqlType): boolean {
   return from.kind === to.kind;
 }
 
-/** Returns the conversion in built-in SQL if that gives MySQL's result. Built-in SQL is faster than a function of ours. */
+/**
+ * Returns the conversion as built-in SQL, provided that it gives MySQL's result. Built-in SQL is faster than
+ * a walraft function.
+ */
 function exactSql(value: Value, to: MysqlType): Value | undefined {
   const from = value.type;
   const printsAlike = from.kind === "integer" || from.kind === "text" || from.kind === "binary" ||
@@ -164,7 +167,10 @@ function approximateSql(given: Value, to: MysqlType): Value {
   }
 }
 
-/** Calls SQLite's `date`, `datetime` or `time`, and returns the result in stored form with at most milliseconds. */
+/**
+ * Calls SQLite's `date`, `datetime` or `time`. The result is in stored form, with at most millisecond
+ * precision.
+ */
 export function sqliteTemporal(type: TemporalType, ...values: readonly (Value | string)[]): Value {
   if (type.scale === 0) return builtIn(type, type.kind, ...values);
   const format = type.kind === "time" ? "%H:%M:%f" : "%Y-%m-%d %H:%M:%f";
@@ -183,7 +189,8 @@ export function cast({ sql }: Value, sqliteType: string, type: MysqlType): Value
 /** Replaces an ENUM value with its position, and a hexadecimal literal with its number. Both look like strings. */
 function withoutLabel(context: Context, value: Value): Value {
   const { type, isHex, extracted } = value;
-  // A schema cannot reject the string `null` as MySQL does. SQLite's own extraction returns NULL instead.
+  // SQL in a schema cannot reject the string `null` as MySQL does, so use SQLite's extraction, which returns
+  // NULL.
   if (context.isDefinition && type.kind === "text" && extracted !== undefined) return { ...extracted, type };
   if (isHex === true) {
     return precomputed(
@@ -251,7 +258,7 @@ export function textTypeOf(types: readonly MysqlType[]): TextType {
   return { kind: "text", collation, coercibility, isAscii };
 }
 
-/** Like `textTypeOf`, but the string is binary if any of the values is. */
+/** Like `textTypeOf`, but returns the binary type if any of the types is binary. */
 export function stringTypeOf(types: readonly MysqlType[]): MysqlType {
   return types.some(({ kind }) => kind === "binary") ? BINARY : textTypeOf(types);
 }
@@ -294,7 +301,7 @@ export function toCommonType(context: Context, value: Value, type: MysqlType): V
   return type.kind === "unknown" ? forSqlite(context, value) : convert(context, value, type);
 }
 
-/** Prepares a value for SQL that knows nothing about MySQL's types. */
+/** Prepares a value for a SQLite expression that does not apply MySQL's type rules. */
 export function forSqlite(context: Context, value: Value): Value {
   return isDigits(value.type) ? asSqliteNumber(context, value) : value;
 }

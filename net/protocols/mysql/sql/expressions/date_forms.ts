@@ -1,6 +1,7 @@
 /**
- * Matches the dates of unmarked tables, where one point in time may be stored as `2026-01-02`, `2026-01-02 00:00:00`,
- * `2026-01-02 00:00:00.000` or `2026-01-02T00:00:00Z`. The SQL is built-in, so it also runs during an upgrade.
+ * Compares dates in tables without `TABLE_MARKER`. Such a table may store the same time as `2026-01-02`,
+ * `2026-01-02 00:00:00`, `2026-01-02 00:00:00.000` or `2026-01-02T00:00:00Z`. The comparisons use built-in
+ * SQL, so they also work during an upgrade.
  */
 import {
   BOOLEAN,
@@ -17,7 +18,10 @@ import { type Context, isGiven, Level, operand, type Value } from "./value.ts";
 
 const COMPARED: MysqlType = { ...DATETIME, scale: TEMPORAL_SCALE_MAX, isCompared: true };
 
-/** The forms that an index lookup tries, as a separator, a length and a suffix. Length 0 is the value as given. */
+/**
+ * The formats that an index lookup tries. Each has a separator, a length and a suffix. Length 0 leaves the
+ * value unchanged.
+ */
 const FORMS = [
   "(' ', 0, ''), (' ', 10, ''), (' ', 16, ''), ('T', 16, '')",
   ...[" ", "T"].flatMap((separator) =>
@@ -70,9 +74,9 @@ export function dateKey(context: Context, value: Value): Value {
 }
 
 /**
- * Adds a condition that lets an index find the candidates for a comparison, because the comparison itself converts
- * the column.
- * @param values the value that the subject is compared with, or with the sign `=`, the items of an IN list
+ * Adds a condition that finds candidate rows through an index. The comparison itself cannot use the index,
+ * because it converts the column. @param values the value to compare the subject with; if `sign` is `=`, this
+ * may also be the items of an IN list
  */
 export function withDateIndex(
   context: Context,

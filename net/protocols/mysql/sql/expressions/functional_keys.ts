@@ -1,7 +1,8 @@
 /**
- * Keeps conditions on functional keys indexed. A key holds portable SQL, which differs from a query's exact
- * translation of the same expression. A condition on such an expression therefore gets a second test, on the key's
- * own SQL. That test lets the index find the candidate rows, and the exact condition then filters them.
+ * Lets conditions use functional keys. A key is defined in portable SQL, which differs from the exact
+ * translation of the same expression in a query. A condition on such an expression therefore gets a second
+ * test that uses the key's SQL. The index finds candidate rows through that test, and the exact condition
+ * then filters them.
  */
 import { MysqlFailure } from "../../failure.ts";
 import { BOOLEAN, DOUBLE, isNumeric, isTemporal, scaleOf } from "../../values/types.ts";
@@ -21,9 +22,9 @@ interface Key extends KeyExpression {
   readonly table: string;
 }
 
-/** The operators that an index can answer, each with its form after the operands are swapped. */
+/** Maps each operator that can use an index to its equivalent with swapped operands. */
 const SWAPPED: Readonly<Record<string, string>> = { "=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" };
-/** A longer expression is not compared with keys, which bounds the time that matching takes. */
+/** Expressions with more nodes than this are not matched against keys. This limit bounds the matching time. */
 const NODES_MAX = 32;
 /** Every SQLite build accepts a call with this many arguments. */
 const ARGUMENTS_MAX = 100;
@@ -95,7 +96,8 @@ function keyTest(
     return `${test(own, sign, others.map((each) => each.sql))} OR ${own} < '' OR ${own} >= '['`;
   }
   const ignoresCase = textTypeOf([type, ...others.map((each) => each.type)]).collation === "insensitive";
-  // A key folds only ASCII letters, so a lookup of another letter has to scan. A join stays indexed.
+  // A key ignores case only for ASCII letters, so searching for other letters needs a scan. Joins still use
+  // the index.
   const isFolded = ignoresCase || /\b(?:lower|upper) \(/.test(key.normal);
   if (isFolded && others.some(isGivenUnicode)) return undefined;
   const texts = others.map((each, at) =>
@@ -251,7 +253,10 @@ const part = (format: string): readonly string[] => [`CAST(strftime('${format}',
 const UNQUOTED = "iif(json_type($1, $2) IN ('true', 'false', 'null'), json_type($1, $2), $1 ->> $2)";
 const WHOLE = ["CAST(iif(typeof($1) = 'real', round($1), $1) AS INTEGER)", "CAST($1 AS INTEGER)"];
 
-/** How earlier releases and SQLite programs write a function or cast, unless they write it as MySQL does. */
+/**
+ * The SQL that earlier releases and SQLite programs use for functions and casts, where it differs from
+ * MySQL's syntax.
+ */
 const SPELLINGS: Readonly<Record<string, readonly string[]>> = {
   "->>": [UNQUOTED, `CAST(${UNQUOTED} AS TEXT)`, "$1 ->> $2"],
   CHAR: ["CAST($1 AS TEXT)"],

@@ -18,7 +18,7 @@ export function asDocument(context: Context, value: Value): Value {
   return context.isPortable ? text : added(JSON_TYPE, "json_normalize", text, 1);
 }
 
-/** Returns an argument that SQLite's JSON functions store as MySQL's would. A string is not parsed. */
+/** Converts an argument so that SQLite's JSON functions store it as MySQL would. A string is not parsed. */
 export function asMember(context: Context, value: Value): Value {
   const { type } = value;
   if (type.kind === "unknown" || type.kind === "null") return value;
@@ -90,8 +90,8 @@ export function withoutJson(context: Context, values: readonly Value[]): readonl
 const PRINTED = /^(?:true$|false$|null$|[-\d[{])/;
 
 /**
- * Returns a condition that an index can answer, and that is never false unless `subject = other` is false.
- * `functional_keys.ts` handles keys on JSON, except in views and triggers.
+ * Returns a condition that can use an index. The condition is false only if `subject = other` is false.
+ * Outside views and triggers, `functional_keys.ts` handles keys on JSON.
  */
 export function jsonLookup(context: Context, subject: Value, other: Value): Value | undefined {
   const { type, column, extracted } = subject;

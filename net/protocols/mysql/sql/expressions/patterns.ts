@@ -44,7 +44,10 @@ export function like(context: Context, subject: Value, given: Value, escape: Val
   return isUnescaped ? test : { ...test, sql: `${test.sql} ESCAPE ${operand(known ? BACKSLASH : escape)}` };
 }
 
-/** Whether LIKE must compare bytes. For valid UTF-8, only the wildcard `_` tells bytes from characters. */
+/**
+ * Whether LIKE must compare bytes instead of characters. For valid UTF-8, this matters only for the wildcard
+ * `_`.
+ */
 function countsBytes(text: Value, pattern: Value): boolean {
   if (text.type.kind === "binary" || pattern.type.kind === "binary") return true;
   const hasWildcard = typeof pattern.constant !== "string" || /(?<!\\)_/.test(pattern.constant);
@@ -69,7 +72,7 @@ function likeBytes(context: Context, text: Value, pattern: Value, escape: Value)
   };
 }
 
-/** Returns a range that contains every string that begins like the pattern. */
+/** Returns a range that contains every string that starts with the pattern's literal prefix. */
 function prefixRange(pattern: Uint8Array): readonly Uint8Array[] {
   const end = pattern.findIndex((byte) => "%_\\".includes(String.fromCharCode(byte)));
   const prefix = end < 0 ? pattern : pattern.subarray(0, end);

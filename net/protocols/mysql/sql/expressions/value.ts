@@ -66,14 +66,15 @@ export interface Context {
   placeholder(source: ParameterSource): string;
 }
 
-/** Returns the value's SQL, in parentheses if its outermost operator is looser than `levelMin`. */
+/** Returns the value's SQL. Adds parentheses if the outermost operator has lower precedence than `levelMin`. */
 export function operand({ sql, level = Level.atom }: Value, levelMin: number = Level.atom): string {
   return level < levelMin ? `(${sql})` : sql;
 }
 
 /** Returns a left-associative operation such as `a + b`. */
 export function infix(type: MysqlType, left: Value, sign: string, right: Value, level: number): Value {
-  // MySQL and SQLite rank comparisons and bit operators differently, and clients read this SQL back from schemas.
+  // MySQL and SQLite give comparisons and bit operators different precedence, and clients read this SQL from
+  // schemas.
   const leftMin = level === Level.comparison || level === Level.bitwise ? level + 1 : level;
   return { sql: `${operand(left, leftMin)} ${sign} ${operand(right, level + 1)}`, type, level };
 }
@@ -148,7 +149,7 @@ export function isGiven(value: Value): boolean {
   return value.constant !== undefined || value.parameter !== undefined;
 }
 
-/** Whether the value is a string that may have non-ASCII letters, and that comes only from the client. */
+/** Whether the value is a client-supplied string that may contain non-ASCII letters. */
 export function isGivenUnicode(value: Value): boolean {
   const { type } = value;
   return type.kind === "text" && type.isAscii !== true &&

@@ -15,8 +15,9 @@ export interface Privileges {
    */
   readonly right: Right | undefined;
   /**
-   * For GRANT, whether it gives the admin role: all privileges on all databases WITH GRANT OPTION. For REVOKE,
-   * whether it removes the role, because it takes GRANT OPTION or a permission from all databases.
+   * For GRANT, whether the statement gives the admin role: all privileges on all databases WITH GRANT OPTION.
+   * For REVOKE, whether the statement removes that role by revoking GRANT OPTION or any permission on all
+   * databases.
    */
   readonly isAdmin: boolean;
 }

@@ -123,7 +123,8 @@ function conversionOf(
   if (!table.isMarked || old === undefined || old.declared === column.declared) return [];
   if (partOf(definition, "GENERATED") !== undefined) return [];
   const stored = { sql: inBackticks(name), type: old.type };
-  // The table has its new definition by then, and SQLite has turned numbers in a text column into strings.
+  // The conversion runs after the table is redefined, when SQLite has already turned numbers in a text column
+  // into strings.
   const value = old.type.kind === "decimal" || old.type.kind === "double"
     ? cast(stored, "NUMERIC", old.type)
     : stored;

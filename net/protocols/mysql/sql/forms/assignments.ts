@@ -128,14 +128,18 @@ export function changesOf(
   return [...changes.values()];
 }
 
-/** Gives the target a copy of its columns in the current scope, in which assigned values can replace them. */
+/**
+ * Copies the target's columns in the current scope, so that later assignments can see the values of earlier
+ * ones.
+ */
 function laterColumns(
   writer: SqlWriter,
   target: Target,
   assignments: readonly Assignment[],
 ): Map<string, SourceColumn> | undefined {
   const { sources } = writer.scope;
-  // An earlier value may be repeated inside a subquery, whose tables must not capture its names.
+  // An earlier value may be repeated inside a subquery. Qualify its names so they cannot resolve to the
+  // subquery's tables.
   const isQualified = assignments.some(({ value }, at) => at > 0 && hasQuery(value));
   let own: Map<string, SourceColumn> | undefined;
   for (const [at, source] of sources.entries()) {
@@ -189,9 +193,9 @@ export function changedRow({ name }: Target, changes: readonly Change[]): RowVal
 const REPEATED_LENGTH_MAX = 64;
 
 /**
- * Returns the assignment list that follows SET, and the condition that it changes a row. MySQL does not count
- * unchanged rows.
- * @param isCounted whether the condition is needed. It is also omitted if a value cannot be evaluated twice.
+ * Returns the assignment list that follows SET, and a condition that is true if the assignments change the
+ * row. MySQL does not count unchanged rows. The condition is omitted if a value cannot be evaluated twice.
+ * @param isCounted whether the condition is needed
  */
 export function setText(
   writer: SqlWriter,
@@ -221,13 +225,13 @@ export function setText(
   const tests = pairs.map(([name, sql]) => `${target.name}.${name} COLLATE BINARY IS NOT +(${sql})`).join(
     " OR ",
   );
-  // A date that is not assigned may still need the form of the row that it now duplicates.
+  // If the row now duplicates another row's key, even its unassigned dates must use that row's format.
   for (const column of new Set(keys.flatMap(({ parts }) => parts.map((part) => part.column)))) {
     const isAssigned = changes.some((change) => change.column === column);
     if (!isAssigned && /^date/.test(column.type.kind)) pairs.push([sqlName(column.name), stored(column)]);
   }
-  // SQLite evaluates a correlated subquery after the other conditions. A value that fails for an unmatched row
-  // would otherwise fail the statement.
+  // Use a correlated subquery, which SQLite evaluates after the other conditions. Otherwise, an error in a
+  // value for an unmatched row would fail the statement.
   const differs = changes.every(({ value }) => isGiven(value)) ? `(${tests})` : `(SELECT ${tests})`;
   return {
     list: pairs.map(([name, sql]) => `${name} = ${sql}`).join(", "),

@@ -267,7 +267,10 @@ const SYNONYMS: Readonly<Record<string, string>> = {
 /** The size prefixes of TEXT and BLOB, with their capacities in bytes. */
 const CAPACITIES = [["tiny", 2 ** 8], ["", 2 ** 16], ["medium", 2 ** 24], ["long", Infinity]] as const;
 
-/** Returns the SQLite type for a MySQL type that implies more than it spells out, and undefined for other types. */
+/**
+ * Returns the SQLite type for a MySQL type with implicit attributes, such as a default size. Returns
+ * undefined for other types.
+ */
 function fullType({ name: given, size, further }: ColumnType): string | undefined {
   const name = SYNONYMS[given] ?? given;
   const [length, scale] = (size?.inner ?? []).filter(({ kind }) => kind === "number").map(({ text }) =>

@@ -13,8 +13,9 @@ import { normalizedJson } from "../../values/json.ts";
 type Tokens = readonly Token[];
 
 /**
- * Returns the client's text for SHOW CREATE. Database names are removed, so that a dump loads into any database. The
- * result is undefined if `||` concatenates, because the text would mean something else in the default mode.
+ * Returns the client's text for SHOW CREATE. Database names are removed, so that a dump loads into any
+ * database. Returns undefined if the text uses `||` for concatenation, because `||` means OR in the default
+ * SQL mode.
  */
 export function sourceOf(writer: SqlWriter, tokens: Tokens): string | undefined {
   const databases = [writer.facts.database, writer.database];

@@ -15,7 +15,10 @@ import { conditionOf } from "./select.ts";
 
 type Tokens = readonly Token[];
 
-/** SQLite's limit. It is checked here too, because each column name is searched for in every table. */
+/**
+ * SQLite's limit on tables in a join. The translator also enforces it, because it searches every table for
+ * each column.
+ */
 const TABLES_MAX = 64;
 
 /** @param isResponse whether the tables' columns are returned to the client */

@@ -65,7 +65,10 @@ interface Rows {
 
 const NEW = "walraft_new";
 const ROWS = "walraft_rows";
-/** REPLACE counts the rows that it deletes only up to this many new rows, so that dumps load without the lookups. */
+/**
+ * A REPLACE with more rows than this does not count the rows that it deletes, so loading a dump needs no
+ * extra lookups.
+ */
 const REPLACED_ROWS_MAX = 1_000;
 
 function wrongCount(row: number): MysqlFailure {
@@ -198,7 +201,7 @@ function add(writer: SqlWriter, insertion: Insertion, rows: Rows): void {
     const select = `SELECT ${[...list, ...report?.before ?? []].join(", ")}${from} WHERE ${
       tests.join(" AND ") || "true"
     }`;
-    // The rows are materialized, so that RETURNING can read what was true before the write.
+    // The rows are materialized, so that RETURNING can read values that were computed before the write.
     text = report === undefined
       ? `${head} ${select}${end}`
       : `WITH ${ROWS} AS MATERIALIZED (${select}) ${head} ` +
@@ -217,8 +220,8 @@ function add(writer: SqlWriter, insertion: Insertion, rows: Rows): void {
 }
 
 /**
- * Returns the condition with which INSERT IGNORE skips a row that violates a foreign key. A row whose parent may be
- * another new row is not skipped, and SQLite checks it.
+ * Returns the condition that INSERT IGNORE uses to skip rows that violate a foreign key. If a row's parent
+ * may be another new row, the row is not skipped, and SQLite checks the foreign key.
  */
 function mayHaveParent(reference: ForeignKey, valueOf: RowValues, { slots, numbered, count }: Rows): string {
   const test = hasParent(reference, valueOf);
@@ -232,7 +235,7 @@ function mayHaveParent(reference: ForeignKey, valueOf: RowValues, { slots, numbe
   }))`;
 }
 
-/** How a statement reports what SQLite's own row count omits. See `Returned`. */
+/** The SQL that reports details missing from SQLite's row count. See `Returned`. */
 interface Report {
   readonly returned: Returned;
   /** Result columns that are computed before the write. */

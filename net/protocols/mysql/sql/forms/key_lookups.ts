@@ -56,7 +56,7 @@ export function rowWithKey(
   return `SELECT walraft_0 ${from} WHERE ${tests.join(" AND ")}`;
 }
 
-/** Returns the condition that a new row satisfies a foreign key. */
+/** Returns a condition that is true if the new row satisfies a foreign key. */
 export function hasParent({ columns, parent, parentColumns }: ForeignKey, valueOf: RowValues): string {
   const values = columns.map((column) => operand(valueOf(column)));
   const tests = values.map((sql, at) => `walraft_${at} = ${sql}`).join(" AND ");
@@ -71,8 +71,8 @@ export function keysWithDates({ keys }: TableFacts): readonly UniqueKey[] {
 }
 
 /**
- * Returns a date in the form in which a row with the same key stores it, so that SQLite detects the duplicate.
- * @param existing for an update, returns a value of the row before the change
+ * If an existing row has the same key, returns the date in that row's format, so that SQLite detects the
+ * duplicate. @param existing for an update, returns a column's value before the change
  */
 export function inStoredForm(
   context: Context,
@@ -88,7 +88,7 @@ export function inStoredForm(
   const found = own.map((key) => `(${rowWithKey(key, sqlName(column.name), valueOf, context)})`);
   const sql = `coalesce(${found.join(", ")}, ${valueOf(column).sql})`;
   if (existing === undefined) return sql;
-  // A row whose keys do not change keeps its form, even if an older release has let a duplicate in.
+  // If a row's keys do not change, keep its date format, even if an older release stored a duplicate.
   const tests = own.flatMap(({ parts }) => parts).map((part) =>
     sameKey(
       context,

@@ -37,7 +37,7 @@ export function lateralTable(
     throw new MysqlFailure(1060, "42S21", `Duplicate column name in the LATERAL subquery ${alias.text}`);
   }
   const names = query.columns.map((_, at) => `c${at}`);
-  // OFFSET keeps SQLite from merging the subquery, which would evaluate each column several times.
+  // OFFSET prevents SQLite from flattening the subquery, which would evaluate each column several times.
   const rows = `WITH ${name} (${names.join(", ")}) AS (${query.text()}) ` +
     `SELECT json_group_array(json_array(${
       names.map(packed).join(", ")
@@ -51,7 +51,10 @@ function packed(name: string): string {
     `WHEN 'blob' THEN json_array(hex(${name})) ELSE ${name} END`;
 }
 
-/** Rejects a join by column name that would see the columns of `json_each` instead of a LATERAL subquery's. */
+/**
+ * Rejects a USING or NATURAL join that would match the columns of `json_each` instead of the LATERAL
+ * subquery's columns.
+ */
 export function checkMergedColumns(
   { scope }: SqlWriter,
   { join }: TableItem,
@@ -67,7 +70,7 @@ export function isLateralSource({ columns }: Source): boolean {
   return columns?.values().next().value?.sql !== undefined;
 }
 
-/** Returns the SQL for a column name, if SQLite would not find the column by that name because of a LATERAL subquery. */
+/** If a LATERAL subquery prevents SQLite from resolving a column name, returns SQL that reads the column. */
 export function columnNearLateral(start: Scope, table: string | undefined, name: string): string | undefined {
   let isHidden = false;
   for (let scope: Scope | undefined = start; scope !== undefined; scope = scope.outer) {

@@ -29,8 +29,8 @@ export interface Query {
 }
 
 /**
- * What becomes of a query's rows. The client receives those of a `result`. A `table` also needs column names,
- * whereas a `subquery` in an expression does not.
+ * How a query's rows are used. A `result` is sent to the client. A `table` also needs column names, whereas a
+ * `subquery` in an expression does not.
  */
 export type QueryUse = "result" | "table" | "subquery";
 
@@ -73,7 +73,10 @@ function variablesOf(clauses: readonly Clause[]): readonly string[] | undefined 
   });
 }
 
-/** @param onFirst receives the first SELECT before the others are translated, which may refer to it recursively */
+/**
+ * @param onFirst called with the first SELECT before translating the remaining ones, which may refer to it
+ * recursively
+ */
 export function queryOf(
   writer: SqlWriter,
   tokens: Tokens,
@@ -259,7 +262,8 @@ export function withText(writer: SqlWriter, tokens: Tokens): string {
       "table",
       isRecursive ? (query) => register(first = query) : undefined,
     );
-    // The first SELECT of a recursive query determines the column types, because the others were translated with them.
+    // The first SELECT of a recursive query determines the column types, because the other SELECTs assume
+    // those types.
     const types = first?.columns;
     register(types === undefined ? own : first!);
     const text = types === undefined

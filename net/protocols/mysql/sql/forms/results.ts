@@ -26,7 +26,7 @@ export interface Result {
   readonly position?: number;
 }
 
-/** An entry of the list. `*` stands for several results, or for unknown ones. */
+/** An entry in the select list. A `*` entry expands to several result columns, which may be unknown. */
 interface Entry {
   /** The entry's SQL, which is used unless a result is converted. */
   readonly text: string;

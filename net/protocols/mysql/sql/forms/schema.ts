@@ -81,7 +81,7 @@ function createView(writer: SqlWriter, tokens: Tokens, start: number, isReplacin
     collation: type.kind === "text" ? type.collation : undefined,
     stored: column && { isMarked: column.isMarked, isIndexed: column.isIndexed },
   }));
-  // Give each string its collation in SQLite too, as a table column has.
+  // Give each string result an explicit SQLite collation, so that it compares like a table column.
   const text = query.text((value) => {
     const { constant: _, ...computed } = value;
     return value.type.kind === "text" ? groupKey(writer, computed) : forSqlite(writer, value);

@@ -84,7 +84,7 @@ export function conditionOf(writer: SqlWriter, tokens: Tokens): Value {
     : indexedCondition(writer, writer.parser.whole(tokens));
 }
 
-/** Returns GROUP BY, and the keys of the plain columns in it. */
+/** Returns the GROUP BY clause, and the lookup keys of the column names that it lists. */
 function groupingOf(
   writer: SqlWriter,
   tokens: Tokens,
@@ -106,7 +106,7 @@ function groupingOf(
   return { text: ` GROUP BY ${keys.map(({ sql }) => sql).join(", ")}`, names };
 }
 
-/** Replaces a constant key, because SQLite would take an integer for the position of a result column. */
+/** Replaces a constant key with NULL, because SQLite would interpret an integer as a result column's position. */
 function withoutPosition(key: Value): Value {
   return key.constant === undefined ? key : { sql: "NULL", type: key.type };
 }
@@ -152,7 +152,7 @@ export function orderingText(
 ): OrderClause {
   let isByResults = true;
   if (order === undefined) return { text: "", isByResults, after: () => "" };
-  // The first result with a name wins, but an alias hides a column.
+  // If several result columns have the same name, prefer an aliased one, and otherwise the first.
   const byName = new Map(
     [...named.filter(({ isAliased }) => isAliased), ...named].reverse().map((
       each,

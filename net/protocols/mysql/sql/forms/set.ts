@@ -8,7 +8,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
 
-/** The user variable that holds a computed value. The space keeps the name apart from ordinary names. */
+/** The user variable that holds a computed value. The leading space prevents collisions with ordinary names. */
 const COMPUTED = " setting";
 
 /** Emits one statement per assignment, in order, as `SET @old = @@sql_mode, sql_mode = ''` requires. */

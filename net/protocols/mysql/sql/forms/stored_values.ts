@@ -25,8 +25,8 @@ import type { Column } from "../table_facts.ts";
 import { storedIn } from "./definitions.ts";
 
 /**
- * The context of an assignment. The assignments of `update` and `upsert` may never run, in which case a value that
- * does not fit is not an error. `one row` is an INSERT with a single row, which rejects NULL even outside strict mode.
+ * The context of an assignment. With `update` and `upsert`, an invalid value is an error only if the
+ * assignment runs. `one row` is a single-row INSERT, which rejects NULL even outside strict mode.
  */
 export type Place = "one row" | "rows" | "update" | "upsert";
 

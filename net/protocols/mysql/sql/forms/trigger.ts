@@ -124,7 +124,10 @@ function assignedColumns(steps: readonly Step[]): readonly string[] {
   });
 }
 
-/** A trigger with SET NEW runs after the row is written. This function rejects the cases where that would show. */
+/**
+ * A trigger with SET NEW runs after the row is written. Rejects the cases where this timing would change the
+ * behavior.
+ */
 function requireAssignable(
   { facts, table }: Trigger,
   assigns: readonly string[],
@@ -155,7 +158,10 @@ function requireAssignable(
   }
 }
 
-/** Whether any token passes the test, which receives the two uppercase tokens before it and the token's key. */
+/**
+ * Whether any token passes `test`. The test receives the two preceding tokens in uppercase, and the token's
+ * `keyOf`.
+ */
 function has(tokens: Tokens, test: (before: readonly string[], name: string) => boolean): boolean {
   return tokens.some(({ text, inner }, at) =>
     has(inner, test) ||
@@ -166,7 +172,10 @@ function has(tokens: Tokens, test: (before: readonly string[], name: string) => 
   );
 }
 
-/** Rejects triggers that would miss a value from another trigger's SET NEW, or that its UPDATE would fire. */
+/**
+ * Rejects a conflict between one trigger's SET NEW and another trigger. The other trigger must not use the
+ * assigned columns, and must not be fired by the UPDATE that implements SET NEW.
+ */
 function requireIndependent(triggers: readonly StoredTrigger[]): void {
   const added = triggers.at(-1)!;
   for (const other of triggers.slice(0, -1)) {

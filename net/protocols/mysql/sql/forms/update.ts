@@ -67,7 +67,8 @@ function single(
   const from = clauses.find(({ name }) => name === "FROM");
   const others = from && fromText(writer, from.body);
   const changes = changesOf(writer, target, assignments, "update");
-  // Skipping unchanged rows also skips their triggers, which a subquery in SET has never done.
+  // Skipping unchanged rows also skips their triggers. An UPDATE with a subquery in SET has always fired
+  // them.
   const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
     !(changes.some(({ hasQuery }) => hasQuery) && hasTrigger(target.facts, "UPDATE"));
   const { list, differs } = setText(writer, target, changes, isCounted);
@@ -87,8 +88,8 @@ function single(
   };
   const tests = [...differs === undefined ? [] : [differs], ...parentTests(writer, target, changes)];
   if (isOrdered) {
-    // SQLite updates rows in an order of its own, but it inserts them in the order given. Each copy conflicts with
-    // its original, which is then updated.
+    // SQLite updates rows in an arbitrary order, but inserts them in the given order. Insert a copy of each
+    // row, so that the conflict updates the original.
     const columns = target.facts.columns.filter(({ isGenerated, isId }) => !isGenerated && !isId);
     const names = ["_rowid_", ...columns.map(({ name }) => sqlName(name))].join(", ");
     return writer.add(
@@ -103,7 +104,7 @@ function single(
   writer.add(`${verb} ${table} SET ${list}${source}${filtered(rows, tests)}${end}`, write);
 }
 
-/** Whether the order of the rows decides if a unique key is violated, and whether an upsert can keep that order. */
+/** Whether the update order can cause a unique key violation, and an upsert can be used to enforce the order. */
 function needsOrder(writer: SqlWriter, { facts }: Target, changes: readonly Change[]): boolean {
   return !writer.isDefinition && facts.hasRowid &&
     facts.keys.some(({ parts }) =>
@@ -119,7 +120,7 @@ function filtered(where: string, tests: readonly string[]): string {
   return ` WHERE ${[...own, ...tests].join(" AND ")}`;
 }
 
-/** Returns the conditions with which UPDATE IGNORE skips a row that violates a foreign key. */
+/** Returns the conditions that UPDATE IGNORE uses to skip rows that violate a foreign key. */
 function parentTests(writer: SqlWriter, target: Target, changes: readonly Change[]): readonly string[] {
   if (!writer.skipsOrphans) return [];
   return target.facts.references

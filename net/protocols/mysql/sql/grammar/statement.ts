@@ -34,7 +34,7 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let list = tokens;
   let count = 0;
   let parameterCount = 0;
-  /** The open blocks and CASE expressions of a trigger, whose body contains semicolons. */
+  /** The open blocks and CASE expressions in a trigger body. Semicolons inside them do not end the statement. */
   let blocks: string[] | undefined;
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;

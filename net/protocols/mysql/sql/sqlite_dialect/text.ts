@@ -1,5 +1,5 @@
 /**
- * Writes SQL in the SQLite dialect, which version 0.2 spoke. Tokens pass through with SQLite's meaning. Only
+ * Writes SQL in the SQLite dialect, which version 0.2 used. Tokens pass through with SQLite's meaning. Only
  * quoting, database names, connection values and a few MySQL idioms are rewritten.
  */
 import { Buffer } from "node:buffer";

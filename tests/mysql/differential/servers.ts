@@ -80,8 +80,9 @@ export class Connection implements Disposable {
   }
 
   /**
-   * Makes the database contain these tables and rows, unless it already does. @param tables the tables, with
-   * each referenced table before those that reference it @returns false if the server cannot store the rows
+   * Makes the database contain these tables and rows, unless it already does.
+   * @param tables the tables, with each referenced table before those that reference it
+   * @returns false if the server cannot store the rows
    */
   async load(tables: readonly Table[], isForced = false): Promise<boolean> {
     if (tables === this.#loaded && !isForced) return true;

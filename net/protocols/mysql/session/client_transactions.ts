@@ -153,7 +153,8 @@ export class ClientTransactions {
 
   /**
    * Prepares the transaction for a statement. If autocommit is off, the first statement that uses a table
-   * begins a transaction. @returns false if the statement needs no further execution
+   * begins a transaction.
+   * @returns false if the statement needs no further execution
    */
   async enter({ kind, text }: ClientStatement, signal: CancelSignal): Promise<boolean> {
     if (!this.session.hasTransaction && (kind !== "read" || readsTables(text))) {

@@ -8,8 +8,10 @@ const COMPARES = /^(?:=|LIKE|IN)$/;
 
 /**
  * If an `information_schema` query compares a schema column with a value, returns the databases that can
- * match. @param text the output of `translate` @param parameters the statement's parameters in order @returns
- * a subset of `databases`, or undefined if the query may match any database
+ * match.
+ * @param text the output of `translate`
+ * @param parameters the statement's parameters in order
+ * @returns a subset of `databases`, or undefined if the query may match any database
  */
 export function schemasOf(
   text: string,

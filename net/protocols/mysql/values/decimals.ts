@@ -23,7 +23,8 @@ export function decimalOf(value: NonNullable<SqlValue>): Decimal {
 
 /**
  * Prints a number with exactly `scale` decimal places. Halves round away from zero unless `isTruncated` is
- * set. @throws MysqlFailure if the number is beyond MySQL's DECIMAL range
+ * set.
+ * @throws MysqlFailure if the number is beyond MySQL's DECIMAL range
  */
 export function digitsOf(value: Decimal, scale: number, isTruncated = false): string {
   if (!value.isFinite() || value.e >= INTEGER_DIGITS_MAX) {

@@ -19,10 +19,11 @@ export interface Implementation {
 }
 
 /**
- * Defines a function. @param signature one letter per argument: `s` for a string that is binary only if the
- * first argument is binary, `a` for any string, `i` for an integer and `d` for a double. The arguments after
- * `?` are optional, and `*` repeats the last argument. @param result the result's type, or `first` for a
- * string with the collation of the first argument
+ * Defines a function.
+ * @param signature one letter per argument: `s` for a string that is binary only if the first argument is
+ *   binary, `a` for any string, `i` for an integer and `d` for a double. The arguments after `?` are
+ *   optional, and `*` repeats the last argument.
+ * @param result the result's type, or `first` for a string with the collation of the first argument
  */
 export function scalar(signature: string, result: MysqlType | "first", how: Implementation): CallForm {
   const letters = signature.replace(/[?*]/g, "");
@@ -114,8 +115,9 @@ const depths = new WeakMap<object, number>();
 
 /**
  * Evaluates a walraft function during translation. If one argument is a parameter, evaluation happens when
- * that parameter is bound. SQLite then sees a plain value, so it can use an index for `name LIKE CONCAT(?,
- * '%')`. @returns undefined if the function must run in SQLite
+ * that parameter is bound. SQLite then sees a plain value, so it can use an index for
+ * `name LIKE CONCAT(?, '%')`.
+ * @returns undefined if the function must run in SQLite
  */
 export function computed(
   context: Context,

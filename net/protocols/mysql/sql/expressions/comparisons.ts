@@ -90,8 +90,8 @@ export function compare(context: Context, left: Value, sign: string, right: Valu
 
 /**
  * Handles a string that is compared with a date but is not a valid date. A literal causes an error, and a
- * parameter becomes NULL. Tables without `TABLE_MARKER` are exempt, because they may hold any string. @param
- * isBound whether the value is a bound of BETWEEN; MySQL replaces an invalid bound with the zero date
+ * parameter becomes NULL. Tables without `TABLE_MARKER` are exempt, because they may hold any string.
+ * @param isBound whether the value is a bound of BETWEEN; MySQL replaces an invalid bound with the zero date
  */
 function checkedDate(context: Context, value: Value, { type }: Value, isBound = false): Value {
   if (value.type.kind !== "text" || !isTemporal(type) || type.kind === "time") return value;

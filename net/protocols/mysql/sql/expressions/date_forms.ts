@@ -75,8 +75,9 @@ export function dateKey(context: Context, value: Value): Value {
 
 /**
  * Adds a condition that finds candidate rows through an index. The comparison itself cannot use the index,
- * because it converts the column. @param values the value to compare the subject with; if `sign` is `=`, this
- * may also be the items of an IN list
+ * because it converts the column.
+ * @param values the value to compare the subject with; if `sign` is `=`, this may also be the items of an IN
+ *   list
  */
 export function withDateIndex(
   context: Context,

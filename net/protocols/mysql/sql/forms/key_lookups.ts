@@ -72,7 +72,8 @@ export function keysWithDates({ keys }: TableFacts): readonly UniqueKey[] {
 
 /**
  * If an existing row has the same key, returns the date in that row's format, so that SQLite detects the
- * duplicate. @param existing for an update, returns a column's value before the change
+ * duplicate.
+ * @param existing for an update, returns a column's value before the change
  */
 export function inStoredForm(
   context: Context,

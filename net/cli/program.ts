@@ -54,7 +54,10 @@ function processInput(signal: AbortSignal): Input {
   };
 }
 
-/** Runs this process's command line and returns the exit code. @param entry the URL of main.ts or of the bundle */
+/**
+ * Runs this process's command line and returns the exit code.
+ * @param entry the URL of main.ts or of the bundle
+ */
 export async function runProgram(entry: string): Promise<number> {
   return await runCommandLine(Deno.args, processContext(entry, await programVersion(entry)));
 }

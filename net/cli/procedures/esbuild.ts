@@ -31,7 +31,10 @@ export async function findEsbuild(directory: string): Promise<string> {
   );
 }
 
-/** Copies esbuild into the user's Deno cache to avoid a download. @param esbuild the path from `findEsbuild` */
+/**
+ * Copies esbuild into the user's Deno cache to avoid a download.
+ * @param esbuild the path from `findEsbuild`
+ */
 export function lendEsbuild(esbuild: string, denoDir: string): void {
   const version = basename(dirname(esbuild));
   if (VERSION.test(version) && keptIn(denoDir) === undefined) place(esbuild, denoDir, version);

@@ -46,7 +46,10 @@ const EITHER = /\.txt$/i;
 const SQL_START =
   /^(?:--|\/\*|;|(?:alter|analyze|begin|create|delete|drop|explain|insert|pragma|reindex|release|replace|rollback|savepoint|select|set|update|use|vacuum|values|with)\s|(?:begin|commit|end|vacuum)\s*;)/i;
 
-/** Whether a file contains rows rather than SQL. @param header the file's first bytes */
+/**
+ * Whether a file contains rows rather than SQL.
+ * @param header the file's first bytes
+ */
 export function isTableFile(name: string, header: Uint8Array): boolean {
   if (EXTENSION.test(name)) return true;
   const start = new TextDecoder(encodingOf(header)).decode(header).trimStart();

@@ -27,7 +27,10 @@ export const STREAM_LIMITS: MessageStreamLimits = {
 export interface MessageReader<T> {
   /** Adds the bytes of `chunk` up to `end`. It is called only after all complete messages have been consumed. */
   push(chunk: Uint8Array, end: number): void;
-  /** Returns the next complete message, if any. @throws MessageError if the input is malformed */
+  /**
+   * Returns the next complete message, if any.
+   * @throws MessageError if the input is malformed
+   */
   next(): T | undefined;
   /** Whether part of a message is buffered. */
   readonly isMidMessage: boolean;

@@ -65,7 +65,10 @@ export function toChange(fields: Readonly<Record<Limit, LimitField>>): QuotaChan
   };
 }
 
-/** Formats the effective limit. @param defaults the limit that applies if the database has none of its own */
+/**
+ * Formats the effective limit.
+ * @param defaults the limit that applies if the database has none of its own
+ */
 export function formatLimit(limit: Limit, value: number | null, defaults: number | null): string {
   const holds = value ?? defaults;
   return holds === null || holds === 0 ? "no limit" : LIMITS[limit].toText(holds);

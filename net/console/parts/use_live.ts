@@ -5,7 +5,10 @@ import { type Loaded, useLoaded } from "./use_loaded.ts";
 /** The pause between polls, which is short enough for changes to appear within a second. */
 const PAUSE_MS = 700;
 
-/** Like `useLoaded`, but keeps polling while the page is visible. @param isLive false to load only once */
+/**
+ * Like `useLoaded`, but keeps polling while the page is visible.
+ * @param isLive false to load only once
+ */
 export function useLive<T>(
   load: (signal: AbortSignal) => Promise<T>,
   inputs: Inputs,

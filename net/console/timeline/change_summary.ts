@@ -28,7 +28,10 @@ export interface TimelineEntry {
 
 export type Summaries = ReadonlyMap<string, Summary>;
 
-/** Returns the entries newest first. @param changes sorted oldest first */
+/**
+ * Returns the entries newest first.
+ * @param changes sorted oldest first
+ */
 export function toEntries(changes: readonly PastChange[]): TimelineEntry[] {
   return changes.map((change, i) => {
     const before = changes[i - 1];

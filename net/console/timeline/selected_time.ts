@@ -28,8 +28,8 @@ export function toRest(pointInTime: PointInTime | undefined): string[] {
 }
 
 /**
- * Decodes URL segments, returning undefined for the present. @param otherwise the result if the URL has no
- * valid time
+ * Decodes URL segments, returning undefined for the present.
+ * @param otherwise the result if the URL has no valid time
  */
 export function fromRest(
   [text = "", index = ""]: readonly string[],
@@ -42,7 +42,10 @@ export function fromRest(
     : { time, index: /^\d{1,15}$/.test(index) ? Number(index) : undefined };
 }
 
-/** Returns the last change before a point in time. @param changes sorted oldest first */
+/**
+ * Returns the last change before a point in time.
+ * @param changes sorted oldest first
+ */
 export function changeBefore(
   changes: readonly PastChange[],
   pointInTime: PointInTime,

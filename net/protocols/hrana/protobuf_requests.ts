@@ -154,17 +154,26 @@ const SOCKET_MESSAGE: Fields = {
   ],
 };
 
-/** Decodes a pipeline request. @throws NodeError bad_request, body_too_large */
+/**
+ * Decodes a pipeline request.
+ * @throws NodeError bad_request, body_too_large
+ */
 export function readPipeline(bytes: Uint8Array): Json {
   return readWhole(bytes, { 1: ["baton", text], 2: ["requests", STREAM_REQUEST, "list"] });
 }
 
-/** Decodes a cursor request. @throws NodeError bad_request, body_too_large */
+/**
+ * Decodes a cursor request.
+ * @throws NodeError bad_request, body_too_large
+ */
 export function readCursor(bytes: Uint8Array): Json {
   return readWhole(bytes, { 1: ["baton", text], 2: ["batch", BATCH] });
 }
 
-/** Decodes a WebSocket message. @throws NodeError bad_request, body_too_large */
+/**
+ * Decodes a WebSocket message.
+ * @throws NodeError bad_request, body_too_large
+ */
 export function readSocketMessage(bytes: Uint8Array): unknown {
   return readWhole(bytes, SOCKET_MESSAGE).message;
 }

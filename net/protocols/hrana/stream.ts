@@ -143,7 +143,10 @@ export class Stream {
     return lines;
   }
 
-  /** Runs the statements of a `POST /` request as one transaction. @throws NodeError */
+  /**
+   * Runs the statements of a `POST /` request as one transaction.
+   * @throws NodeError
+   */
   async statements(list: readonly Stmt[], signal: CancelSignal): Promise<Json> {
     const storedSql = list.map((stmt) => onlyStatement(this.#textOf(stmt)));
     if (storedSql.some(({ kind }) => !/^(?:read|call|write)$/.test(kind))) {

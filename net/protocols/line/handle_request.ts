@@ -15,7 +15,10 @@ export interface Result {
   readonly body: readonly (Uint8Array | string)[];
 }
 
-/** Runs a request as one transaction. Works on any node. @throws NodeError */
+/**
+ * Runs a request as one transaction. Works on any node.
+ * @throws NodeError
+ */
 export async function handleRequest(
   node: Sql,
   request: LineRequest,

@@ -44,7 +44,10 @@ export class TransactionSettings {
     this.#next = {};
   }
 
-  /** Runs SET TRANSACTION. @param text the uppercase text after TRANSACTION */
+  /**
+   * Runs SET TRANSACTION.
+   * @param text the uppercase text after TRANSACTION
+   */
   setNext(text: string, hasTransaction: boolean): void {
     const characteristics = characteristicsOf(text);
     if (hasTransaction) {
@@ -57,7 +60,10 @@ export class TransactionSettings {
     this.#next = { ...this.#next, ...characteristics };
   }
 
-  /** Runs SET SESSION TRANSACTION. @param text the uppercase text after TRANSACTION */
+  /**
+   * Runs SET SESSION TRANSACTION.
+   * @param text the uppercase text after TRANSACTION
+   */
   setSession(text: string): void {
     const { level, isReadOnly } = characteristicsOf(text);
     if (level !== undefined) {

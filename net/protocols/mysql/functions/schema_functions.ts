@@ -7,7 +7,7 @@ import { eventOf } from "../sql/definition/trigger_guards.ts";
 import { isHidden } from "../sql/definition/marker.ts";
 import { withNames } from "../sql/definition/names.ts";
 import { type ColumnText, type Part, type TableText, tableText } from "../sql/definition/table_text.ts";
-import { isOfType } from "../sql/definition/implied_values.ts";
+import { INVALID_MEMBER, isOfType } from "../sql/definition/implied_values.ts";
 import { inBackticks } from "../sql/literals.ts";
 import { flag, type Functions, numberOf, strict, textOf } from "./arguments.ts";
 
@@ -67,7 +67,10 @@ export function mysqlTypeOf(column: ColumnText): string | undefined {
   const values = column.parts.find((part) => isOfType(column, part));
   if (values === undefined) return column.parts.find((part) => TYPE_NAME.test(part.name ?? ""))?.name;
   const list = definitionTokens(conditionOf(values)).at(-1)?.text ?? "";
-  return `enum${list.replaceAll(/'\s*,\s*'/g, "','")}`;
+  const members = list.endsWith(`${INVALID_MEMBER})`)
+    ? `${list.slice(0, -INVALID_MEMBER.length - 1)})`
+    : list;
+  return `enum${members.replaceAll(/'\s*,\s*'/g, "','")}`;
 }
 
 export const SCHEMA_FUNCTIONS: Functions = {

@@ -36,7 +36,7 @@ export interface TableFacts {
   readonly hasRowid: boolean;
   /** The CREATE statements of the table, its indexes and its triggers, in that order. */
   readonly schema: readonly { readonly type: string; readonly name: string; readonly sql: string }[];
-  /** The primary and unique keys, except for those on expressions. */
+  /** The primary and unique keys in MySQL's order, except for those on expressions. */
   readonly keys: readonly UniqueKey[];
   readonly references: readonly ForeignKey[];
 }

@@ -82,7 +82,7 @@ export async function factsOf(
 }
 
 const KEYS = `SELECT i.name, i.partial, json_group_array(k.name ORDER BY k.seqno)
-  FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k WHERE i."unique" = 1 GROUP BY i.seq ORDER BY i.seq DESC`;
+  FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) k WHERE i."unique" = 1 GROUP BY i.seq ORDER BY i.origin <> 'pk', i.seq DESC`;
 /** Matches a part of the hidden index in `prefix_keys.ts`. */
 const PREFIX_PART = /^substr\((`(?:[^`]|``)+`), 1, (\d+)\)/;
 
@@ -106,6 +106,8 @@ async function keysOf(
       ? [{ index: String(index), isPartial: isPartial === 1, parts }]
       : [];
   });
+  const isNullable = ({ parts }: UniqueKey): number => Number(parts.some(({ column }) => column.isNullable));
+  keys.sort((a, b) => isNullable(a) - isNullable(b));
   const column = columns.find(({ isId }) => isId);
   return column === undefined
     ? keys

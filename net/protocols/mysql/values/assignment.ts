@@ -3,9 +3,9 @@
  * of any length, words in numeric columns and invalid dates.
  */
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { MysqlFailure, unsupported } from "../failure.ts";
+import { MysqlFailure } from "../failure.ts";
 import { bytesOf, type Given, textOf } from "../functions/arguments.ts";
-import { dateText, dateTimeOf, MICROS, timeOf } from "../functions/date_times.ts";
+import { MICROS, timeOf } from "../functions/date_times.ts";
 import { foldCase } from "./collation.ts";
 import { convertValue } from "./convert.ts";
 import { decimalOf, digitsOf, fitsNumber, isInt64, numberOfDigits, NUMERIC_PREFIX } from "./decimals.ts";
@@ -348,10 +348,7 @@ function choice(members: readonly string[], isSet: boolean, to: Destination): Ru
       const stored = listed((at) => (BigInt(digits) >> BigInt(at) & 1n) === 1n);
       return BigInt(digits) >> BigInt(members.length) === 0n ? stored : truncated(stored);
     }
-    const member = members[isNamed ? [...found][0]! : Number(digits) - 1];
-    if (member !== undefined || to.isStrict) return member ?? truncated("");
-    // The column's CHECK constraint does not allow the empty string that MySQL would store.
-    throw unsupported(`Storing '${shown(value)}', which is not a value of the ENUM column '${to.name}',`);
+    return members[isNamed ? [...found][0]! : Number(digits) - 1] ?? truncated("");
   };
 }
 
@@ -390,7 +387,7 @@ function dateTime(type: TemporalType, to: Destination): Rule {
   const incorrect = (value: Given, closest = zeros): Misfit =>
     new Misfit(1292, `Incorrect ${type.kind} value: '${shown(value)}'`, closest, 1265);
   return (value, from) => {
-    const given = from.kind === "time" ? `${today()} ${textOf(value)}` : value;
+    const given = from.kind === "time" ? `${new Date().toISOString().slice(0, 10)} ${textOf(value)}` : value;
     // MySQL rounds to whole seconds before it drops the time of day.
     const isRounded = type.kind === "date" && to.isMarked && textOf(given).length > ZEROS.datetime.length;
     const converted = from.kind === "json"
@@ -408,8 +405,4 @@ function dateTime(type: TemporalType, to: Destination): Rule {
       WHOLE_TEMPORAL.test(textOf(value));
     return isWhole ? own : incorrect(value, own);
   };
-}
-
-function today(): string {
-  return dateText(dateTimeOf(new Date().toISOString())!);
 }

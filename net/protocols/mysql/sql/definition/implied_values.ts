@@ -6,6 +6,12 @@ import type { ColumnText, Part } from "./table_text.ts";
 const VALUES =
   /^CHECK\s*\(\s*("(?:[^"]|"")*"|`(?:[^`]|``)*`|'(?:[^']|'')*'|[\w$]+)\s+IN\s*\(\s*'((?:[^']|'')*)'/i;
 
+/**
+ * Ends the list of an ENUM in a marked table. It allows the empty string, which MySQL stores in place of an invalid
+ * value outside strict mode.
+ */
+export const INVALID_MEMBER = ", char()";
+
 /** Whether a CHECK constraint represents its column's ENUM type. */
 export function isOfType({ name }: ColumnText, { text }: Part): boolean {
   const [, column] = VALUES.exec(text) ?? [];

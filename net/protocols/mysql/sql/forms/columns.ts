@@ -8,6 +8,7 @@ import { convertValue } from "../../values/convert.ts";
 import { digitsType, isNumeric, typeOfDeclared } from "../../values/types.ts";
 import { NOW_WITH_FRACTION, nowFor } from "../definition/names.ts";
 import { columnText as parsedColumn } from "../definition/table_text.ts";
+import { INVALID_MEMBER } from "../definition/implied_values.ts";
 import type { SourceColumn } from "../expressions/scope.ts";
 import type { ColumnDefinition, ColumnPart, ColumnType } from "../grammar/column_definition.ts";
 import type { Token } from "../grammar/statement.ts";
@@ -313,8 +314,12 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked:
   const full = isMarked ? fullType(type) : undefined;
   if (full !== undefined) return [full];
   switch (name) {
-    case "ENUM":
-      return ["text", `CHECK (${column} IN ${size === undefined ? "()" : writer.verbatim([size]).trim()})`];
+    case "ENUM": {
+      const members = size === undefined ? "" : writer.verbatim(size.inner).trim();
+      // An older node would mistake the addition for a member.
+      const invalid = isMarked && writer.facts.isUpgraded && members !== "" ? INVALID_MEMBER : "";
+      return ["text", `CHECK (${column} IN (${members}${invalid}))`];
+    }
     case "SET":
       return [`text${nameOfType(writer, type)} NULL`];
     // Declare these types as `blob`. If a column were declared BINARY or VARBINARY, SQLite would convert

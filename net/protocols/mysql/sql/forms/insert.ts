@@ -241,7 +241,9 @@ function restOf(
       const isCounted = (rows !== undefined || !writer.facts.countsFound) && !hasReturning &&
         target.facts.hasRowid && !hasTrigger(target.facts, "UPDATE");
       const { list, differs } = setText(writer, target, changes, isCounted);
-      text += ` ON CONFLICT DO UPDATE SET ${list}${differs === undefined ? "" : ` WHERE ${differs}`}`;
+      for (const key of conflictTargets(writer, target)) {
+        text += ` ON CONFLICT${key} DO UPDATE SET ${list}${differs === undefined ? "" : ` WHERE ${differs}`}`;
+      }
       upsert = { changes, skipsUnchanged: differs !== undefined };
     } else {
       text += conflictText(writer, body, target);
@@ -249,6 +251,19 @@ function restOf(
     }
   }
   return [text, upsert];
+}
+
+/**
+ * Returns the targets of the ON CONFLICT clauses. A new row may duplicate several rows, and MySQL then updates the
+ * row that its first key finds. Without targets, SQLite checks the rowid first and then the newest index.
+ */
+function conflictTargets(writer: SqlWriter, { facts }: Target): readonly string[] {
+  const isAmbiguous = facts.keys.filter(({ parts }) => !parts[0]!.column.isId).length > 1;
+  if (!isAmbiguous || writer.isDefinition || writer.isSqliteDialect) return [""];
+  const named = facts.keys.slice(0, -1)
+    .filter(({ isPartial, parts }) => !isPartial && parts.every(({ length }) => length === undefined))
+    .map(({ parts }) => ` (${parts.map(({ column }) => sqlName(column.name)).join(", ")})`);
+  return [...new Set(named), ""];
 }
 
 /** Translates SQLite's own `ON CONFLICT … DO UPDATE SET … WHERE …`, whose assignments are simultaneous. */

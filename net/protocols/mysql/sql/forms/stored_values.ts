@@ -89,8 +89,9 @@ export class ColumnValues {
         if (own !== value.constant) return constant(writer, own, isMarked ? type : value.type);
         return isMarked && this.#conversion.assign !== undefined ? { ...value, type } : value;
       } catch (error) {
-        const mayNotRun = canWait && this.#conversion.assign !== undefined && /^up/.test(this.#place);
-        if (!(error instanceof MysqlFailure) || !(mayNotRun || writer.isDefinition)) throw error;
+        // Leave the error to run time, because no row may match, or an earlier row may fail first.
+        const isDeferred = canWait && this.#conversion.assign !== undefined && this.#place !== "one row";
+        if (!(error instanceof MysqlFailure) || !(isDeferred || writer.isDefinition)) throw error;
       }
     }
     // If a parameter of an UPDATE does not fit, the session checks whether any row matches.

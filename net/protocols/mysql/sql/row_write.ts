@@ -15,6 +15,8 @@ export interface RowWrite {
    * cannot be reported.
    */
   readonly generatesIds?: readonly (boolean | ClientValue)[];
+  /** The SQL to run instead if the statement fails with an integer overflow. `newRows` resolves its placeholders. */
+  readonly fallback?: string;
   /** Whether an INSERT has IGNORE. */
   readonly skipsRows?: boolean;
   readonly isUpsert?: boolean;

@@ -2,6 +2,8 @@
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
+import { failureOf } from "../failure_codes.ts";
+import { toText } from "../sql/literals.ts";
 import type { JsonValue } from "../session/own_variables.ts";
 import type { ParameterSource } from "../sql/parameter_sources.ts";
 import type { Returned, RowWrite } from "../sql/row_write.ts";
@@ -36,11 +38,12 @@ export interface WritePlace {
 }
 
 const COUNTED = /^(?:INSERT|UPDATE|DELETE|REPLACE|WITH)$/;
+const OVERFLOW = 1690;
 const NOTHING: Written = { changes: 0, insertId: 0 };
 
 /** @returns the encoded result set if the statement returns rows */
 export async function runWrite(
-  { keyword, text, sources, write }: ClientStatement,
+  { keyword, text, sources, write }: Pick<ClientStatement, "keyword" | "text" | "sources" | "write">,
   place: WritePlace,
 ): Promise<Written | Uint8Array> {
   let parameters: readonly SqlParameter[];
@@ -74,7 +77,12 @@ export async function runWrite(
     const first = changes === 1 ? lastInsertRowid : BigInt(lastInsertRowid) - BigInt(changes) + 1n;
     return { changes, insertId: first, lastId: first };
   } catch (error) {
-    throw await brokenRule(error, write, place);
+    if (write?.fallback === undefined || failureOf(error).number !== OVERFLOW) {
+      throw await brokenRule(error, write, place);
+    }
+    const { fallback, ...rest } = write;
+    const exact = write.newRows!.sources.numbered(fallback);
+    return await runWrite({ ...exact, keyword, text: toText(exact.text)!, write: rest }, place);
   }
 }
 

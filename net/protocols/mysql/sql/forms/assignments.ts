@@ -15,7 +15,7 @@ import { asName, inBackticks, keyOf, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { inStoredForm, keysWithDates, type RowValues, sqlName } from "./key_lookups.ts";
-import { ColumnValues } from "./stored_values.ts";
+import { ColumnValues, type StoredValue } from "./stored_values.ts";
 
 type Tokens = readonly Token[];
 
@@ -40,7 +40,7 @@ export interface Change {
   readonly name: string;
   /** Undefined for a view, or if the name is not that of a known column. */
   readonly column: Column | undefined;
-  readonly value: Value;
+  readonly value: StoredValue;
   /** Whether the value may differ each time it is evaluated. */
   readonly isVolatile: boolean;
   readonly hasQuery: boolean;

@@ -17,7 +17,7 @@ import { isNumeric, type MysqlType } from "../../values/types.ts";
 import { fits, isKept } from "../exact_numbers.ts";
 import { unrounded } from "../expressions/arithmetic.ts";
 import { asNumber, forSqlite, typeArgument } from "../expressions/conversions.ts";
-import { added, builtIn, constant, isGiven, type Value } from "../expressions/value.ts";
+import { added, builtIn, constant, isGiven, operand, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -29,6 +29,15 @@ import { storedIn } from "./definitions.ts";
  * assignment runs. `one row` is a single-row INSERT, which rejects NULL even outside strict mode.
  */
 export type Place = "one row" | "rows" | "update" | "upsert";
+
+/** The integer types that have more rules than a range. */
+const NOT_PLAIN = /^(?:year|bit)\b/;
+const OVERFLOW = "abs(-9223372036854775808)";
+
+export interface StoredValue extends Value {
+  /** Built-in SQL with the same result, except that it fails with an integer overflow if the value does not fit. */
+  readonly quick?: string;
+}
 
 /** Converts the values that one statement assigns to one column. */
 export class ColumnValues {
@@ -65,7 +74,7 @@ export class ColumnValues {
   }
 
   /** Translates and converts an expression. */
-  of(tokens: readonly Token[], row = 1): Value {
+  of(tokens: readonly Token[], row = 1): StoredValue {
     const value = this.#writer.value(tokens);
     if (!this.#isExact(value)) this.#requireExactLiterals(tokens);
     return this.stored(this.source(value), row);
@@ -79,7 +88,7 @@ export class ColumnValues {
   }
 
   /** @param value a result of `source` */
-  stored(value: Value, row = 1): Value {
+  stored(value: Value, row = 1): StoredValue {
     const writer = this.#writer;
     const { type, isMarked } = this.#column;
     const canWait = isMarked && !writer.isPortable;
@@ -113,7 +122,7 @@ export class ColumnValues {
     return constant(this.#writer, value instanceof Uint8Array && !isMarked ? "" : value, type);
   }
 
-  #computed(value: Value, row: number): Value {
+  #computed(value: Value, row: number): StoredValue {
     const writer = this.#writer;
     const column = this.#column;
     if (writer.isSqliteDialect) return value;
@@ -121,7 +130,12 @@ export class ColumnValues {
     if (this.#conversion.assign === undefined) return forSqlite(writer, value);
     if (alwaysFits(value, column)) return { ...value, type: column.type };
     const destination = quoted(toBinary(JSON.stringify(this.#destination)));
-    return added(column.type, "assign", destination, value, typeArgument(value.type), row);
+    const call = added(column.type, "assign", destination, value, typeArgument(value.type), row);
+    const { type, declared } = column;
+    if (value.type.kind !== "integer" || type.kind !== "integer" || NOT_PLAIN.test(declared)) return call;
+    const limit = 2n ** BigInt(type.bits);
+    const range = `${type.isUnsigned ? 0 : -limit} AND ${limit - 1n}`;
+    return { ...call, quick: `iif(${operand(value)} NOT BETWEEN ${range}, ${OVERFLOW}, ${value.sql})` };
   }
 
   /** Whether `stored` detects a number that has too many digits. */
@@ -187,5 +201,5 @@ function alwaysFits({ sql, type: from, column: source }: Value, { type: to, decl
   if (source?.isMarked === true && source.declared === declared) return true;
   if (sql === "CURRENT_TIMESTAMP" || sql === "CURRENT_DATE") return from.kind === to.kind;
   return from.kind === "integer" && to.kind === "integer" && from.bits < to.bits &&
-    (from.isUnsigned || !to.isUnsigned) && !/^(?:year|bit)\b/.test(declared);
+    (from.isUnsigned || !to.isUnsigned) && !NOT_PLAIN.test(declared);
 }

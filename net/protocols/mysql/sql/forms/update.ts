@@ -71,7 +71,7 @@ function single(
   // them.
   const isCounted = !writer.facts.countsFound && !has("RETURNING") && from === undefined &&
     !(changes.some(({ hasQuery }) => hasQuery) && hasTrigger(target.facts, "UPDATE"));
-  const { list, differs } = setText(writer, target, changes, isCounted);
+  const set = setText(writer, target, changes, isCounted);
   const isOrdered = has("ORDER") && verb === "UPDATE" && from === undefined &&
     needsOrder(writer, target, changes);
   const where = isOrdered || has("LIMIT") ? undefined : whereText(writer, clauses);
@@ -86,7 +86,7 @@ function single(
     isUnfiltered: isUnfiltered(clauses),
     returned: counter && { kind: "counter" },
   };
-  const tests = [...differs === undefined ? [] : [differs], ...parentTests(writer, target, changes)];
+  const parents = parentTests(writer, target, changes);
   if (isOrdered) {
     // SQLite updates rows in an arbitrary order, but inserts them in the given order. Insert a copy of each
     // row, so that the conflict updates the original.
@@ -94,14 +94,32 @@ function single(
     const names = ["_rowid_", ...columns.map(({ name }) => sqlName(name))].join(", ");
     return writer.add(
       `INSERT INTO ${aloneText(writer, item)} (${names}) SELECT ${names}${found} ` +
-        `ON CONFLICT DO UPDATE SET ${list}${filtered("", tests)}${end}`,
+        `ON CONFLICT DO UPDATE SET ${set.list}${filtered("", [set.differs, ...parents])}${end}`,
       write,
     );
   }
   if (where === undefined) rejectReturning(clauses);
   const rows = where ?? ` WHERE _rowid_ IN (SELECT ${target.name}._rowid_${found})`;
   const source = others === undefined ? "" : ` FROM ${others}`;
-  writer.add(`${verb} ${table} SET ${list}${source}${filtered(rows, tests)}${end}`, write);
+  const text = ({ list, differs }: typeof set): string =>
+    `${verb} ${table} SET ${list}${source}${filtered(rows, [differs, ...parents])}${end}`;
+  const quick = writer.prefix === "" ? quickChanges(changes) : undefined;
+  if (quick === undefined) return writer.add(text(set), write);
+  writer.add(text(setText(writer, target, quick, isCounted)), { ...write, fallback: text(set) });
+}
+
+/**
+ * Replaces range checks with built-in SQL, because a statement that calls none of walraft's functions can run inline.
+ * That matters for counters such as `SET n = n + 1`.
+ */
+function quickChanges(changes: readonly Change[]): readonly Change[] | undefined {
+  const isPossible = changes.some(({ value }) => value.quick !== undefined) &&
+    !changes.some(({ isVolatile, hasQuery }) => isVolatile || hasQuery);
+  if (!isPossible) return undefined;
+  return changes.map(({ value, ...change }) => ({
+    ...change,
+    value: value.quick === undefined ? value : { sql: value.quick, type: value.type },
+  }));
 }
 
 /** Whether the update order can cause a unique key violation, and an upsert can be used to enforce the order. */
@@ -114,7 +132,8 @@ function needsOrder(writer: SqlWriter, { facts }: Target, changes: readonly Chan
 }
 
 /** Adds conditions to a WHERE clause, which may be empty. */
-function filtered(where: string, tests: readonly string[]): string {
+function filtered(where: string, conditions: readonly (string | undefined)[]): string {
+  const tests = conditions.filter((each) => each !== undefined);
   if (tests.length === 0) return where;
   const own = where === "" ? [] : [`(${where.slice(" WHERE ".length)})`];
   return ` WHERE ${[...own, ...tests].join(" AND ")}`;
@@ -169,7 +188,7 @@ function joined(
     const isCounted = !writer.facts.countsFound && !hasTrigger(target.facts, "UPDATE");
     const { list, differs } = setText(writer, target, computed, isCounted);
     const tests = [`${target.name}._rowid_ = f.r${place}`, ...parentTests(writer, target, computed)];
-    const where = filtered("", differs === undefined ? tests : [...tests, differs]);
+    const where = filtered("", [...tests, differs]);
     const write = description(writer, target, changes, from);
     return (rows: string): void =>
       writer.add(`${verb} ${aloneText(writer, item)} SET ${list} FROM ${rows} AS f${where}`, write);

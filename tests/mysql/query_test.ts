@@ -75,8 +75,15 @@ Deno.test("a statement is rejected before it expands beyond the limits", async (
   });
 });
 
-Deno.test("a string cannot be the exponent of a number", async () => {
+Deno.test("a string never becomes SQL, even in place of an exponent or a name", async () => {
   await withClient(async (client) => {
     deepStrictEqual(printed(await client.query("SELECT 1e+'1, 2'")), "error 1064");
+    await client.run(
+      "CREATE TABLE t ('it''s' INT, CONSTRAINT 'a b' CHECK (1), KEY ('it''s'))",
+      "INSERT INTO t VALUES (1)",
+      "CREATE VIEW v ('x, y') AS SELECT * FROM t",
+      "DELETE FROM t AS 'a --' WHERE 0 LIMIT 1",
+    );
+    deepStrictEqual(printed(await client.query("SELECT `x, y` FROM v")), "1");
   });
 });

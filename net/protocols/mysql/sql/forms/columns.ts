@@ -47,7 +47,7 @@ const IS_UNSIGNED = /^(?:UNSIGNED|ZEROFILL)$/;
 const IS_INTEGER = /^(?:\w*INT\w*|SERIAL)\b/;
 
 function nameOf({ name }: ColumnDefinition): string {
-  return name.kind === "string" ? `'${name.text}'` : asName(name.text);
+  return asName(name.text);
 }
 
 /** Describes a column that does not exist yet, so that the table's expressions can use its type. */
@@ -246,8 +246,8 @@ export function referencesText(writer: SqlWriter, tokens: readonly Token[]): str
   const { database, table, end } = tableNameAt(tokens, 0);
   // A foreign key can reference only a table in the same database.
   if (database !== undefined) writer.table(database, table);
-  const rest = tokens.slice(end).map(({ kind, gap, text, inner }) =>
-    kind === "group" ? `${gap}(${rawText(inner)})` : gap + text
+  const rest = tokens.slice(end).map((token) =>
+    token.kind === "group" ? `${token.gap}(${rawText(token.inner)})` : rawText([token])
   );
   return `REFERENCES ${asName(table.text)}${rest.join("")}`;
 }
@@ -329,7 +329,7 @@ function typeText(writer: SqlWriter, column: string, type: ColumnType, isMarked:
       return [`blob${nameOfType(writer, type)} NULL`];
   }
   const own = tokens[0]!.word === "NATIONAL" ? tokens.slice(1) : tokens;
-  const words = own.map((token) => token.kind === "group" ? writer.verbatim([token]).trim() : token.text);
+  const words = own.map((token) => token.kind === "word" ? token.text : writer.verbatim([token]).trim());
   if (size === undefined || further.length === 0) return [words.join(" ").replaceAll(" (", "(")];
   // SQLite allows no modifiers, such as UNSIGNED, after the size.
   const named = words.slice(0, own.indexOf(size)).join(" ");

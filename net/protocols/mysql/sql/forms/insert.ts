@@ -2,7 +2,7 @@
 import { syntaxFailure } from "../../failure.ts";
 import { type Clause, clausesOf, cutAt, listOf, NO_TOKENS } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
-import { isName, type TableName, tableNameAt } from "../grammar/tables.ts";
+import { isName, nameToken, type TableName, tableNameAt } from "../grammar/tables.ts";
 import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import {
@@ -67,7 +67,7 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
   const [end, upsert] = restOf(writer, parsed, target);
   const insertion: Insertion = {
     facts,
-    start: `${verb} INTO ${table}${alias === undefined ? "" : ` AS ${alias.text}`}`,
+    start: `${verb} INTO ${table}${alias === undefined ? "" : ` AS ${nameToken(alias).text}`}`,
     end,
     rowCount: rows?.length,
     replaces: verb.endsWith("REPLACE"),

@@ -8,6 +8,7 @@ import type { Value } from "../expressions/value.ts";
 import { type Clause, clausesOf, listOf } from "../grammar/clauses.ts";
 import { isQuery } from "../grammar/operators.ts";
 import type { Token } from "../grammar/statement.ts";
+import { nameToken } from "../grammar/tables.ts";
 import { inBackticks, keyOf, ownVariable, plainName } from "../literals.ts";
 import { FOUND_ROWS, type SqlWriter } from "../sql_writer.ts";
 import { sqliteStatement } from "../sqlite_dialect/text.ts";
@@ -274,9 +275,9 @@ export function withText(writer: SqlWriter, tokens: Tokens): string {
   return `WITH ${isRecursive ? "RECURSIVE " : ""}${texts.join(", ")}`;
 }
 
-/** Returns the tokens' text without translating it. */
+/** Returns the tokens' text without translating it. Strings become quoted names. */
 export function rawText(tokens: Tokens): string {
   let text = "";
-  for (const token of tokens) text += token.gap + token.text;
+  for (const token of tokens) text += token.gap + nameToken(token).text;
   return text;
 }

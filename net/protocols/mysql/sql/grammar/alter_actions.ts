@@ -4,7 +4,7 @@ import { definitionsOf, isNext } from "./clauses.ts";
 import { type ColumnDefinition, columnOf } from "./column_definition.ts";
 import { type KeyDefinition, keyOf } from "./key_definition.ts";
 import type { Token } from "./statement.ts";
-import { type TableName, tableNameAt } from "./tables.ts";
+import { nameToken, type TableName, tableNameAt } from "./tables.ts";
 import { type TableOption, tableOptionsOf } from "./table_definition.ts";
 
 type Tokens = readonly Token[];
@@ -92,7 +92,7 @@ function behind(part: Tokens, ...words: readonly string[]): Tokens {
 
 function needed(name: Token | undefined, action: string): Token {
   if (name === undefined) throw syntaxFailure(`${action} in ALTER TABLE needs a name`);
-  return name;
+  return nameToken(name);
 }
 
 /** Parses `ADD a INT`, `ADD (a INT, b INT)` or `ADD UNIQUE (a)`. */

@@ -3,6 +3,7 @@ import { syntaxFailure } from "../../failure.ts";
 import { isNext } from "./clauses.ts";
 import { operandEnd } from "./operators.ts";
 import type { Token } from "./statement.ts";
+import { nameToken } from "./tables.ts";
 
 type Tokens = readonly Token[];
 
@@ -145,7 +146,7 @@ export function columnOf(tokens: Tokens): ColumnDefinition {
     parts.push({ kind, tokens: tokens.slice(at, end), value: tokens.slice(valueStart, end) });
     at = end;
   }
-  return { name, type: typeOf(tokens.slice(1, typeEnd)), parts };
+  return { name: nameToken(name), type: typeOf(tokens.slice(1, typeEnd)), parts };
 }
 
 /**

@@ -2,7 +2,7 @@
 import { syntaxFailure } from "../../failure.ts";
 import { listOf, NO_TOKENS } from "./clauses.ts";
 import type { Token } from "./statement.ts";
-import { isName } from "./tables.ts";
+import { isName, nameToken } from "./tables.ts";
 
 type Tokens = readonly Token[];
 
@@ -45,6 +45,7 @@ export function keyOf(tokens: Tokens): KeyDefinition | undefined {
   if (tokens[0]?.word === "CONSTRAINT") {
     at = 1;
     if (!Object.hasOwn(KINDS, tokens[1]?.word ?? "")) name = tokens[at++];
+    name &&= nameToken(name);
   }
   const kind = KINDS[tokens[at]?.word ?? ""];
   if (kind === undefined) {
@@ -74,7 +75,11 @@ export function keyColumnsOf({ inner }: Token): readonly KeyColumn[] {
       second.inner[0]!.kind === "number";
     const isColumn = first.kind !== "group" && (second?.kind !== "group" || isLength);
     if (!isColumn) return { column: undefined, length: undefined, rest: tokens };
-    return { column: first, length: isLength ? second : undefined, rest: tokens.slice(isLength ? 2 : 1) };
+    return {
+      column: nameToken(first),
+      length: isLength ? second : undefined,
+      rest: tokens.slice(isLength ? 2 : 1),
+    };
   });
 }
 

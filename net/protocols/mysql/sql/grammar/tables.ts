@@ -1,4 +1,5 @@
 import { syntaxFailure } from "../../failure.ts";
+import { inBackticks } from "../literals.ts";
 import { isNext, NO_TOKENS } from "./clauses.ts";
 import type { Token } from "./statement.ts";
 
@@ -45,7 +46,7 @@ export function tableNameAt(tokens: readonly Token[], at: number): TableName {
   if (tokens[at + 1]?.word !== ".") return { database: undefined, table: first, end: at + 1 };
   const table = tokens[at + 2];
   if (table === undefined) throw syntaxFailure(`A table name is missing after ${first.text}.`);
-  return { database: first, table, end: at + 3 };
+  return { database: first, table: nameToken(table), end: at + 3 };
 }
 
 /** @param tokens the tokens after FROM, or between UPDATE and SET */
@@ -69,7 +70,15 @@ export function tablesOf(tokens: readonly Token[]): readonly TableItem[] {
     const restStart = at;
     while (at < tokens.length && !isJoin(tokens, at)) at += 1;
     const rest = at === restStart ? NO_TOKENS : tokens.slice(restStart, at);
-    items.push({ join, database, table, values, isLateral, alias: isAlias ? next : undefined, rest });
+    items.push({
+      join,
+      database,
+      table,
+      values,
+      isLateral,
+      alias: isAlias ? nameToken(next) : undefined,
+      rest,
+    });
   }
   return items;
 }
@@ -88,6 +97,11 @@ function skipHints(tokens: readonly Token[], start: number): number {
 function isJoin(tokens: readonly Token[], at: number): boolean {
   const { word } = tokens[at]!;
   return JOINS.has(word) || (SIDES.has(word) && /^(?:JOIN|OUTER)$/.test(tokens[at + 1]?.word ?? ""));
+}
+
+/** Turns a string into a quoted name, as SQLite does where it expects one. A string's `text` has no quotes. */
+export function nameToken(token: Token): Token {
+  return token.kind === "string" ? { ...token, kind: "name", text: inBackticks(token.text) } : token;
 }
 
 export function isName({ kind }: Token): boolean {

@@ -277,7 +277,8 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     CONSTRAINT_SCHEMA: DATABASE,
     TABLE_NAME: "of_table",
     CONSTRAINT_NAME: "name",
-    CHECK_CLAUSE: "condition",
+    // Rails removes the first and last character, which are parentheses in MySQL.
+    CHECK_CLAUSE: "'(' || condition || ')'",
   }, "schema_checks"],
 };
 

@@ -104,7 +104,7 @@ const CREATE_TABLE = (named: Named): string =>
     WHERE k.TABLE_NAME = ${quoted(named.table)} GROUP BY k.CONSTRAINT_NAME
     UNION ALL SELECT 10004, '  CONSTRAINT ' || ${
     inTicks("CONSTRAINT_NAME")
-  } || ' CHECK (' || CHECK_CLAUSE || ')'
+  } || ' CHECK ' || CHECK_CLAUSE
     FROM information_schema.CHECK_CONSTRAINTS WHERE TABLE_NAME = ${
     quoted(named.table)
   } AND CHECK_CLAUSE IS NOT NULL)`;

@@ -87,3 +87,28 @@ Deno.test("a string never becomes SQL, even in place of an exponent or a name", 
     deepStrictEqual(printed(await client.query("SELECT `x, y` FROM v")), "1");
   });
 });
+
+Deno.test("a string parameter is exact in DECIMAL arithmetic", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (balance DECIMAL(65,30))", "INSERT INTO t VALUES (0.1)");
+    await (await client.prepare("UPDATE t SET balance = balance + ?"))("0.2");
+    deepStrictEqual(printed(await client.query("SELECT balance = 0.3 FROM t")), "1");
+  });
+});
+
+Deno.test("valid MySQL syntax that is not supported fails with 1235", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (day DATE, j JSON)");
+    const statements = [
+      "SELECT * FROM t, JSON_TABLE(j, '$[*]' COLUMNS (v INT PATH '$')) x",
+      "SELECT JSON_VALUE(j, '$.a' RETURNING SIGNED) FROM t",
+      "SELECT * FROM (SELECT 1, 2) v (a, b)",
+      "SELECT DEFAULT(day) FROM t",
+      "SELECT {d '2026-01-02'}",
+      "SELECT count(*) OVER (ORDER BY day RANGE INTERVAL 1 DAY PRECEDING) FROM t",
+      "SELECT 1 EXCEPT ALL SELECT 2",
+      "TABLE t",
+    ];
+    for (const sql of statements) deepStrictEqual(printed(await client.query(sql)), "error 1235", sql);
+  });
+});

@@ -102,9 +102,7 @@ const CREATE_TABLE = (named: Named): string =>
     FROM information_schema.KEY_COLUMN_USAGE k JOIN information_schema.REFERENTIAL_CONSTRAINTS r
       ON r.CONSTRAINT_NAME = k.CONSTRAINT_NAME AND r.TABLE_NAME = k.TABLE_NAME
     WHERE k.TABLE_NAME = ${quoted(named.table)} GROUP BY k.CONSTRAINT_NAME
-    UNION ALL SELECT 10004, '  CONSTRAINT ' || ${
-    inTicks("CONSTRAINT_NAME")
-  } || ' CHECK ' || CHECK_CLAUSE
+    UNION ALL SELECT 10004, '  CONSTRAINT ' || ${inTicks("CONSTRAINT_NAME")} || ' CHECK ' || CHECK_CLAUSE
     FROM information_schema.CHECK_CONSTRAINTS WHERE TABLE_NAME = ${
     quoted(named.table)
   } AND CHECK_CLAUSE IS NOT NULL)`;

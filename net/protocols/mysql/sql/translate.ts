@@ -161,6 +161,7 @@ export function translate(
 /** Unsupported statements, each with the description and advice for its error message. */
 const MISSING: ReadonlyMap<string, string> = new Map([
   ["XA", "XA (distributed transactions)"],
+  ["TABLE", "The TABLE statement (use SELECT * FROM)"],
   ["HANDLER", "HANDLER (use SELECT)"],
   ["LOAD", "LOAD DATA (use walraft load DATABASE FILE.csv to import the same file)"],
   ["CHANGE", "CHANGE MASTER (all nodes of a cluster already replicate the same databases)"],

@@ -268,6 +268,9 @@ export function windowText(writer: SqlWriter, { kind, text, inner }: Token): str
     if (part[0]!.word === "ORDER") {
       return `ORDER BY ${orderText(writer, writer.parser.orderings(part.slice(2)))}`;
     }
+    if (part[0]!.word === "RANGE" && part.some(({ word }) => word === "INTERVAL")) {
+      throw unsupported("A RANGE frame with INTERVAL (order by a number such as TO_DAYS(day))");
+    }
     if (part[0]!.word !== "PARTITION") return writer.verbatim(part).trim();
     return `PARTITION BY ${
       listOf(part.slice(2)).map((each) => groupKey(writer, writer.value(each)).sql).join(", ")

@@ -19,6 +19,8 @@ const QUOTIENT_DIGITS = 4;
 /** MySQL computes decimals in groups of nine digits, and extends a quotient to a whole number of groups. */
 const WORD_DIGITS = 9;
 const SIGNED_BITS = 63;
+/** MySQL gives a decimal parameter the type DECIMAL(65,30). */
+const PARAMETER_SCALE = 30;
 
 const DECIMAL_FUNCTIONS: Readonly<Record<string, string>> = {
   "+": "decimal_add",
@@ -30,7 +32,7 @@ const DECIMAL_FUNCTIONS: Readonly<Record<string, string>> = {
 
 /** Translates `+`, `-`, `*`, `/` or `%`. */
 export function calculate(context: Context, left: Value, sign: string, right: Value): Value {
-  const [a, b] = [asNumber(context, left), asNumber(context, right)];
+  const [a, b] = [asOperand(context, left, right), asOperand(context, right, left)];
   const has = (kind: MysqlType["kind"]): boolean => a.type.kind === kind || b.type.kind === kind;
   if (has("double") || has("unknown") || has("null")) {
     const [x, y] = [a, b].map((value) => asSqliteNumber(context, unrounded(value)));
@@ -53,6 +55,15 @@ export function calculate(context: Context, left: Value, sign: string, right: Va
   return bits >= SIGNED_BITS && sign !== "%" || (isUnsigned && mayBeNegative)
     ? checked(context, result)
     : result;
+}
+
+/** Drivers bind decimals as strings. Next to a DECIMAL, MySQL reads such a parameter exactly, unlike a string literal. */
+function asOperand(context: Context, value: Value, other: Value): Value {
+  const isExact = value.parameter !== undefined && value.type.kind === "text" &&
+    other.type.kind === "decimal";
+  return isExact && !context.isPortable
+    ? convert(context, value, digitsType(PARAMETER_SCALE))
+    : asNumber(context, value);
 }
 
 function inSqlite(type: MysqlType, a: Value, sign: string, b: Value): Value {

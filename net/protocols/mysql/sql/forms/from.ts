@@ -1,5 +1,5 @@
 /** Translates table references, and adds their columns to the current scope. */
-import { MysqlFailure } from "../../failure.ts";
+import { MysqlFailure, unsupported } from "../../failure.ts";
 import { asName, inBackticks, keyOf, plainName } from "../literals.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { compile } from "../expressions/compiler.ts";
@@ -39,6 +39,11 @@ export function joinedText(writer: SqlWriter, items: readonly TableItem[], isRes
 function joinCondition(writer: SqlWriter, rest: Tokens): string {
   const on = rest.findIndex(({ word }) => word === "ON");
   const before = on < 0 ? rest : rest.slice(0, on);
+  if (before[0]?.kind === "group") {
+    throw unsupported(
+      "A column list after a table alias (name the columns in the subquery, or use WITH t (a, b) AS (…))",
+    );
+  }
   const text = before.length === 0 ? "" : ` ${writer.verbatim(before).trim()}`;
   return on < 0 ? text : `${text} ON ${conditionOf(writer, rest.slice(on + 1)).sql}`;
 }
@@ -57,6 +62,9 @@ function tableText(writer: SqlWriter, item: TableItem, isResponse: boolean): str
     text = `(${nested(writer, table.inner)})`;
     if (alias === undefined) return text;
   } else if (values !== undefined) {
+    if (table.word === "JSON_TABLE") {
+      throw unsupported("JSON_TABLE (use json_each, or MEMBER OF in a condition)");
+    }
     text = `${table.text}(${
       writer.parser.list(values.inner).map((each) => forSqlite(writer, compile(writer, each)).sql).join(", ")
     })`;

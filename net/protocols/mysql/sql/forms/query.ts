@@ -123,6 +123,7 @@ function membersOf(clauses: readonly Clause[]): readonly Member[] {
       const option = /^(?:ALL|DISTINCT)$/.exec(body[0]?.word ?? "")?.[0];
       const rest = option === undefined ? body : body.slice(1);
       const sign = ` ${name}${option === "ALL" ? " ALL" : ""} `;
+      if (name !== "UNION" && option === "ALL") throw unsupported(`${name} ALL`);
       if (name === "INTERSECT" && /UNION|EXCEPT/.test(members.at(-1)!.sign)) {
         throw unsupported("INTERSECT after UNION or EXCEPT without parentheses");
       }

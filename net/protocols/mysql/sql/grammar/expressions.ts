@@ -323,6 +323,10 @@ export class ExpressionParser implements Parser {
   #call(token: Token, group: Token): Expression {
     const name = token.word || token.text;
     if (name === "EXISTS") return { kind: "exists", query: group.inner };
+    if (token.word === "DEFAULT") throw unsupported("DEFAULT(column) (assign DEFAULT, or write the value)");
+    if (name === "JSON_VALUE" && group.inner.some(({ word }) => word === "RETURNING" || word === "ON")) {
+      throw unsupported("JSON_VALUE with RETURNING, ON EMPTY or ON ERROR (use CAST and COALESCE)");
+    }
     if (name === "ROW") return { kind: "row", items: this.list(group.inner) };
     if (name === "MATCH" && this.#accept("AGAINST")) return this.#match(group, this.#next());
     const parsed = callOf(this, name, group.inner);
@@ -379,5 +383,8 @@ export class ExpressionParser implements Parser {
 
 export function unexpected(token: Token | undefined): Error {
   if (token === undefined) return syntaxFailure("Syntax error: an expression is incomplete");
+  if (token.word === "{") {
+    return unsupported("An ODBC escape such as {d '2026-01-02'} (write the plain value)");
+  }
   return syntaxFailure(`Syntax error near '${token.text.slice(0, 64).replace(/[\x80-\xff]+/g, "?")}'`);
 }

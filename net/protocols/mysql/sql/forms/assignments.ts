@@ -10,7 +10,7 @@ import type { SourceColumn } from "../expressions/scope.ts";
 import { isGiven, operand, type Value } from "../expressions/value.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { made, type Token } from "../grammar/statement.ts";
-import { isName } from "../grammar/tables.ts";
+import { isName, nameToken } from "../grammar/tables.ts";
 import { asName, inBackticks, keyOf, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
@@ -170,7 +170,7 @@ function changeOf(
     ? given[1]!.inner
     : given;
   return {
-    name: token.kind === "group" ? writer.verbatim([token]).trim() : asName(token.text),
+    name: token.kind === "group" ? writer.verbatim([token]).trim() : asName(nameToken(token).text),
     column,
     value: column === undefined
       ? plainValue(writer, tokens)

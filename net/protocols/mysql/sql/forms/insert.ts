@@ -96,7 +96,7 @@ export function insert(writer: SqlWriter, tokens: Tokens): void {
 /** @param isListed whether the columns need names even if the client's statement has no column list */
 function slotsOf(writer: SqlWriter, { name, columns }: Insert, isListed: boolean): readonly Slot[] {
   const facts = isListed && columns === undefined ? writer.existingTable(name) : writer.tableFacts(name);
-  return columns?.map((token) => ({ name: asName(token.text), column: columnOf(facts, token) })) ??
+  return columns?.map((token) => ({ name: asName(nameToken(token).text), column: columnOf(facts, token) })) ??
     facts.columns.filter(({ isGenerated }) => !isGenerated).map((column) => ({
       name: isListed ? sqlName(column.name) : undefined,
       column: facts.schema[0]?.type === "view" ? undefined : column,

@@ -146,3 +146,14 @@ Deno.test("DROP leaves an object of another kind in place", async () => {
     deepStrictEqual(await client.rows("SELECT a FROM v"), []);
   });
 });
+
+Deno.test("SHOW CREATE TABLE identifies a view, so that mysqldump dumps it as one", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE VIEW v AS SELECT 1 AS a");
+    const result = await client.query("SHOW CREATE TABLE `v`");
+    deepStrictEqual(
+      "columns" in result && result.columns.map(({ name }) => name),
+      ["View", "Create View", "character_set_client", "collation_connection"],
+    );
+  });
+});

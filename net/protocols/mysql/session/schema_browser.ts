@@ -11,7 +11,7 @@ import { schemasOf } from "../sql/schema_condition.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
-import { hasCounters } from "../tables/table_columns.ts";
+import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import type { Translated } from "../sql/translate.ts";
 
 type Query = Pick<Translated, "text" | "database"> & { readonly parameters: readonly SqlParameter[] };
@@ -48,7 +48,16 @@ export class SchemaBrowser {
     if (!isSchemaQuery && show === undefined) return undefined;
     const databases = (await this.#options.node.listDatabases("stale")).map(({ name }) => name);
     if (show !== undefined) {
-      return await this.#complete(show.text, parameters, show.database ?? current, client, databases);
+      const { ifView } = show;
+      const isView = ifView !== undefined && !isSystemSchema(current) &&
+        (await factsOf(this.#options.node, current, ifView.table)).schema[0]?.type === "view";
+      return await this.#complete(
+        isView ? ifView.text : show.text,
+        parameters,
+        show.database ?? current,
+        client,
+        databases,
+      );
     }
     const named = schemasOf(text, parameters, databases);
     const [about = current] = named ?? [];

@@ -11,6 +11,8 @@ export interface Shown {
   readonly text: string;
   /** The database to query, or undefined for the client's current database. */
   readonly database: string | undefined;
+  /** The query to run instead if `table` is a view. mysqldump recognizes a view by the result's column names. */
+  readonly ifView?: { readonly table: string; readonly text: string } | undefined;
 }
 
 /** The unquoted names in a SHOW statement. */
@@ -58,15 +60,12 @@ const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('
 
 /** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
 const CREATE_TABLE = (named: Named): string =>
-  `SELECT ${quoted(named.table)} AS "Table", CASE WHEN EXISTS
-      (SELECT 1 FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(named.table)})
-    THEN ${VIEW_TEXT(named)}
-    ELSE 'CREATE TABLE ' || ${
+  `SELECT ${quoted(named.table)} AS "Table", 'CREATE TABLE ' || ${
     inTicks(quoted(named.table))
   } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
         WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET=utf8mb4'
-      || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '') END AS "Create Table"
+      || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '') AS "Create Table"
   FROM (
     SELECT ORDINAL_POSITION AS rank, '  ' || ${inTicks("COLUMN_NAME")} || ' ' || ${
     escaped("COLUMN_TYPE")
@@ -115,6 +114,12 @@ const VIEW_TEXT = ({ table }: Named): string =>
       WHERE s.name = TABLE_NAME AND instr(s.sql, ') AS ') = instr(s.sql, ' AS ') - 1), '') || ' AS ' || VIEW_DEFINITION
     FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(table)})`;
 
+const CREATE_VIEW = (named: Named): string =>
+  `SELECT TABLE_NAME AS View, ${
+    VIEW_TEXT(named)
+  } AS "Create View", CHARACTER_SET_CLIENT AS character_set_client,
+        COLLATION_CONNECTION AS collation_connection FROM information_schema.VIEWS WHERE ${ofTable(named)}`;
+
 /** The pattern of each SHOW variant and the query that implements it. */
 const FORMS: readonly (readonly [head: string, select: (named: Named) => string])[] = [
   ["(?:DATABASES|SCHEMAS)", () => `SELECT SCHEMA_NAME AS "Database" FROM information_schema.SCHEMATA`],
@@ -129,14 +134,7 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   [`(?:COLUMNS|FIELDS)${OF_TABLE}`, COLUMNS],
   [`(?:INDEX|INDEXES|KEYS)${OF_TABLE}`, INDEXES],
   [`CREATE\\s+TABLE${TABLE}`, CREATE_TABLE],
-  [
-    `CREATE\\s+VIEW${TABLE}`,
-    (named) =>
-      `SELECT TABLE_NAME AS View, ${
-        VIEW_TEXT(named)
-      } AS "Create View", CHARACTER_SET_CLIENT AS character_set_client,
-        COLLATION_CONNECTION AS collation_connection FROM information_schema.VIEWS WHERE ${ofTable(named)}`,
-  ],
+  [`CREATE\\s+VIEW${TABLE}`, CREATE_VIEW],
   [
     `CREATE\\s+TRIGGER${TABLE}`,
     ({ table }) =>
@@ -209,7 +207,8 @@ export function shown(text: string, current: string): Shown | undefined {
       isFull: full !== undefined,
     };
     const other = database === undefined ? undefined : named.database;
-    return { text: filtered(select(named), like, where), database: other };
+    const ifView = select === CREATE_TABLE ? { table: named.table, text: CREATE_VIEW(named) } : undefined;
+    return { text: filtered(select(named), like, where), database: other, ifView };
   }
   throw unsupported(`SHOW ${head}`);
 }

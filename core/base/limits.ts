@@ -205,8 +205,8 @@ export const LIMITS = {
    */
   checkpointsPerRoundMax: 64,
   /**
-   * Maximum number of databases examined per tick for a due checkpoint, which takes 0.2 ms. With 20,000
-   * modified databases, each is examined every 4 s.
+   * Maximum number of databases examined per tick to see whether a checkpoint is due. Examining this many
+   * takes 0.2 ms. With 20,000 modified databases, each is examined every 4 s.
    */
   checkpointLooksPerTickMax: 512,
   /** Maximum size of the pages in one snapshot chunk. Reading and comparing them takes about 1 ms on the leader's main thread. */

@@ -112,7 +112,7 @@ export class Quarantine {
     this.#deps.report(this.#reportOf(this.#add(work.database, statements, 1)));
   }
 
-  /** Takes work off probation after it has succeeded. */
+  /** Ends the probation of a unit of work after the work succeeds. */
   exonerate(work: Work): void {
     for (const { digest } of this.#find(work)) this.#quarantine.delete(digest);
   }

@@ -13,7 +13,10 @@ export interface LeaseOptions {
    * of each other.
    */
   readonly nowMs: () => Milliseconds;
-  /** Whether this node may have made a promise before it restarted. Such a promise must still be honored. */
+  /**
+   * Whether this node may have promised a leader, before restarting, not to vote or campaign during that
+   * leader's lease. Such a promise must still be honored.
+   */
   readonly mayHavePromised: boolean;
 }
 

@@ -55,8 +55,8 @@ interface Remote {
   readonly kind: ObjectKind;
   state: State;
   /**
-   * The error that ended the object. The object no longer exists, so later calls fail locally with the same
-   * error.
+   * The error that closed the remote object, such as a transaction. Later calls fail locally with the same
+   * error, because the object no longer exists.
    */
   end?: NodeError;
 }

@@ -156,11 +156,11 @@ export class Admission {
   /** @returns the part of the progress that is valid for this cluster's history */
   async #verified(owner: Owner, { isForked, ...progress }: Progress): Promise<Progress> {
     const { history, notedIndex = -1 } = this.#deps.memory;
-    // Notes from older releases have no history marks. In those releases, an outdated copy of the cluster
-    // sets `isForked` if the archive is ahead of the copy's log. If this cluster has itself recorded the
-    // note's index or a later one, it is the original and ignores the flag.
+    // Progress notes from older releases have no history marks, so fall back to the note's index.
     const unmarked = { index: progress.index, epoch: 0, hash: 0 };
     const { reach = unmarked, complete = unmarked } = progress;
+    // In older releases, an outdated copy of the cluster sets `isForked` when the archive is ahead of its Raft
+    // log. Ignore the flag if this cluster has written the same or a later index, which only the original can do.
     if (await this.judge(reach) === "foreign" || (isForked && progress.index > notedIndex)) {
       throw this.stop(owner, foreignChanges(`changes up to index ${reach.index}`));
     }

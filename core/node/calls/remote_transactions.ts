@@ -37,7 +37,9 @@ export class HeldTransactions {
   readonly #nodeId: NodeId;
   /** The transactions by id, least recently used first. */
   readonly #held = new Map<number, Held>();
-  /** The abort controllers of transactions that are still beginning, by calling node and key. */
+  /**
+   * The abort controllers for `begin` calls in progress, indexed by the caller's node ID and the call's key.
+   */
   readonly #beginning = new Map<string, AbortController>();
   #lastId: number;
 

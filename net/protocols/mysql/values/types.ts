@@ -54,7 +54,7 @@ export interface TemporalType {
   readonly scale: number;
   /**
    * Set on the target type when a value is converted for a comparison. Such a conversion does not round, and
-   * leaves an unparsable value unchanged. Even if the target is a date, it keeps any time of day other than
+   * leaves an unparsable value unchanged. A conversion to a date keeps the time of day, unless the time is
    * midnight.
    */
   readonly isCompared?: boolean;

@@ -209,7 +209,10 @@ function extracted(context: Context, value: Value, unit: string): Value {
 
 /** The stored form of a datetime as a MySQL format. */
 const STORED_FORMAT = "%Y-%m-%d %H:%i:%s";
-/** The MySQL specifiers that `strftime` supports. For example, `%M` is the month in MySQL but the minute in SQLite. */
+/**
+ * Maps MySQL format specifiers to their `strftime` equivalents. Some letters differ: the minute is `%i` in
+ * MySQL but `%M` in SQLite.
+ */
 const SPECIFIERS: Readonly<Record<string, string>> = {
   ...Object.fromEntries([..."dHIjmpSwY%"].map((letter) => [`%${letter}`, `%${letter}`])),
   "%h": "%I",

@@ -314,7 +314,10 @@ function collate(value: Value, name: string): Value {
   return { sql: `${operand(value, Level.collate)} COLLATE ${name}`, type: value.type, level: Level.collate };
 }
 
-/** Lets an index narrow a range of case-insensitive strings. */
+/**
+ * Adds a range condition to `exact` so that SQLite can use an index on a case-insensitive text column. Time
+ * columns are passed to `withTimeRange`.
+ */
 function withRange(
   context: Context,
   exact: Value,

@@ -130,6 +130,7 @@ const COMPUTED: readonly Step[] = [
   // A value is converted only for the rows that match.
   ["UPDATE account SET n = n - 1 WHERE n >= 0 AND s = 'a'", 1],
   ["UPDATE account SET s = 'too long' WHERE id = 9", 0],
+  ["UPDATE account SET n = 1 WHERE b = 2", 0],
   ["UPDATE account SET s = CONCAT(s, 'x') ORDER BY id", "error 1406 column 's' at row 1"],
   ["UPDATE account SET n = 7 / 2, balance = n, s = (SELECT max(n + one) FROM one) WHERE id = 2", 1],
   ["SELECT n, balance, s FROM account WHERE id = 2", "4,4.00,5"],
@@ -163,6 +164,7 @@ const KEYS: readonly Step[] = [
   ["SELECT name FROM list ORDER BY id", "Ann; Bob; Eve; Dee"],
   ["INSERT INTO list (id, k) VALUES (1, 20), (20, 'x')", "error 1062"],
   ["REPLACE INTO list VALUES (1, 3, NULL), (9, 9, NULL)", 4],
+  ["REPLACE INTO list VALUES (11, NULL, 'Xa'), (10, NULL, 'xb'), (9, 30, NULL), (9, 31, NULL)", 7],
   "CREATE TABLE pair (k VARCHAR(9) PRIMARY KEY, n INT)",
   ["REPLACE INTO pair VALUES ('a', 1)", 1],
   ["REPLACE INTO pair VALUES ('a', 1)", 1],

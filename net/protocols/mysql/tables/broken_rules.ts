@@ -5,7 +5,7 @@
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
 import { MysqlFailure } from "../failure.ts";
 import { PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
-import { prefixText, rowWithKey } from "../sql/forms/key_lookups.ts";
+import { prefixText, repeatsKey, type RowValues, rowWithKey } from "../sql/forms/key_lookups.ts";
 import type { RowWrite } from "../sql/row_write.ts";
 import type { UniqueKey } from "../sql/table_facts.ts";
 import { convertValue } from "../values/convert.ts";
@@ -85,14 +85,11 @@ async function duplicateEntry(
     return undefined;
   }
   const values = key.parts.map((part, at) => prefixText(`walraft_new.c${at}`, part));
-  const groups = columns.map(({ type }, at) =>
-    type.kind === "text" && type.collation === "insensitive" ? `${values[at]} COLLATE NOCASE` : values[at]
-  );
-  const stored = rowWithKey(
-    key,
-    table.hasRowid ? "_rowid_" : "0",
-    (column) => ({ sql: `walraft_new.c${columns.indexOf(column)}`, type: column.type }),
-  );
+  const valueOf: RowValues = (column) => ({
+    sql: `walraft_new.c${columns.indexOf(column)}`,
+    type: column.type,
+  });
+  const stored = rowWithKey(key, table.hasRowid ? "_rowid_" : "0", valueOf);
   const shown = values.map((sql) => `substr(CAST(${sql} AS TEXT), 1, ${SHOWN_CHARACTERS_MAX})`);
   const [row] = await selectNewRows(
     place,
@@ -101,7 +98,7 @@ async function duplicateEntry(
     (rows) =>
       `SELECT ${shown.join(", ")} FROM (SELECT *, row_number() OVER () AS n FROM ${rows}) AS walraft_new
       WHERE ${values.map((sql) => `${sql} IS NOT NULL`).join(" AND ")}
-      ORDER BY row_number() OVER (PARTITION BY ${groups.join(", ")} ORDER BY n) > 1
+      ORDER BY ${repeatsKey(key, valueOf, "n")}
         OR EXISTS (${stored} AND walraft_0 IS NOT walraft_new.id) DESC, n`,
   ) ?? [];
   return row?.map((text, at) => {

@@ -47,7 +47,10 @@ export function convert(context: Context, given: Value, to: MysqlType): Value {
       : added(ASCII_TEXT, "timestamp", "CURRENT_DATE", value);
     return convert(context, today, to);
   }
-  const isStrict = context.isStrictWrite && isNumeric(to) && (from.kind === "text" || from.kind === "binary");
+  // MySQL never reports that a TEXT or BLOB column does not hold a number.
+  const isStrict = context.isStrictWrite && isNumeric(to) &&
+    (from.kind === "text" || from.kind === "binary") &&
+    !/^\w*(?:text|blob)\b/.test(value.column?.declared ?? "");
   const known = precomputed(context, value, to, (each) => convertValue(each, from, to, isStrict));
   if (known !== undefined) return known;
   const exact = isStrict && !context.isPortable ? undefined : exactSql(value, to);

@@ -14,6 +14,7 @@ import {
   inStoredForm,
   keysWithDates,
   omittedValue,
+  repeatsKey,
   type RowValues,
   rowWithKey,
   sqlName,
@@ -257,15 +258,20 @@ function reportOf(
   // MySQL updates the row in place if it can, and then does not count an identical row.
   const differs = facts.columns.filter(({ isGenerated }) => !isGenerated)
     .map((column) => `${sqlName(column.name)} COLLATE BINARY IS NOT +${valueOf(column).sql}`);
-  const found = keys.length === 1 && !hasTrigger(facts, "DELETE")
-    ? rowWithKey(keys[0]!, `1 IN (${differs.join(", ")})`, valueOf, writer)
-    : `SELECT count(*) FROM (${
-      keys.map((key) => rowWithKey(key, "_rowid_", valueOf, writer)).join(" UNION ")
-    })`;
+  const result = keys.length === 1 && !hasTrigger(facts, "DELETE")
+    ? `iif(1 IN (${differs.join(", ")}), _rowid_, NULL)`
+    : "_rowid_";
+  const found = keys.map((_, at) => `SELECT found${at} AS id FROM ${ROWS}`).join(" UNION ");
+  // A new row is also deleted if a later one has the same key.
+  const later = keys.map((key) => repeatsKey(key, valueOf, "position DESC")).join(" OR ");
+  const superseded = `(SELECT sum(gone) FROM (SELECT ${later} AS gone FROM ${ROWS} AS ${NEW}))`;
+  const before = keys.map((key, at) => `(${rowWithKey(key, result, valueOf, writer)}) AS found${at}`);
   return {
     returned: { kind: "replaced" },
-    before: [`(${found}) AS replaced`],
-    returning: `_rowid_, (SELECT sum(replaced) FROM ${ROWS})`,
+    before: rowCount === 1 ? before : [...before, "row_number() OVER () AS position"],
+    returning: `_rowid_, (SELECT count(DISTINCT id) FROM (${found}))${
+      rowCount === 1 ? "" : ` + ${superseded}`
+    }`,
   };
 }
 

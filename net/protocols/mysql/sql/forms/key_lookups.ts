@@ -100,3 +100,14 @@ export function inStoredForm(
   );
   return `iif(${tests.join(" AND ")}, ${existing(column).sql}, ${sql})`;
 }
+
+/** Returns the condition that an earlier new row, in the given order, has the same key. */
+export function repeatsKey({ parts }: UniqueKey, valueOf: RowValues, order: string): string {
+  const values = parts.map((part) => {
+    const { type } = part.column;
+    const isFolded = type.kind === "text" && type.collation === "insensitive";
+    return prefixText(valueOf(part.column).sql, part) + (isFolded ? " COLLATE NOCASE" : "");
+  });
+  const known = values.map((sql) => `${sql} IS NOT NULL`).join(" AND ");
+  return `(${known} AND row_number() OVER (PARTITION BY ${values.join(", ")} ORDER BY ${order}) > 1)`;
+}

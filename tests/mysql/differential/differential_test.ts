@@ -1,0 +1,35 @@
+import { ok, strictEqual } from "node:assert/strict";
+import { isMissing } from "../../support/installed_program.ts";
+import { compare } from "./compare.ts";
+import { CONCURRENCY_ROW } from "./schedules.ts";
+import { DOCUMENTED } from "./verdict.ts";
+
+const isMysqlMissing = await isMissing("mysqld", {
+  installer: "micromamba",
+  command: "micromamba create -p DIR -c conda-forge 'mysql-server=8.*'",
+  version: / Ver 8\./,
+});
+const isMariadbMissing = await isMissing("mariadbd", {
+  installer: "apt-get",
+  command: "apt-get install mariadb-server-core",
+  version: /MariaDB/,
+});
+
+Deno.test("every accepted difference has a row in the manual", async () => {
+  const manual = await Deno.readTextFile(new URL("../../../docs/mysql.md", import.meta.url));
+  for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) ok(manual.includes(`\n| ${row} `), row);
+});
+
+Deno.test({
+  name: "generated statements return MySQL's result, and fewer than 2% are unsupported",
+  ignore: isMysqlMissing || isMariadbMissing,
+  async fn() {
+    const [seeds, statements] = [[1, 2], 1_000];
+    let report = "";
+    const { failed, unsupported } = await compare({ seeds, statements, shrinksMax: 3 }, (text) => {
+      report = text;
+    });
+    strictEqual(failed, 0, report);
+    ok(unsupported < 0.02 * seeds.length * statements, report);
+  },
+});

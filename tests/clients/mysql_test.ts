@@ -14,7 +14,7 @@ const codeOf = (code: string) => (error: unknown) => (error as { code?: string }
 
 async function useMysql2(connection: Connection): Promise<void> {
   await connection.query(
-    "CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT UNIQUE, made DATETIME, data BLOB, size)",
+    "CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT UNIQUE, made DATETIME(3), data BLOB, size)",
   );
   const made = new Date(2020, 0, 2, 3, 4, 5, 678);
   const data = new TextEncoder().encode(ATTACK);

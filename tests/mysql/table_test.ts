@@ -157,3 +157,12 @@ Deno.test("SHOW CREATE TABLE identifies a view, so that mysqldump dumps it as on
     );
   });
 });
+
+Deno.test("WHERE prefers an information_schema column to an alias with the same name", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (a INT)");
+    const sql = `SELECT TABLE_NAME, IF(TABLE_TYPE = 'BASE TABLE', 'TABLE', '') AS TABLE_TYPE
+      FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'main' AND TABLE_TYPE = 'BASE TABLE'`;
+    deepStrictEqual(await client.rows(sql), [["t", "TABLE"]]);
+  });
+});

@@ -29,7 +29,7 @@ func check(isSo bool, what ...any) {
 
 func use(db *sql.DB, table string) {
 	must(db.Ping())
-	_, err := db.Exec("CREATE TABLE " + table + " (id INTEGER PRIMARY KEY, name TEXT UNIQUE, made DATETIME, data BLOB, size DOUBLE)")
+	_, err := db.Exec("CREATE TABLE " + table + " (id INTEGER PRIMARY KEY, name TEXT UNIQUE, made DATETIME(6), data BLOB, size DOUBLE)")
 	must(err)
 	made := time.Date(2020, 1, 2, 3, 4, 5, 6000, time.UTC)
 	data := []byte{0, 255, '\'', '\\'}

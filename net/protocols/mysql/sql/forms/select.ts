@@ -44,10 +44,13 @@ export function selectOf(writer: SqlWriter, clauses: readonly Clause[], use: Que
     if (start < 0) throw syntaxFailure("SELECT needs at least one column");
     const isDistinct = select!.body.slice(0, start).some(({ word }) => word.startsWith("DISTINCT"));
     const results = resultsOf(writer, select!.body.slice(start), use);
+    // In WHERE, a table column hides an alias. If some columns are unknown, only SQLite can choose.
+    const hasUnknownColumns = scope.sources.some(({ columns }) => columns === undefined);
+    let filter = where && hasUnknownColumns ? conditionOf(writer, where.body) : undefined;
     for (const { name, value } of results.named.toReversed()) {
       scope.results.set(keyOf(inBackticks(name)), value);
     }
-    let filter = where && conditionOf(writer, where.body);
+    filter ??= where && conditionOf(writer, where.body);
     const groups = group && groupingOf(writer, group.body, results.positioned);
     let kept = having && havingOf(writer, having.body, groups?.names ?? []);
     const windows = window === undefined ? "" : windowsText(writer, window.body);

@@ -25,9 +25,9 @@ const [node] = cluster.nodes;
 const port = node!.protocolPort;
 const setUp = await PacketClient.connect(port);
 await setUp.logIn("bench");
-await setUp.ask(Command.query, "CREATE TABLE person (id INTEGER PRIMARY KEY, name TEXT)");
+await setUp.run("CREATE TABLE person (id INTEGER PRIMARY KEY, name TEXT)");
 const rows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${ROWS})`;
-await setUp.ask(Command.query, `INSERT INTO person ${rows} SELECT i, 'name ' || i FROM n`);
+await setUp.run(`INSERT INTO person ${rows} SELECT i, CONCAT('name ', i) FROM n`);
 setUp.close();
 
 for (const [sql, method] of [[SELECT, "query"], [INSERT, "execute"]] as const) {

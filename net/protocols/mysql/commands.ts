@@ -151,6 +151,10 @@ export class Commands {
 
   async #query(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
     const session = this.#session;
+    const read = await session.knownTables.withTables(() => session.pointReads.translate(text));
+    if (read !== undefined) {
+      return await this.#send(await session.run(read.statement, read.values, "mysql", signal), reply, true);
+    }
     const script = new Script(text, session);
     // mysqldump emits statements that consist only of a comment.
     if (!script.hasNext) return await reply.done(session.transactions.status);

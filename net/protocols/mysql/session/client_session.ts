@@ -27,6 +27,7 @@ import type { NamedLocks } from "./named_locks.ts";
 import { ClientTransactions, type ClientTransactionsDeps } from "./client_transactions.ts";
 import { SessionLocks } from "./session_locks.ts";
 import { runWrite, type WritePlace, type Written } from "../tables/row_writes.ts";
+import { PointReads } from "./point_reads.ts";
 import { SchemaBrowser } from "./schema_browser.ts";
 import { planText } from "./explained_plan.ts";
 import { changeDatabases, killOther } from "./server_statements.ts";
@@ -86,6 +87,7 @@ export class ClientSession implements ServerFacts {
   #insertId: Done["insertId"] = 0;
   readonly #own: OwnVariables;
   readonly knownTables: KnownTables;
+  readonly pointReads: PointReads = new PointReads(this);
 
   constructor(deps: ClientSessionDeps) {
     this.#deps = deps;

@@ -28,6 +28,10 @@ export function syntaxFailure(message: string): MysqlFailure {
   return new MysqlFailure(1064, "42000", message);
 }
 
+export function nullRejected(column: string): MysqlFailure {
+  return new MysqlFailure(1048, "23000", `Column '${column}' cannot be null`);
+}
+
 /** Returns the error for a MySQL feature that this server lacks. */
 export function unsupported(what: string): MysqlFailure {
   return new MysqlFailure(1235, "42000", `${what} is not supported: this server runs SQL on SQLite`);

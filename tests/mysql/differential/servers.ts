@@ -99,7 +99,8 @@ export class Connection implements Disposable {
     for (const { name } of stale.toReversed()) await this.run(`DELETE FROM ${name}`);
     let isLoaded = true;
     for (const table of stale) {
-      for (const sql of insertSql(table)) await this.query(sql);
+      // Earlier statements may have stored values that only IGNORE accepts, such as a zero date.
+      for (const sql of insertSql(table)) await this.query(sql.replace("INSERT", "INSERT IGNORE"));
       await this.read(table);
       isLoaded &&= this.#stored.get(table.name) === insertSql(table).join();
     }

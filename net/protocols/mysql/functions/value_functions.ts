@@ -1,6 +1,6 @@
 /** Internal functions that implement conversions and operators. They have no MySQL names. */
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { MysqlFailure } from "../failure.ts";
+import { MysqlFailure, nullRejected } from "../failure.ts";
 import { type Assign, assignerOf, type Destination } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import { type Decimal, decimalOf, digitsOf, isInt64 } from "../values/decimals.ts";
@@ -115,6 +115,9 @@ export const VALUE_FUNCTIONS: Functions = {
   decimal_sum: strict(2, ([list, scale]) => {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
     return digitsOf(sum, scaleArgument(scale));
+  }),
+  reject_null: strict(1, ([column]) => {
+    throw nullRejected(textOf(column));
   }),
   too_many_rows: strict(1, () => {
     throw new MysqlFailure(1242, "21000", "Subquery returns more than 1 row");

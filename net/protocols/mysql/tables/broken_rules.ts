@@ -3,7 +3,7 @@
  * them.
  */
 import { ERROR_CODES, toErrorRecord } from "../../../../core/base/errors.ts";
-import { MysqlFailure } from "../failure.ts";
+import { MysqlFailure, nullRejected } from "../failure.ts";
 import { PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
 import { prefixText, repeatsKey, type RowValues, rowWithKey } from "../sql/forms/key_lookups.ts";
 import type { RowWrite } from "../sql/row_write.ts";
@@ -44,7 +44,7 @@ export async function brokenRule(
     return write?.verb === "INSERT" && column !== undefined && write.newRows?.values.has(column) === false &&
         column.defaultSql === undefined && !column.isGenerated
       ? new MysqlFailure(1364, "HY000", `Field '${list}' doesn't have a default value`)
-      : new MysqlFailure(1048, "23000", `Column '${list}' cannot be null`);
+      : nullRejected(list);
   }
   const columns = list.split(`, ${table}.`);
   const key = facts?.keys.find(({ parts, index: name }) =>

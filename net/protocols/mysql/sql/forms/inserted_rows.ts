@@ -88,7 +88,9 @@ export function insertValues(
   first: number,
 ): void {
   const place = insertion.rowCount === 1 ? "one row" : "rows";
-  const converters = given.map(({ column }) => column && new ColumnValues(writer, column, place));
+  const converters = given.map(({ column }) =>
+    column && new ColumnValues(writer, column, place, insertion.replaces)
+  );
   const [slots, implied] = withImplied(
     writer,
     insertion.facts,
@@ -125,7 +127,9 @@ export function insertQuery(
   query: Query,
 ): void {
   if (given.length > 0 && (query.columns?.length ?? given.length) !== given.length) throw wrongCount(1);
-  const converters = given.map(({ column }) => column && new ColumnValues(writer, column, "rows"));
+  const converters = given.map(({ column }) =>
+    column && new ColumnValues(writer, column, "rows", insertion.replaces)
+  );
   const isOutside = !writer.isDefinition && given[0]?.column?.isMarked === true;
   const types: MysqlType[] = [];
   const text = query.text((value, at) => {

@@ -3,7 +3,7 @@
  * values at run time. `values/assignment.ts` has the rules.
  */
 import type { SqlValue } from "../../../../../core/sql/values.ts";
-import { MysqlFailure } from "../../failure.ts";
+import { MysqlFailure, nullRejected } from "../../failure.ts";
 import {
   type Assign,
   assignerOf,
@@ -47,7 +47,8 @@ export class ColumnValues {
   readonly #destination: Destination;
   readonly #conversion: Conversion;
 
-  constructor(writer: SqlWriter, column: Column, place: Place) {
+  /** @param replaces whether the statement is a REPLACE */
+  constructor(writer: SqlWriter, column: Column, place: Place, replaces = false) {
     const { mode, isSqliteDialect } = writer;
     const { name, type, isId, isMarked } = column;
     const isInsert = place === "one row" || place === "rows";
@@ -69,6 +70,8 @@ export class ColumnValues {
       assign: isConverted ? assignerOf(this.#destination) : undefined,
       replacesNull: isConverted && isMarked && !isStrict && !column.isNullable && !isId &&
         (place !== "one row" || !writer.failsOnWarnings),
+      rejectsNull: replaces && isConverted && !column.isNullable && !isId && (isMarked || isStrict) &&
+        !writer.isPortable,
       replacesZero: isId && isInsert && !writer.isDefinition && !/NO_AUTO_VALUE_ON_ZERO/i.test(mode),
     };
   }
@@ -113,7 +116,14 @@ export class ColumnValues {
     }
     const own = this.#computed(value, row);
     if (this.#conversion.replacesZero && isMarked) return builtIn(type, "nullif", own, 0);
-    return this.#conversion.replacesNull ? builtIn(type, "coalesce", own, this.implicitDefault()) : own;
+    if (this.#conversion.replacesNull) return builtIn(type, "coalesce", own, this.implicitDefault());
+    if (!this.#conversion.rejectsNull) return own;
+    return builtIn(
+      own.type,
+      "coalesce",
+      own,
+      added(type, "reject_null", quoted(toBinary(this.#column.name))),
+    );
   }
 
   implicitDefault(): Value {
@@ -159,6 +169,8 @@ interface Conversion {
   readonly assign: Assign | undefined;
   /** Whether NULL is replaced with the column's implicit default. */
   readonly replacesNull: boolean;
+  /** Whether NULL is an error. SQLite's REPLACE would store the column's default instead. */
+  readonly rejectsNull: boolean;
   /** Whether 0 requests a generated id. */
   readonly replacesZero: boolean;
 }
@@ -174,7 +186,7 @@ function binder(
 }
 
 function converted(
-  { column, assign, replacesNull, replacesZero }: Conversion,
+  { column, assign, replacesNull, rejectsNull, replacesZero }: Conversion,
   value: SqlValue,
   from: MysqlType,
   row: number,
@@ -184,6 +196,7 @@ function converted(
     warn(warnings, 1048, `Column '${column.name}' cannot be null`);
     return implicitDefault(column.declared, column.type);
   }
+  if (value === null && rejectsNull) throw nullRejected(column.name);
   if (typeof value === "string" && (!column.isMarked || assign === undefined)) requireExact(value, column);
   const own = assign === undefined ? value : assign(value, from, row, warnings);
   return replacesZero && (own === 0 || own === "0") ? null : own;

@@ -51,6 +51,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     archiveEveryMs: 10_000,
     archiveKeepMs: 2_592_000_000,
     archiveRequests: 20,
+    archiveInstanceRole: false,
     engine: undefined,
     slowMs: 1_000,
     logLevel: "info",

@@ -44,6 +44,8 @@ export interface OpenOptions {
   readonly archiveKeep?: string;
   /** The maximum number of requests per second to the archive store, across all databases. */
   readonly archiveRequests?: number;
+  /** Whether to use the EC2 instance role if no other AWS credentials are configured. Default: false. */
+  readonly archiveInstanceRole?: boolean;
   /** The maximum size of the Raft log, such as `1GiB`. */
   readonly logBytes?: string;
   /** The minimum level of server log lines written to standard error. Default: `warn`. */

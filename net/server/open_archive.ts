@@ -17,17 +17,25 @@ export interface OpenArchive {
  * option is set. Throws UsageError if credentials are missing.
  */
 export async function openArchive(
-  { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory }:
+  {
+    archive: url,
+    archiveEveryMs: everyMs,
+    archiveKeepMs: keepMs,
+    archiveRequests,
+    archiveInstanceRole,
+    dataDirectory,
+  }:
     & NodeTuning
     & { readonly dataDirectory: string },
   deps: Omit<StoreDeps, "signal">,
 ): Promise<OpenArchive> {
   if (url === undefined) return { options: {}, close: () => {} };
-  const { openStore } = await import("../common/object_stores/open_store.ts");
+  const { openStore, SYSTEM_SOURCES } = await import("../common/object_stores/open_store.ts");
   const { LocalSites } = await import("./local_sites.ts");
   const closing = new AbortController();
   try {
-    const store = openStore(url, { ...deps, signal: closing.signal });
+    const sources = { ...SYSTEM_SOURCES, allowsInstanceRole: archiveInstanceRole };
+    const store = openStore(url, { ...deps, signal: closing.signal }, sources);
     return {
       options: {
         archive: {

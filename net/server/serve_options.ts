@@ -26,6 +26,7 @@ export interface NodeTuning {
   readonly archiveEveryMs: Milliseconds;
   readonly archiveKeepMs: Milliseconds;
   readonly archiveRequests: number;
+  readonly archiveInstanceRole: boolean;
   readonly engine: "wa-sqlite" | "sqlite-wasm" | undefined;
   readonly slowMs: Milliseconds;
   readonly logLevel: "debug" | "info" | "warn" | "error";

@@ -1,5 +1,6 @@
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import type { OptionReader } from "../options/option_reader.ts";
+import { INSTANCE_ROLE } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";
 import { PAST, readPast, restorePast } from "./restore_past.ts";
@@ -10,6 +11,7 @@ export interface RestoreCopyOptions extends CopyOptions {
   readonly timeMs: number | undefined;
   readonly skip: readonly string[];
   readonly concurrency: number;
+  readonly archiveInstanceRole: boolean;
 }
 
 export const RESTORE = clientCommand({
@@ -37,6 +39,7 @@ export const RESTORE = clientCommand({
       help:
         "with --all and an archive, how many databases to restore in parallel; each needs space in TMPDIR",
     },
+    INSTANCE_ROLE,
   ],
   examples: [
     "walraft restore shop-before before.db",
@@ -61,8 +64,14 @@ interrupted, run it again. Litestream 0.5 archives are also supported.`,
         "Specify what to restore: DATABASE FILE, DATABASE --as-of TIME, or --all with an archive or a backup directory",
       );
     }
-    const { skip, concurrency } = given;
-    return { ...readCopy(given), timeMs: readTime(given.asOf, reader), skip, concurrency };
+    const { skip, concurrency, archiveInstanceRole } = given;
+    return {
+      ...readCopy(given),
+      timeMs: readTime(given.asOf, reader),
+      skip,
+      concurrency,
+      archiveInstanceRole,
+    };
   },
   async run(options, context) {
     if ("asOf" in options) return await restorePast(options, context);

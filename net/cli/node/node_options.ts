@@ -4,7 +4,7 @@ import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
-import { TOKEN } from "../options/shared_options.ts";
+import { INSTANCE_ROLE, TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { SafetyChecks } from "./older_directory.ts";
 
@@ -115,6 +115,7 @@ const ARCHIVE = [
     max: 3_500,
     help: "maximum object store requests per second across all databases, to limit cost",
   },
+  INSTANCE_ROLE,
 ] as const satisfies readonly OptionSpec[];
 
 const TUNING = [

@@ -17,3 +17,11 @@ export const TOKEN = [
   },
   { kind: "text", name: "token-file", value: "FILE", help: "file containing the access token" },
 ] as const satisfies readonly OptionSpec[];
+
+/** Off by default, because outside EC2 the metadata address may be unreachable or belong to another service. */
+export const INSTANCE_ROLE = {
+  kind: "boolean",
+  name: "archive-instance-role",
+  default: false,
+  help: "use the EC2 instance role for an S3 archive if no other credentials are configured",
+} as const satisfies OptionSpec;

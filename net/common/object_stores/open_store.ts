@@ -10,7 +10,7 @@ import type { StoreDeps } from "./store_deps.ts";
  * Opens the store at `s3://BUCKET/PREFIX`, `file:///DIR` or a directory path. Throws if the URL is invalid or
  * S3 credentials are missing. Makes no network requests.
  */
-export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM): ObjectStore {
+export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM_SOURCES): ObjectStore {
   const place = archivePlace(url);
   if ("directory" in place) return new DirectoryStore(place.directory, deps.clock);
   try {
@@ -22,7 +22,7 @@ export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SY
   }
 }
 
-const SYSTEM: AwsSources = {
+export const SYSTEM_SOURCES: AwsSources = {
   variable: (name) => Deno.env.get(name),
   readFile: (path) => readFileSync(path, "utf8"),
 };

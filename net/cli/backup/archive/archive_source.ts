@@ -61,14 +61,14 @@ export class ArchiveSource implements Disposable {
   }
 
   /** @param url the URL of an archive, or of one database in it */
-  static async open(url: string, context: Context): Promise<ArchiveSource> {
-    const store = storeAt(url, context);
+  static async open(url: string, context: Context, allowsInstanceRole = false): Promise<ArchiveSource> {
+    const store = storeAt(url, context, allowsInstanceRole);
     const directories = await Array.fromAsync(store.listDirectories(""));
     if (!await isOneDatabase(store, directories)) {
       return new ArchiveSource(store, directories, false, context.signal);
     }
     const [above, directory] = splitUrl(url);
-    return new ArchiveSource(storeAt(above, context), [directory], true, context.signal);
+    return new ArchiveSource(storeAt(above, context, allowsInstanceRole), [directory], true, context.signal);
   }
 
   /**
@@ -137,9 +137,13 @@ export class ArchiveSource implements Disposable {
   }
 }
 
-function storeAt(url: string, { environment, readFile, signal }: Context): ObjectStore {
+function storeAt(
+  url: string,
+  { environment, readFile, signal }: Context,
+  allowsInstanceRole: boolean,
+): ObjectStore {
   const deps = { clock: new SystemClock(), random: new SystemRandom(), signal };
-  return openStore(url, deps, { variable: (name) => environment[name], readFile });
+  return openStore(url, deps, { variable: (name) => environment[name], readFile, allowsInstanceRole });
 }
 
 /**

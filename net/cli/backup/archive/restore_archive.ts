@@ -11,7 +11,7 @@ export async function runRestoreArchive(
   context: ClientContext,
 ): Promise<number> {
   const options = { ...rest, asOf: timeMs === undefined ? undefined : { wallMs: timeMs } };
-  using source = await ArchiveSource.open(path, context);
+  using source = await ArchiveSource.open(path, context, rest.archiveInstanceRole);
   if (database === undefined && !source.isSingleDatabase) {
     return await runRestoreAll(source, options, context);
   }

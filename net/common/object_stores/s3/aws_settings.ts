@@ -1,9 +1,9 @@
 /** Reads the credentials, region and endpoint from the same places as the AWS CLI. */
+import { type CredentialSource, findCredentials } from "./credential_source.ts";
 
-export interface AwsSettings {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken: string | undefined;
+export type AwsSettings = CredentialSource & StoreSettings;
+
+interface StoreSettings {
   readonly region: string | undefined;
   /** The URL of an S3-compatible store, or undefined for Amazon S3. */
   readonly endpoint: string | undefined;
@@ -16,18 +16,17 @@ export interface AwsSources {
   readonly variable: (name: string) => string | undefined;
   /** Throws or returns undefined if the file is missing or unreadable. */
   readonly readFile: (path: string) => string | undefined;
+  /** Whether keys may come from the EC2 instance metadata service. Default: false. */
+  readonly allowsInstanceRole?: boolean;
 }
 
 /**
- * The settings in one section. Keys in an indented group are prefixed with the group's name, as in
+ * The settings in one section, with lowercase keys. Keys in an indented group are prefixed with the group's name, as in
  * `s3.endpoint_url`.
  */
 type Section = ReadonlyMap<string, string>;
 
-/**
- * Throws if no credentials are found. Sources that need an external program or server, such as SSO, are not
- * supported.
- */
+/** Throws if no source of credentials is configured. Makes no requests and runs no programs. */
 export function readAwsSettings(sources: AwsSources): AwsSettings {
   const readFile = (path: string): string | undefined => {
     try {
@@ -42,9 +41,10 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   const directory = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
   const read = (path: string) => readSections(readFile(path) ?? "");
   const profile = given("AWS_PROFILE", "AWS_DEFAULT_PROFILE") ?? "default";
-  const keys = read(given("AWS_SHARED_CREDENTIALS_FILE") ?? `${directory}/credentials`).get(profile);
+  const keyFile = read(given("AWS_SHARED_CREDENTIALS_FILE") ?? `${directory}/credentials`);
   const config = read(given("AWS_CONFIG_FILE") ?? `${directory}/config`);
-  const rest = config.get(`profile ${profile}`) ?? config.get(profile);
+  const sectionsOf = (name: string) => [keyFile.get(name), config.get(`profile ${name}`) ?? config.get(name)];
+  const [keys, rest] = sectionsOf(profile);
   const service = config.get(`services ${rest?.get("services")}`);
   const bundle = given("AWS_CA_BUNDLE") ?? rest?.get("ca_bundle");
   const authority = bundle === undefined ? undefined : readFile(bundle);
@@ -56,30 +56,24 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint))) {
     throw new Error(`the endpoint "${endpoint}" is not a URL; use the form https://HOST:PORT`);
   }
+  const region = given("AWS_REGION", "AWS_DEFAULT_REGION") ?? rest?.get("region") ?? keys?.get("region");
+  const stsEndpoint = given("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL") ?? service?.get("sts.endpoint_url") ??
+    rest?.get("endpoint_url");
+  const { allowsInstanceRole = false } = sources;
   return {
-    ...findKeys(given, [keys, rest], profile),
-    region: given("AWS_REGION", "AWS_DEFAULT_REGION") ?? rest?.get("region") ?? keys?.get("region"),
+    ...findCredentials({
+      variable: given,
+      readFile,
+      profile,
+      sectionsOf,
+      region,
+      stsEndpoint,
+      allowsInstanceRole,
+    }),
+    region,
     endpoint,
     authority,
   };
-}
-
-/** Returns the first complete key pair. Keys from different sources are never mixed. */
-function findKeys(
-  given: (name: string) => string | undefined,
-  sections: readonly (Section | undefined)[],
-  profile: string,
-): Pick<AwsSettings, "accessKeyId" | "secretAccessKey" | "sessionToken"> {
-  const places = [given, ...sections.map((section) => (name: string) => section?.get(name.toLowerCase()))];
-  for (const place of places) {
-    const [accessKeyId, secretAccessKey] = [place("AWS_ACCESS_KEY_ID"), place("AWS_SECRET_ACCESS_KEY")];
-    if (accessKeyId === undefined || secretAccessKey === undefined) continue;
-    return { accessKeyId, secretAccessKey, sessionToken: place("AWS_SESSION_TOKEN") };
-  }
-  throw new Error(
-    "no credentials were found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
-      `or add them to ~/.aws/credentials under [${profile}]`,
-  );
 }
 
 function readSections(text: string): Map<string, Section> {
@@ -96,7 +90,7 @@ function readSections(text: string): Map<string, Section> {
     const [, indent = "", key = "", value = ""] = /^(\s*)([^#;=\s][^=]*?)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
     if (key === "") continue;
     if (indent === "") group = value === "" ? `${key}.` : "";
-    if (value !== "") section.set((indent === "" ? "" : group) + key, value);
+    if (value !== "") section.set(((indent === "" ? "" : group) + key).toLowerCase(), value);
   }
   return sections;
 }

@@ -6,8 +6,8 @@ const CREDENTIALS = `
 aws_access_key_id = usual
 aws_secret_access_key = a/b+c=
 [backup]
-aws_access_key_id=other
-aws_secret_access_key=secret
+AWS_ACCESS_KEY_ID=other
+Aws_Secret_Access_Key=secret
 aws_session_token=token==
 `;
 const CONFIG = `# comment
@@ -34,7 +34,9 @@ function read(variables: Readonly<Record<string, string>>) {
     "/etc/ca.pem": "PEM",
   };
   const all: Readonly<Record<string, string>> = { HOME: "/home/a", ...variables };
-  return readAwsSettings({ variable: (name) => all[name], readFile: (path) => files[path] });
+  const settings = readAwsSettings({ variable: (name) => all[name], readFile: (path) => files[path] });
+  assert.ok("accessKeyId" in settings);
+  return settings;
 }
 
 Deno.test("readAwsSettings() reads the profile's credentials, region and endpoint", () => {

@@ -4,6 +4,8 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
+import type { AwsKeys } from "./credential_source.ts";
+import { isTransientFailure, KeyCache } from "./key_cache.ts";
 import { readError, textOf } from "./s3_responses.ts";
 
 export interface S3Request {
@@ -31,8 +33,13 @@ export interface S3Response {
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
 /** S3 sends `RequestTimeout` with status 400 when the request body arrived too slowly. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["RequestTimeout"]);
-/** After these error codes, the credentials are reread, because the file may now contain new temporary keys. */
-const OLD_KEYS_CODES: ReadonlySet<string> = new Set(["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"]);
+/** After these error codes, the credentials are refreshed, because their source may now have new keys. */
+const OLD_KEYS_CODES: ReadonlySet<string> = new Set([
+  "ExpiredToken",
+  "InvalidToken",
+  "InvalidTokenId",
+  "InvalidAccessKeyId",
+]);
 const REGION_DEFAULT = "us-east-1";
 /** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
@@ -43,20 +50,24 @@ const decoder = new TextDecoder();
 
 export class S3Requests {
   readonly #bucket: string;
-  readonly #readSettings: () => AwsSettings;
+  readonly #keys: KeyCache;
   readonly #deps: StoreDeps;
   readonly #client: Deno.HttpClient | undefined;
-  #settings: AwsSettings;
+  readonly #settings: AwsSettings;
   #region: string;
 
   constructor(bucket: string, readSettings: () => AwsSettings, deps: StoreDeps) {
     this.#bucket = bucket;
-    this.#readSettings = readSettings;
     this.#deps = deps;
     this.#settings = readSettings();
     this.#region = this.#settings.region ?? REGION_DEFAULT;
     const { authority } = this.#settings;
     this.#client = authority === undefined ? undefined : Deno.createHttpClient({ caCerts: [authority] });
+    const trust = this.#client === undefined ? {} : { client: this.#client };
+    this.#keys = new KeyCache(this.#settings, readSettings, {
+      ...deps,
+      fetch: (url, init) => fetch(url, { ...init, ...trust }),
+    });
   }
 
   /**
@@ -76,10 +87,16 @@ export class S3Requests {
   }
 
   async #attempt(request: S3Request): Promise<S3Response | Problem> {
-    const [{ accessKeyId }, signedRegion] = [this.#settings, this.#region];
+    let keys: AwsKeys;
+    try {
+      keys = await this.#keys.current();
+    } catch (cause) {
+      return { reason: (cause as Error).message, isTransient: isTransientFailure(cause), cause };
+    }
+    const signedRegion = this.#region;
     let result: S3Response;
     try {
-      result = await this.#exchange(request);
+      result = await this.#exchange(request, keys);
     } catch (cause) {
       const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
       return { reason, isTransient: true, cause };
@@ -99,16 +116,19 @@ export class S3Requests {
     }
     const reason = `the store returned ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
     const isTransient = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
-      OLD_KEYS_CODES.has(code) && this.#hasOtherKeysThan(accessKeyId);
+      OLD_KEYS_CODES.has(code) && await this.#keys.replace(keys);
     return { reason: reason + adviceFor(code), isTransient };
   }
 
-  async #exchange({ method, key, query = {}, headers = {}, body, signedMs }: S3Request): Promise<S3Response> {
+  async #exchange(
+    { method, key, query = {}, headers = {}, body, signedMs }: S3Request,
+    keys: AwsKeys,
+  ): Promise<S3Response> {
     const url = this.#urlOf(key);
     // `searchParams` would encode a space as `+`, which stores interpret inconsistently.
     url.search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
     const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", body ?? new Uint8Array()));
-    const { accessKeyId, secretAccessKey, sessionToken } = this.#settings;
+    const { accessKeyId, secretAccessKey, sessionToken } = keys;
     const signed = await new AwsV4Signer({
       method,
       url: url.href,
@@ -145,21 +165,6 @@ export class S3Requests {
 
   #urlOf(key: string | undefined): URL {
     return objectUrl({ endpoint: this.#settings.endpoint, region: this.#region }, this.#bucket, key);
-  }
-
-  /**
-   * Rereads the credentials and returns whether the access key now differs from `rejected`. A comparison with
-   * the previous settings would not work, because another request may already have loaded the new key.
-   */
-  #hasOtherKeysThan(rejected: string): boolean {
-    try {
-      const { accessKeyId, secretAccessKey, sessionToken } = this.#readSettings();
-      this.#settings = { ...this.#settings, accessKeyId, secretAccessKey, sessionToken };
-    } catch {
-      // Another process may be rewriting the credentials file. Ignore the read error, so that the caller
-      // reports the original S3 error.
-    }
-    return this.#settings.accessKeyId !== rejected;
   }
 
   /** Backs off with jitter, so that requests that failed together do not retry together. */

@@ -20,11 +20,21 @@ export const STATUS = clientCommand({
     name: "prefix",
     value: "TEXT",
     help: "list only databases whose names start with this prefix",
+  }, {
+    kind: "boolean",
+    name: "check",
+    default: false,
+    help: "exit with code 1 if the cluster has any problem",
   }, JSON_OPTION],
-  examples: ["walraft status", "walraft status --url https://db1.example:4001 --token-file token --json"],
+  examples: [
+    "walraft status",
+    "walraft status --check",
+    "walraft status --url https://db1.example:4001 --token-file token --json",
+  ],
   notes:
     `Lists at most ${SHOWN_MAX} databases. Exits with code 1 if no node responds or there is no leader. Other problems
-are printed as "trouble:" lines, or in the "trouble" array with --json.`,
+are printed as "trouble:" lines, or in the "trouble" array with --json. They affect the exit code only
+with --check, which also fails if the databases cannot be listed.`,
   endsWithReader: true,
   run: (options, context) => runStatus(options, context),
 });
@@ -146,16 +156,23 @@ function listDatabases(
   return client.databases({ signal, prefix, limit: SHOWN_MAX + 1 }).catch(messageOf);
 }
 
+interface StatusOptions extends ConnectionOptions {
+  readonly prefix?: string | undefined;
+  readonly json?: boolean;
+  readonly check?: boolean;
+}
+
 /** Client options for a single attempt on a single node. */
 const ONCE = { attemptsMax: 1, discover: false };
 
 /**
  * Prints the cluster status. Every node is queried, because each node has the best information about its own
- * disk and data. Returns exit code 1 if there is no leader. Throws if no node responds.
+ * disk and data. Returns exit code 1 if there is no leader or, with `check`, if there is any problem. Throws
+ * if no node responds.
  * @param fetch replaces the global `fetch`
  */
 export async function runStatus(
-  options: ConnectionOptions & { readonly prefix?: string | undefined; readonly json?: boolean },
+  options: StatusOptions,
   { output, signal }: CommandContext,
   fetch: Pick<ClientOptions, "fetch"> = {},
 ): Promise<number> {
@@ -184,5 +201,6 @@ export async function runStatus(
       ? statusJson(cluster, shown, trouble)
       : formatStatus(cluster, shown, output.columns, trouble),
   );
-  return hasLeader ? EXIT.ok : EXIT.failure;
+  const isHealthy = trouble.length === 0 && typeof databases !== "string";
+  return hasLeader && (isHealthy || !options.check) ? EXIT.ok : EXIT.failure;
 }

@@ -77,3 +77,18 @@ Deno.test("status requests one page of databases, and pages locally for an older
   assert.match(all, /\nand more: .* --prefix TEXT\n$/);
   assert.deepEqual((await shown("tenant-999")).match(/^tenant-\d+|and more/gm), ["tenant-999"]);
 });
+
+Deno.test("status --check exits with 1 for problems that plain status only prints", async () => {
+  const codes = async (fields: object, list = () => answer({ databases: [] })): Promise<number[]> => {
+    await using node = new ScriptedNode(async ({ path }, self) =>
+      path === "/v1/cluster" ? answer({ ...await clusterResponse([self], self).json(), ...fields }) : list()
+    );
+    const run = (check: boolean, json: boolean) =>
+      runStatus({ ...options(node.url), check, json }, capturedContext());
+    return [await run(false, false), await run(true, false), await run(true, true)];
+  };
+  assert.deepEqual(await codes({}), [0, 0, 0]);
+  assert.deepEqual(await codes({ disk_full: true }), [0, 1, 1]);
+  assert.deepEqual(await codes({ age_ms: 60_000 }), [0, 1, 1]);
+  assert.deepEqual(await codes({}, () => failure("forbidden", {}, 403)), [0, 1, 1]);
+});

@@ -236,7 +236,16 @@ Deno.test("parseCommandLine() accepts several cluster secrets during rotation", 
   assert.deepEqual(secrets("--cluster-secret-file s"), [next, old]);
   assert.deepEqual(secrets("", { WALRAFT_CLUSTER_SECRET: `${next} ${old}` }), [next, old]);
   assertRejected(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
-  assertRejected(/without spaces/, "serve --data d --token-file s", {}, files);
+});
+
+Deno.test("parseCommandLine() gives a node both tokens in a file, and a client the first", () => {
+  const files = { two: "old\r\n\nnew\n", three: "a\nb\nc", spaced: "old new" };
+  const { tokenFile } = options(SERVE, "serve --data d --token-file two", {}, files);
+  assert.deepEqual(tokenFile, { path: "two", tokens: ["old", "new"] });
+  assert.equal(options(STATUS, "status --token-file two", {}, files).token, "old");
+  assertRejected(/contains two tokens/, "cluster --data d --token-file two", {}, files);
+  assertRejected(/3 lines, .* at most 2 tokens/, "serve --data d --token-file three", {}, files);
+  assertRejected(/without spaces/, "serve --data d --token-file spaced", {}, files);
 });
 
 Deno.test("parseCommandLine() rejects a public address without a secret or an advertised address", () => {

@@ -2,10 +2,13 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { HostPort } from "../common/host_port.ts";
 import type { TlsFiles } from "../common/tcp/credentials.ts";
+import type { TokenFile } from "../common/token_file.ts";
 
 /** Options that all nodes of a cluster share. */
 export interface NodeTuning {
   readonly token: string | undefined;
+  /** Set if `token` came from a file. The node accepts every token in the file, and reloads it on changes. */
+  readonly tokenFile?: TokenFile | undefined;
   /** The current secret, followed by any other secrets that are still accepted. */
   readonly clusterSecrets: readonly string[];
   readonly jwtKeyFile: string | undefined;

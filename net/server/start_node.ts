@@ -45,6 +45,7 @@ import type { ClientMemory } from "./service/client_memory.ts";
 import { HttpServer } from "./http/server.ts";
 import { JobWaits } from "./service/job_waits.ts";
 import { Access } from "./service/access.ts";
+import { AdminTokenFile } from "./service/admin_tokens.ts";
 import type { SignedTokens } from "./service/signed_tokens.ts";
 import { callOnce } from "../peer/call_once.ts";
 import type { MemberTls } from "../peer/member_tls.ts";
@@ -143,7 +144,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       waitsFor = reason;
     },
   });
-  const { createDatabases, mysqlSnapshotIsolation, token } = options;
+  const { createDatabases, mysqlSnapshotIsolation, tokenFile } = options;
+  const token = tokenFile === undefined ? options.token : new AdminTokenFile(tokenFile, clock, events);
   const access = new Access(node, { clock, random, token, signed });
   const pages = forPages(node, access, options);
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);

@@ -77,7 +77,12 @@ code 0). The nodes also stop if this process dies.`,
     }
     checkNoOverlap(ranges, nodes);
     const tuning = readNodeTuning(reader);
-    const { token, clusterSecrets } = tuning;
+    const { token, tokenFile, clusterSecrets } = tuning;
+    if (tokenFile !== undefined && tokenFile.tokens.length > 1) {
+      throw new UsageError(
+        `Cannot use ${tokenFile.path} for a development cluster: it contains two tokens; keep only one`,
+      );
+    }
     checkListeners(listen, tuning);
     const dataDirectory = reader.required("data");
     const checks = new SafetyChecks(reader.isOlderDirectory(`${dataDirectory}/node-1`), reader.warnings);

@@ -88,7 +88,7 @@ export function clientCommand<
     options: [...definition.options, ...databaseOption(definition), ...connection, CONFIG],
     read: (reader) => {
       const { url, timeoutMs } = reader.valuesOf(connection);
-      const [urls, token, authority] = [readUrls(url), reader.secret("token"), readCaCertificate(reader)];
+      const [urls, token, authority] = [readUrls(url), reader.tokens().token, readCaCertificate(reader)];
       return { ...readGiven(definition, reader), urls, token, authority, timeoutMs };
     },
     run: (options, context) =>

@@ -244,7 +244,7 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
         "the lease must be at most half the timeout, or leadership transfers take too long",
     );
   }
-  const secrets = { token: reader.secret("token"), clusterSecrets: reader.secrets("cluster-secret") };
+  const secrets = { ...reader.tokens(), clusterSecrets: reader.secrets("cluster-secret") };
   for (const text of origins) {
     if (URL.canParse(text) && new URL(text).origin === text) continue;
     throw new UsageError(

@@ -14,15 +14,10 @@ import {
   type ResolvedOption,
   resolveOptions,
 } from "./option_spec.ts";
+import { parseTokenFile, SECRET_LENGTH_MAX, type TokenFile } from "../../common/token_file.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 const SOURCE_STRENGTH = { flag: 3, environment: 2, file: 1, default: 0 } as const;
-
-/**
- * The maximum length of a secret file, in characters. If a file is longer, the user probably gave the wrong
- * path.
- */
-const SECRET_LENGTH_MAX = 4_096;
 
 export class OptionReader {
   readonly #specs: readonly OptionSpec[];
@@ -99,19 +94,33 @@ export class OptionReader {
   }
 
   /**
-   * Returns a secret from `--NAME` or `--NAME-file`. If both are set, the usual precedence applies: flag,
-   * then environment variable, then config file.
+   * Returns the token from `--token`, or the tokens from `--token-file`. With a file, `token` is its first
+   * token.
    */
-  secret(name: string): string | undefined {
-    return this.#secretText(name, /^[\x21-\x7e]+$/);
+  tokens(): { readonly token: string | undefined; readonly tokenFile?: TokenFile } {
+    const file = this.#secretFile("token");
+    if (file === undefined) return { token: this.#options.get("token")?.value as string | undefined };
+    const [path, text] = [file.value as string, this.#textOf(file)];
+    try {
+      const tokens = parseTokenFile(text);
+      return { token: tokens[0], tokenFile: { path, tokens } };
+    } catch (cause) {
+      throw new UsageError(`Cannot use ${path} for ${file.origin}: ${messageOf(cause)}`, { cause });
+    }
   }
 
-  /** Like `secret`, but returns a list of secrets. They are separated by whitespace, typically one per line. */
+  /** Returns the secrets from `--NAME` or `--NAME-file`. They are separated by whitespace, typically one per line. */
   secrets(name: string): readonly string[] {
-    return this.#secretText(name, /^[\x21-\x7e\s]+$/)?.trim().split(/\s+/) ?? [];
+    const file = this.#secretFile(name);
+    const text = file === undefined ? this.#options.get(name)?.value as string | undefined : this.#readSecret(file);
+    return text?.trim().split(/\s+/) ?? [];
   }
 
-  #secretText(name: string, pattern: RegExp): string | undefined {
+  /**
+   * Returns the option `--NAME-file`, unless it is unset or `--NAME` overrides it. The usual precedence
+   * applies: flag, then environment variable, then config file.
+   */
+  #secretFile(name: string): ResolvedOption | undefined {
     const direct = this.#options.get(name);
     const file = this.#options.get(`${name}-file`);
     const [directStrength, fileStrength] = [direct, file].map((option) =>
@@ -120,8 +129,7 @@ export class OptionReader {
     if (direct !== undefined && file !== undefined && directStrength === fileStrength) {
       throw new UsageError(`Cannot use ${direct.origin} with ${file.origin}: specify only one of them`);
     }
-    if (file === undefined || directStrength > fileStrength) return direct?.value as string | undefined;
-    return this.#readSecret(file, pattern);
+    return directStrength > fileStrength ? undefined : file;
   }
 
   /** Returns the content of the file that an option names. */
@@ -139,11 +147,11 @@ export class OptionReader {
     }
   }
 
-  #readSecret(file: ResolvedOption, pattern: RegExp): string {
+  #readSecret(file: ResolvedOption): string {
     const path = file.value as string;
     const text = this.#textOf(file).trim();
     // Reject characters that an HTTP header or a shell would alter, because such a secret could never match.
-    if (text === "" || text.length > SECRET_LENGTH_MAX || !pattern.test(text)) {
+    if (text === "" || text.length > SECRET_LENGTH_MAX || !/^[\x21-\x7e\s]+$/.test(text)) {
       throw new UsageError(
         `Cannot use ${path} for ${file.origin}: it must contain 1 to ${SECRET_LENGTH_MAX} printable ASCII characters without spaces`,
       );

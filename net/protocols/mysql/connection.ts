@@ -220,7 +220,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
     const { access, address, nonce } = this.#deps;
     if (access.isOpen) return ADMIN;
     const password = await access.passwordOf(user);
-    if (password !== undefined && isPassword(proof, password.digest, nonce)) return password.principal;
+    if (password?.digests.some((digest) => isPassword(proof, digest, nonce))) return password.principal;
     const account = await accountOf(access, user, proof, nonce, address);
     if (account !== undefined) return account;
     const used = proof.length > 0 ? "YES" : "NO";

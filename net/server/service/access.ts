@@ -2,6 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
+import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings } from "./compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { grantedNode } from "./granted_node.ts";
@@ -12,8 +13,8 @@ import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens 
 export interface AccessDeps {
   readonly clock: Clock;
   readonly random: Random;
-  /** The initial admin token. Without it, any client that can reach the node has full access. */
-  readonly token?: string | undefined;
+  /** The admin token or its file. Without it, any client that can reach the node has full access. */
+  readonly token?: string | AdminTokenFile | undefined;
   readonly signed?: SignedTokens | undefined;
   /** The node's download links, if several `Access` instances must share them. */
   readonly links?: DownloadLinks;
@@ -35,8 +36,8 @@ export class Access {
   readonly compatibility: CompatibilitySettings;
   readonly #node: NodeService;
   readonly #clock: Clock;
-  /** The digest of the initial admin token. */
-  readonly #digest: Uint8Array | undefined;
+  /** The digests of the admin tokens, or undefined if authentication is off. */
+  readonly #admin: Pick<AdminTokenFile, "digests"> | undefined;
   readonly #signed: SignedTokens | undefined;
   /**
    * Cached digests of valid tokens. Hashing the token on every request would make a short query about
@@ -51,13 +52,14 @@ export class Access {
     this.compatibility = new CompatibilitySettings(node, clock);
     this.#node = node;
     this.#clock = clock;
-    this.#digest = token === undefined || token === "" ? undefined : digestOf(token);
+    if (typeof token !== "string") this.#admin = token;
+    else if (token !== "") this.#admin = { digests: [digestOf(token)] };
     this.#signed = signed;
   }
 
   /** Whether authentication is off. */
   get isOpen(): boolean {
-    return this.#digest === undefined;
+    return this.#admin === undefined;
   }
 
   /**
@@ -65,7 +67,7 @@ export class Access {
    * @throws NodeError unauthorized, whose message never contains the token
    */
   admit(token: string | undefined): Principal | Promise<Principal> {
-    if (this.#digest === undefined) return ADMIN;
+    if (this.#admin === undefined) return ADMIN;
     if (token === undefined) {
       throw new NodeError(
         "unauthorized",
@@ -73,7 +75,7 @@ export class Access {
       );
     }
     const digest = this.#digests.get(token) ?? digestOf(token);
-    if (isSame(digest, this.#digest)) {
+    if (this.#admin.digests.some((admin) => isSame(digest, admin))) {
       this.#remember(token, digest);
       return ADMIN;
     }
@@ -87,16 +89,16 @@ export class Access {
    * Looks up credentials for challenge-response protocols, in which the token itself is never sent.
    *
    * @param user a token ID or `admin`
-   * @returns `SHA256(SHA256(token))` and its principal, or undefined if there is no such user
+   * @returns `SHA256(SHA256(token))` for each of the user's tokens and the principal, or undefined if there is no such user
    */
   async passwordOf(
     user: string,
-  ): Promise<{ readonly digest: Uint8Array; readonly principal: Principal } | undefined> {
+  ): Promise<{ readonly digests: readonly Uint8Array[]; readonly principal: Principal } | undefined> {
     if (user === ADMIN.id) {
-      return this.#digest === undefined ? undefined : { digest: this.#digest, principal: ADMIN };
+      return this.#admin === undefined ? undefined : { digests: this.#admin.digests, principal: ADMIN };
     }
     const token = isAccount(user) ? undefined : await this.tokens.find(user);
-    return token === undefined ? undefined : { digest: token.digest, principal: principalOf(token) };
+    return token === undefined ? undefined : { digests: [token.digest], principal: principalOf(token) };
   }
 
   /** Returns the node, restricted to the principal's permissions. */

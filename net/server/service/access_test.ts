@@ -105,7 +105,8 @@ Deno.test("a token expires, and its stored digest cannot be used to authenticate
   const { id, token } = await cluster.finish(access.tokens.create({ ...TOKEN_REQUEST, expiresMs }));
   await cluster.finish(admit(access, token));
   const kept = assertDefined(await cluster.finish(access.passwordOf(id)), "password");
-  for (const stolen of [kept.digest.toHex(), kept.digest.toBase64(), `wr_${id}_${"A".repeat(43)}`]) {
+  const digest = assertDefined(kept.digests[0], "digest");
+  for (const stolen of [digest.toHex(), digest.toBase64(), `wr_${id}_${"A".repeat(43)}`]) {
     await rejects(cluster.finish(admit(access, stolen)), { code: "unauthorized" });
   }
   await cluster.advance(10_000);

@@ -1,0 +1,67 @@
+import { readFileSync, statSync } from "node:fs";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock, EventSink } from "../../../core/base/ports.ts";
+import { parseTokenFile, type TokenFile } from "../../common/token_file.ts";
+import { digestOf } from "./tokens.ts";
+
+/** The minimum interval between checks for a changed file. */
+const CHECK_INTERVAL_MS = 1_000;
+
+/**
+ * The admin tokens from `--token-file`. A changed file is reloaded on the next use. If the file becomes
+ * unusable, the node logs an event and keeps the previous tokens, so authentication is never turned off.
+ */
+export class AdminTokenFile {
+  readonly #path: string;
+  readonly #clock: Clock;
+  readonly #events: EventSink;
+  #tokens: readonly string[];
+  #digests: readonly Uint8Array[];
+  #checkMs: Milliseconds;
+  /** The error from the last check, if it failed. A repeated error is logged only once. */
+  #error: string | undefined;
+
+  constructor({ path, tokens }: TokenFile, clock: Clock, events: EventSink) {
+    this.#path = path;
+    this.#clock = clock;
+    this.#events = events;
+    this.#tokens = tokens;
+    this.#digests = tokens.map(digestOf);
+    this.#checkMs = isPipeOrDevice(path) ? Infinity : clock.nowMs();
+  }
+
+  /** The digests of the current tokens. The list is never empty. */
+  get digests(): readonly Uint8Array[] {
+    if (this.#clock.nowMs() >= this.#checkMs) this.#reload();
+    return this.#digests;
+  }
+
+  #reload(): void {
+    this.#checkMs = this.#clock.nowMs() + CHECK_INTERVAL_MS;
+    const file = this.#path;
+    try {
+      if (isPipeOrDevice(file)) throw new Error("it is not a regular file");
+      const tokens = parseTokenFile(readFileSync(file, "utf8"));
+      this.#error = undefined;
+      if (tokens.join("\n") === this.#tokens.join("\n")) return;
+      this.#tokens = tokens;
+      this.#digests = tokens.map(digestOf);
+      this.#events.event("token_file_changed", { file, tokens: tokens.length });
+    } catch (cause) {
+      const error = (cause as Error).message;
+      if (error === this.#error) return;
+      this.#error = error;
+      this.#events.event("token_file_unusable", { file, error, advice: "the previous tokens remain valid" });
+    }
+  }
+}
+
+/** A pipe, such as `--token-file <(command)`, can be read only once. A second read could block the node. */
+function isPipeOrDevice(path: string): boolean {
+  try {
+    const stats = statSync(path);
+    return !stats.isFile() && !stats.isDirectory();
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,45 @@
+import { deepStrictEqual } from "node:assert/strict";
+import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { ADMIN } from "../../common/principal.ts";
+import { Access } from "./access.ts";
+import { AdminTokenFile } from "./admin_tokens.ts";
+import { digestOf } from "./tokens.ts";
+
+Deno.test("Access follows changes to the token file, and keeps its tokens while the file is unusable", async () => {
+  const path = await Deno.makeTempFile();
+  const clock = new ManualClock();
+  const logged: string[] = [];
+  const token = new AdminTokenFile({ path, tokens: ["old"] }, clock, { event: (name) => logged.push(name) });
+  const access = new Access(new FakeNodeService(), { clock, random: new SeededRandom(1), token });
+  const isAdmin = (candidate: string | undefined): boolean => {
+    try {
+      return access.admit(candidate) === ADMIN;
+    } catch {
+      return false;
+    }
+  };
+  /** Writes or deletes the file, and returns the tokens that are accepted a second later. */
+  const acceptedWith = async (text: string | undefined) => {
+    await (text === undefined ? Deno.remove(path) : Deno.writeTextFile(path, text));
+    await clock.advance(1_000);
+    return ["old", "new", "", undefined].filter(isAdmin);
+  };
+  deepStrictEqual(await acceptedWith("old\n"), ["old"]);
+  deepStrictEqual(await acceptedWith("old\nnew\n"), ["old", "new"]);
+  deepStrictEqual((await access.passwordOf("admin"))?.digests, ["old", "new"].map(digestOf));
+  deepStrictEqual(await acceptedWith("new\n"), ["new"]);
+  deepStrictEqual(logged.splice(0), ["token_file_changed", "token_file_changed"]);
+  for (const text of ["", "\n", "old new", "old\nnew\nthird", undefined]) {
+    deepStrictEqual(await acceptedWith(text), ["new"]);
+  }
+  deepStrictEqual(logged, Array(3).fill("token_file_unusable"), "each distinct error is logged once");
+});
+
+Deno.test("AdminTokenFile does not read a pipe or device again", () => {
+  const logged: string[] = [];
+  const events = { event: (name: string) => logged.push(name) };
+  const file = new AdminTokenFile({ path: "/dev/null", tokens: ["old"] }, new ManualClock(), events);
+  deepStrictEqual([file.digests, logged], [[digestOf("old")], []]);
+});

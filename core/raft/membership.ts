@@ -12,6 +12,11 @@ export interface MemberAddresses {
   /** The address for HTTP clients. */
   readonly httpAddress: string;
   /**
+   * The node's `--node-name`, by which operators address it. It is stored as an address because older
+   * versions preserve and replicate any address field, so the name needs no new format.
+   */
+  readonly nameAddress?: string;
+  /**
    * Addresses for other client protocols. Each protocol chooses its field name, and the core only stores the
    * value.
    */

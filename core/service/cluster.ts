@@ -47,7 +47,7 @@ export interface Cluster {
   handleForwarded(protocol: string, response: ForwardedHandler): void | Promise<void>;
 }
 
-export interface MemberStatus extends MemberAddresses {
+export interface MemberStatus extends MemberAddresses, Pick<MemberTraits, "certificateName"> {
   readonly id: NodeId;
   /** A learner becomes a voter when it has caught up. Stand-bys and spares keep their roles. */
   readonly role: "leader" | "voter" | "learner" | "stand_by" | "spare";

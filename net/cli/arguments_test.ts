@@ -475,7 +475,7 @@ Deno.test("parseCommandLine() reads the URL from an argument, --url or WALRAFT_U
 
 Deno.test("parseCommandLine() requires an ID and a change for member", () => {
   assert.deepEqual(options(MEMBER, "member http://a:1,http://b:2 3 --role stand_by --timeout-ms 5"), {
-    memberId: 3,
+    node: 3,
     urls: ["http://a:1", "http://b:2"],
     token: undefined,
     authority: undefined,
@@ -483,13 +483,20 @@ Deno.test("parseCommandLine() requires an ID and a change for member", () => {
     change: { role: "stand_by" },
   });
   assert.deepEqual(options(MEMBER, "member 3 --weight 0").urls, ["http://127.0.0.1:4001"]);
+  for (const url of ["", "db1", "http://a:1"]) {
+    assert.equal(options(MEMBER, `member ${url} node-2 --remove`.replace("  ", " ")).node, "node-2");
+  }
+  assert.equal(options(SERVE, "serve --data d --node-name db.1").nodeName, "db.1");
+  for (const name of ["7", "a:1", "a,b"]) {
+    assertRejected(/for --node-name/, `serve --data d --node-name ${name}`);
+  }
   assert.equal(options(MEMBER, "member 3 --remove").change, undefined);
   const before = options(MEMBER, "member 3 --remove http://a:1");
   assert.deepEqual([before.change, before.urls], [undefined, ["http://a:1"]]);
   assertRejected(/missing required argument 'id'/, "member");
   assertRejected(/Nothing to do for member 3/, "member 3");
   assertRejected(/Cannot use --remove with --role/, "member 3 --remove --weight 1");
-  for (const id of ["0", "x", "1.5", "9999999999999999"]) {
-    assertRejected(/specify the numeric node ID/, `member ${id} --weight 1`);
+  for (const id of ["0", "007", "9999999999999999"]) {
+    assertRejected(/specify the node name or ID/, `member ${id} --weight 1`);
   }
 });

@@ -58,6 +58,8 @@ export interface ProtocolListener extends HostPort {
 
 export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly dataDirectory: string;
+  /** If absent, the node is known by the name on its `raftTls` certificate, if it has one. */
+  readonly nodeName?: string;
   readonly http: HostPort;
   readonly raft: HostPort;
   /** The advertised HOST:PORT. Defaults to the listen address. */

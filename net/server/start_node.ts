@@ -144,9 +144,8 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       waitsFor = reason;
     },
   });
-  const { createDatabases, mysqlSnapshotIsolation, tokenFile } = options;
-  const token = tokenFile === undefined ? options.token : new AdminTokenFile(tokenFile, clock, events);
-  const access = new Access(node, { clock, random, token, signed });
+  const { createDatabases, mysqlSnapshotIsolation } = options;
+  const access = new Access(node, { clock, random, token: adminToken(options, clock, events), signed });
   const pages = forPages(node, access, options);
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
   const appFor = (client: Access): HttpHandler =>
@@ -177,6 +176,14 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events.event("stopped", {});
     },
   };
+}
+
+function adminToken(
+  { token, tokenFile }: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): string | AdminTokenFile | undefined {
+  return tokenFile === undefined ? token : new AdminTokenFile(tokenFile, clock, events);
 }
 
 /** Drains client requests before stopping the node. */
@@ -398,8 +405,11 @@ function loadProtocols(
   }));
 }
 
-function wantedOf({ role, weight, failureDomain }: ServeOptions): MemberChange {
+function wantedOf(
+  { nodeName, role, weight, failureDomain }: ServeOptions,
+): MemberChange & Pick<NewMember, "nameAddress"> {
   return {
+    ...(nodeName === undefined ? {} : { nameAddress: nodeName }),
     ...(role === undefined ? {} : { role }),
     ...(weight === undefined ? {} : { weight }),
     ...(failureDomain === undefined ? {} : { failureDomain }),

@@ -68,7 +68,9 @@ async function writeOnAll(nodes: readonly NodeProcess[], name: string, text: str
 
 function untilStatus(nodes: readonly NodeProcess[], token: string, status: number): Promise<void> {
   return eventually(`every node responds to ${token} with ${status}`, async () => {
-    const responses = await Promise.all(nodes.map((node) => node.request("GET", "/v1/me", undefined, bearer(token))));
+    const responses = await Promise.all(
+      nodes.map((node) => node.request("GET", "/v1/me", undefined, bearer(token))),
+    );
     return responses.every((response) => response.status === status);
   });
 }
@@ -99,6 +101,7 @@ async function startNodes(cluster: ProcessCluster): Promise<string> {
     node.extra.push("--raft-tls", fileOf(node, ""), "--token-file", fileOf(node, "token"));
     node.extra.push("--tls-cert", fileOf(node, "cert.pem"), "--tls-key", fileOf(node, "key.pem"));
   }
+  nodes[1]!.extra.push("--node-name", "second");
   await writeOnAll(nodes, "ca.pem", ca);
   await writeOnAll(nodes, "token", "old-token\n");
   for (const node of nodes) node.start();
@@ -157,4 +160,8 @@ Deno.test("the admin token and the CA are rotated under load without a failed re
   await nodes[2]!.stop();
   nodes[2]!.start();
   await untilWritable(nodes, "new-token");
+
+  // Nodes keep their names. The default name comes from the certificate.
+  const { body: { members } } = await nodes[2]!.request("GET", "/v1/cluster", undefined, bearer("new-token"));
+  deepStrictEqual(members.map(({ name }: { name: string }) => name).sort(), ["node-1", "node-3", "second"]);
 });

@@ -152,11 +152,11 @@ export class MemberAdmin {
   }
 
   /**
-   * Returns the member in a form that all nodes can read. If any node is too old to read certificate names,
-   * the name is omitted. The member continues to announce its certificate name until the name is recorded.
+   * Returns the member in a form that all nodes can read. If any node is too old to read node and certificate
+   * names, they are omitted. The member continues to announce the names until they are recorded.
    */
   #readable(member: NewMember): NewMember {
-    const { certificateName: _, ...readable } = member;
+    const { certificateName: _certificate, nameAddress: _name, ...readable } = member;
     return this.#deps.versions.readCertificates ? member : readable;
   }
 

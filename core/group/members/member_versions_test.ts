@@ -67,19 +67,21 @@ Deno.test("a node uses new SQL functions only while no older node is connected",
   await cluster.close();
 });
 
-Deno.test("certificate names enter the membership only once every node can read them", async () => {
+Deno.test("node and certificate names enter the membership only once every node can read them", async () => {
   const cluster = await NodeCluster.start(3);
   const names = () =>
     cluster.node(1).member.group.known.current.members.map((member) => member.certificateName);
+  const nodeName = () => cluster.node(1).member.group.known.current.members[1]?.nameAddress;
   // Node 3 still runs version 0.1, while the others restart with certificates.
   cluster.network.versions.set(3, 2);
   for (const id of [3, 2, 1]) {
-    if (id !== 3) cluster.wanted.set(id, { certificateName: `node-${id}` });
+    if (id !== 3) cluster.wanted.set(id, { certificateName: `node-${id}`, nameAddress: `db${id}` });
     await cluster.restart(id);
     await cluster.until(() => cluster.members.every(({ node }) => node.isReady()));
     await cluster.finish(cluster.write(id, "CREATE TABLE IF NOT EXISTS t(a)"));
   }
   deepStrictEqual(names(), [undefined, undefined, undefined]);
+  deepStrictEqual(nodeName(), undefined);
 
   cluster.network.versions.delete(3);
   cluster.wanted.set(3, { certificateName: "node-3" });
@@ -89,5 +91,6 @@ Deno.test("certificate names enter the membership only once every node can read 
   await cluster.finish(cluster.node(1).transferLeadership(to, 5_000));
   await cluster.until(() => !names().includes(undefined));
   deepStrictEqual(names(), ["node-1", "node-2", "node-3"]);
+  deepStrictEqual(nodeName(), "db2");
   await cluster.close();
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { options } from "../../../tests/support/parsed_line.ts";
-import { answer, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import { answer, clusterResponse, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { MEMBER } from "./member.ts";
 
@@ -36,4 +36,25 @@ Deno.test("member fails with the cluster's error", async () => {
     MEMBER.run(read(node.url, "--role spare"), capturedContext()),
     (error) => isWalraftError(error, "membership_change_refused"),
   );
+});
+
+Deno.test("member finds a node by name, and changes nothing if the name is unknown or ambiguous", async () => {
+  const sent: string[] = [];
+  await using node = new ScriptedNode(async ({ method, path }, self) => {
+    if (method !== "GET") {
+      sent.push(`${method} ${path.replace(/\?.*/, "")}`);
+      return answer({ id: 2 });
+    }
+    const cluster = await clusterResponse(Array(5).fill(self), self).json();
+    const names = [undefined, "node-3", "node-2", "twin", "twin"];
+    return answer({ ...cluster, members: names.map((name, i) => ({ ...cluster.members[i], name })) });
+  });
+  const context = capturedContext();
+  const remove = (name: string) =>
+    MEMBER.run(options(MEMBER, `member ${node.url} ${name} --remove`), context);
+  await assert.rejects(remove("node"), /no node has that name; .* 1 \(127.*, 2 \(node-3, 127/);
+  await assert.rejects(remove("twin"), /2 nodes have that name; .* IDs: 4 \(twin, .*\), 5 \(twin, /);
+  assert.equal(await remove("node-3"), 0);
+  assert.deepEqual(sent, ["DELETE /v1/cluster/members/2"]);
+  assert.equal(context.output.out, "removed member 2 (node-3)\n");
 });

@@ -41,6 +41,11 @@ with --check, which also fails if the databases cannot be listed.`,
 
 const text = (value: number | undefined): string => (value === undefined ? "-" : String(value));
 
+function describeNode({ members }: ClusterInfo, id: number): string {
+  const name = members.find((member) => member.id === id)?.name;
+  return name === undefined ? `node ${id}` : `node ${id} (${name})`;
+}
+
 /** Formats the cluster summary, followed by tables of members and databases. */
 export function formatStatus(
   cluster: ClusterInfo,
@@ -48,7 +53,8 @@ export function formatStatus(
   columns: number | undefined,
   trouble: readonly string[] = [],
 ): string {
-  const leader = cluster.leaderId === undefined ? "none" : `node ${cluster.leaderId}`;
+  const leader = cluster.leaderId === undefined ? "none" : describeNode(cluster, cluster.leaderId);
+  const hasNames = cluster.members.some(({ name }) => name !== undefined);
   const head = `cluster ${cluster.clusterId}  leader ${leader}  term ${cluster.term}  ` +
     `committed ${cluster.commitIndex}  tip ${cluster.tip}${
       cluster.changing ? "  (membership change in progress)" : ""
@@ -57,9 +63,21 @@ export function formatStatus(
       trouble.map((line) => `trouble: ${line}\n`).join("")
     }${trouble.length === 0 ? "" : "\n"}`;
   const members = alignTable(
-    ["id", "role", "http", "raft", "weight", "domain", "match index", "lag", "last contact"],
+    [
+      "id",
+      ...hasNames ? ["name"] : [],
+      "role",
+      "http",
+      "raft",
+      "weight",
+      "domain",
+      "match index",
+      "lag",
+      "last contact",
+    ],
     cluster.members.map((member) => [
       String(member.id),
+      ...hasNames ? [member.name ?? "-"] : [],
       member.role,
       member.httpAddress,
       member.raftAddress,
@@ -69,7 +87,7 @@ export function formatStatus(
       text(member.lag),
       member.lastContactMs === undefined ? "-" : `${Math.round(member.lastContactMs)} ms`,
     ]),
-    [true, false, false, false, true, true, true, true, true],
+    [true, ...hasNames ? [false] : [], false, false, false, true, true, true, true, true],
     columns,
   );
   const shown = typeof databases === "string" ? databases : databases.slice(0, SHOWN_MAX);

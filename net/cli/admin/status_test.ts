@@ -92,3 +92,15 @@ Deno.test("status --check exits with 1 for problems that plain status only print
   assert.deepEqual(await codes({ age_ms: 60_000 }), [0, 1, 1]);
   assert.deepEqual(await codes({}, () => failure("forbidden", {}, 403)), [0, 1, 1]);
 });
+
+Deno.test("status shows node names in the summary, the problems and the table", async () => {
+  await using node = new ScriptedNode(async ({ path }, self) => {
+    if (path !== "/v1/cluster") return answer({ databases: [] });
+    const cluster = await clusterResponse([self], self).json();
+    return answer({ ...cluster, disk_full: true, members: [{ ...cluster.members[0], name: "db-a" }] });
+  });
+  const context = capturedContext();
+  await runStatus(options(node.url), context);
+  assert.match(context.output.out, /leader node 1 \(db-a\) [^]*\ntrouble: node 1 \(db-a, 127/);
+  assert.match(context.output.out, /\nid +name +role .*\n.*\n 1 +db-a +leader /);
+});

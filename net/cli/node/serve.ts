@@ -30,6 +30,13 @@ export const SERVE_OPTIONS = [
   { kind: "text", name: "data", value: "DIR", help: "data directory (required)" },
   {
     kind: "text",
+    name: "node-name",
+    value: "NAME",
+    defaultText: "the name on the --raft-tls certificate",
+    help: "name of this node in walraft status, walraft member and the console",
+  },
+  {
+    kind: "text",
     name: "http",
     value: "HOST:PORT",
     default: "127.0.0.1:4001",
@@ -181,6 +188,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     ...tuning,
     insecure: readInsecure({ ...tuning, tls }, http, checks),
     dataDirectory,
+    ...readNodeName(given.nodeName, reader.origin("node-name")),
     http,
     raft: parseHostPort(given.raft, reader.origin("raft")),
     advertiseHttp: readAdvertised(given.advertiseHttp, reader.origin("advertise-http")),
@@ -266,6 +274,16 @@ function readListeners(given: Given, reader: OptionReader): readonly ProtocolLis
     }
     return { protocol, ...address, advertised: formatHostPort(reported) };
   });
+}
+
+function readNodeName(nodeName: string | undefined, origin: string): Pick<ServeOptions, "nodeName"> {
+  if (nodeName === undefined) return {};
+  // A name of only digits would be mistaken for a node ID.
+  if (/^(?!\d+$)[A-Za-z0-9][\w.-]{0,63}$/.test(nodeName)) return { nodeName };
+  throw new UsageError(
+    `Cannot use "${nodeName}" for ${origin}: use up to 64 letters, digits, dots, dashes and underscores, ` +
+      "starting with a letter or digit, such as node-1; a number alone is reserved for node IDs",
+  );
 }
 
 function readAdvertised(text: string | undefined, origin: string): string | undefined {

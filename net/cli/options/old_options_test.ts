@@ -13,14 +13,14 @@ const SECRET = "s".repeat(32);
 Deno.test("parseCommandLine() accepts a bare host name where version 0.1 did", () => {
   const read = (line: string) => {
     const { command, options } = parse(line, { WALRAFT_URL: "http://other:1" }) as never;
-    const { urls, database, file, memberId, assumedHost } = options as never;
-    return { command: (command as Command).name, urls, database, file, memberId, assumedHost };
+    const { urls, database, file, node, assumedHost } = options as never;
+    return { command: (command as Command).name, urls, database, file, node, assumedHost };
   };
-  const none = { database: undefined, file: undefined, memberId: undefined, assumedHost: undefined };
+  const none = { database: undefined, file: undefined, node: undefined, assumedHost: undefined };
   const urls = ["db-server"];
   assert.deepEqual(read("status db-server"), { ...none, command: "status", urls });
   for (const line of ["member 3 db-server --remove", "member db-server 3 --remove"]) {
-    assert.deepEqual(read(line), { ...none, command: "member", urls, memberId: 3 });
+    assert.deepEqual(read(line), { ...none, command: "member", urls, node: 3 });
   }
   assert.deepEqual(read("load db-server shop f"), {
     ...none,

@@ -112,7 +112,9 @@ export class OptionReader {
   /** Returns the secrets from `--NAME` or `--NAME-file`. They are separated by whitespace, typically one per line. */
   secrets(name: string): readonly string[] {
     const file = this.#secretFile(name);
-    const text = file === undefined ? this.#options.get(name)?.value as string | undefined : this.#readSecret(file);
+    const text = file === undefined
+      ? this.#options.get(name)?.value as string | undefined
+      : this.#readSecret(file);
     return text?.trim().split(/\s+/) ?? [];
   }
 

@@ -134,6 +134,11 @@ function readServiceOptions(
   if (isContainer && isKubernetes) {
     throw new UsageError("Cannot combine --container with --kubernetes; run the command once for each");
   }
+  if (isKubernetes && reader.source("node-name") !== undefined) {
+    throw new UsageError(
+      "Cannot use --node-name with --kubernetes: every pod would have the same name; omit it, and use --raft-tls to name the pods",
+    );
+  }
   const form = isContainer ? "container" : isKubernetes ? "kubernetes" : "systemd";
   const chosen = form === "systemd" ? {} : {
     data: CONTAINER_DATA,

@@ -27,6 +27,11 @@ export interface DatabaseInfo {
 
 export interface MemberInfo {
   readonly id: number;
+  /**
+   * The node's `--node-name`, or else the name on its `--raft-tls` certificate. Absent if it has neither, or
+   * if the responding node runs a version that does not report names.
+   */
+  readonly name?: string;
   /** A learner becomes a voter once it has caught up. Standbys and spares keep their role. */
   readonly role: "leader" | "voter" | "learner" | "stand_by" | "spare";
   readonly httpAddress: string;
@@ -190,6 +195,7 @@ function toMemberInfo(value: unknown): MemberInfo {
   const json = asObject(value);
   return {
     id: asNumber(json.id),
+    ...(typeof json.name === "string" ? { name: json.name } : {}),
     role: asOneOf(json.role, ["leader", "voter", "learner", "stand_by", "spare"], "learner"),
     httpAddress: asString(json.http_address),
     raftAddress: asString(json.raft_address),

@@ -68,7 +68,9 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
   const ofMembers = cluster.members.flatMap((member) => {
     const trouble = troubleOf(member, responses.get(member.id), cluster.leaderId !== undefined, url);
     if (trouble === undefined) return [];
-    return [{ memberId: member.id, text: `node ${member.id} (${member.httpAddress}) ${trouble}` }];
+    const { id, name, httpAddress } = member;
+    const details = name === undefined ? httpAddress : `${name}, ${httpAddress}`;
+    return [{ memberId: id, text: `node ${id} (${details}) ${trouble}` }];
   });
   const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
     memberId: undefined,

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Client, MemberChange } from "../../client/mod.ts";
+import type { Client, MemberChange, MemberInfo } from "../../client/mod.ts";
 import { ConfirmDialog, Dialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
 import type { MemberOverview } from "./overview.ts";
@@ -44,11 +44,15 @@ type Step = "lead" | "remove" | Role;
 /** Offers the actions for one node. Each action explains its effect and asks for confirmation. */
 export function MemberDialog({ client, member, onClose }: MemberDialogProps) {
   const [step, setStep] = useState<Step>();
-  const { id } = member.info;
+  const props = { client, id: member.info.id, label: labelOf(member.info), onClose };
   if (step === undefined) return <ChooseStep member={member} onChoose={setStep} onClose={onClose} />;
-  if (step === "lead") return <LeadStep client={client} id={id} onClose={onClose} />;
-  if (step === "remove") return <RemoveStep client={client} id={id} onClose={onClose} />;
-  return <RoleStep client={client} id={id} role={step} onClose={onClose} />;
+  if (step === "lead") return <LeadStep {...props} />;
+  if (step === "remove") return <RemoveStep {...props} />;
+  return <RoleStep {...props} role={step} />;
+}
+
+function labelOf({ id, name }: MemberInfo): string {
+  return name === undefined ? String(id) : `${id} (${name})`;
 }
 
 interface ChooseStepProps extends Pick<MemberDialogProps, "member" | "onClose"> {
@@ -59,7 +63,7 @@ function ChooseStep({ member: { info, state }, onChoose, onClose }: ChooseStepPr
   const current = info.role === "leader" || info.role === "learner" ? "voter" : info.role;
   const mayLead = info.role === "voter" && state === "follows";
   return (
-    <Dialog title={`Node ${info.id}`} onClose={onClose}>
+    <Dialog title={`Node ${labelOf(info)}`} onClose={onClose}>
       <dl>
         <dt>HTTP address</dt>
         <dd>{info.httpAddress}</dd>
@@ -118,16 +122,18 @@ function Choice({ name, meaning, onChoose }: ChoiceProps) {
 
 interface StepProps extends Pick<MemberDialogProps, "client" | "onClose"> {
   readonly id: number;
+  /** The node's ID, followed by its name if it has one. */
+  readonly label: string;
 }
 
-function LeadStep({ client, id, onClose }: StepProps) {
+function LeadStep({ client, id, label, onClose }: StepProps) {
   const transfer = async () => {
     await client.transfer(id);
-    report(`Node ${id} is now the leader`);
+    report(`Node ${label} is now the leader`);
   };
   return (
     <ConfirmDialog
-      title={`Make node ${id} the leader`}
+      title={`Make node ${label} the leader`}
       action="Transfer leadership"
       onConfirm={transfer}
       onClose={onClose}
@@ -137,15 +143,15 @@ function LeadStep({ client, id, onClose }: StepProps) {
   );
 }
 
-function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Role }) {
+function RoleStep({ client, id, label, role, onClose }: StepProps & { readonly role: Role }) {
   const change = async () => {
     await client.changeMember(id, { role });
-    report(`Changed the role of node ${id}`);
+    report(`Changed the role of node ${label}`);
   };
   const { title, meaning } = ROLES.find((each) => each.role === role)!;
   return (
     <ConfirmDialog
-      title={`Node ${id}: ${title}`}
+      title={`Node ${label}: ${title}`}
       action="Change role"
       isDangerous={role === "spare"}
       onConfirm={change}
@@ -157,14 +163,14 @@ function RoleStep({ client, id, role, onClose }: StepProps & { readonly role: Ro
   );
 }
 
-function RemoveStep({ client, id, onClose }: StepProps) {
+function RemoveStep({ client, id, label, onClose }: StepProps) {
   const remove = async () => {
     await client.removeMember(id);
-    report(`Removed node ${id}`);
+    report(`Removed node ${label}`);
   };
   return (
     <ConfirmDialog
-      title={`Remove node ${id}`}
+      title={`Remove node ${label}`}
       action="Remove node"
       isDangerous
       nameToType={`node ${id}`}

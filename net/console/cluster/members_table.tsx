@@ -96,8 +96,11 @@ function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: Mem
   return (
     <tr class={state}>
       <th scope="row">
-        <strong>Node {info.id}</strong>
-        <small title={info.httpAddress}>{info.httpAddress}</small>
+        <strong title={info.name}>{info.name ?? `Node ${info.id}`}</strong>
+        <small title={info.httpAddress}>
+          {info.name === undefined ? "" : `Node ${info.id}, `}
+          {info.httpAddress}
+        </small>
       </th>
       <td class="state">
         <strong>{word}</strong>

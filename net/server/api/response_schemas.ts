@@ -232,6 +232,8 @@ const Unsigned = z.union([Count, z.string()]);
 
 export const Member = z.strictObject({
   id: z.int(),
+  /** The node's `--node-name`, or else the name on its `--raft-tls` certificate. Absent if it has neither. */
+  name: z.string().optional(),
   raft_address: z.string(),
   /** A `HOST:PORT` address. Prefix it with the scheme of the current request to get a URL. */
   http_address: z.string(),

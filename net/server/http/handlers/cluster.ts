@@ -146,8 +146,10 @@ function toArchiveBody(archive: ArchiveStatus): ResponseBody<"Cluster">["archive
 }
 
 function toMemberBody(member: MemberStatus): ResponseBody<"Member"> {
+  const name = member.nameAddress ?? member.certificateName;
   return {
     id: member.id,
+    ...(name === undefined ? {} : { name }),
     raft_address: member.raftAddress,
     http_address: member.httpAddress,
     role: member.role,

@@ -240,6 +240,7 @@ const CALLS: {
   forward: ["admin", (node) => node.forward(1, { protocol: "none", body: new Uint8Array() }, 1_000)],
   handleForwarded: ["admin", (node) => node.handleForwarded("none", () => Promise.resolve(new Uint8Array()))],
   changeIndex: ["nothing", (node) => node.changeIndex("shop")],
+  schemaIndex: ["nothing", (node) => node.schemaIndex("shop")],
   listDatabases: ["nothing", (node) => node.listDatabases()],
   describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
   createDatabase: ["schema", (node) => node.createDatabase("shop", false, 1_000)],

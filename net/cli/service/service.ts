@@ -55,7 +55,7 @@ export interface ServiceOptions {
 
 /** Returns a header comment that explains how to provide the bucket's access keys in `file`. */
 export const archiveKeysNote = (file: string): string =>
-  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
+  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=… (with an IAM role, only AWS_REGION=…), and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
 
 export const SERVICE = command({
   name: "service",

@@ -1,0 +1,113 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # .ci/run installs Debian packages as root. The container test needs privileges to create namespaces.
+    container:
+      image: node:24-trixie
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The upgrade tests run earlier releases from the Git history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
+
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Check that the tag matches the version
+        if: github.ref_type == 'tag'
+        run: |
+          expected="v$(jq -r .version deno.json)"
+          if [ "$GITHUB_REF_NAME" != "$expected" ]; then
+            echo "Cannot release $GITHUB_REF_NAME: the version in deno.json requires the tag $expected"
+            exit 1
+          fi
+      - name: Build the executables and the npm package
+        run: |
+          for target in linux-x64 linux-arm64 macos-x64 macos-arm64; do
+            npx -y deno@2.9.6 task build --target "$target"
+          done
+          npx -y deno@2.9.6 task pack
+          cd dist
+          sha256sum walraft-* > SHA256SUMS
+      - uses: actions/upload-artifact@v6
+        with:
+          name: dist
+          path: dist/
+          if-no-files-found: error
+          retention-days: 7
+
+  smoke:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { target: linux-x64, runner: ubuntu-24.04 }
+          - { target: linux-arm64, runner: ubuntu-24.04-arm }
+          - { target: macos-x64, runner: macos-15-intel }
+          - { target: macos-arm64, runner: macos-15 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v7
+        with:
+          name: dist
+          path: dist
+      - name: Run the executable
+        env:
+          EXECUTABLE: dist/walraft-${{ matrix.target }}
+        # Artifacts do not keep file modes.
+        run: chmod +x "$EXECUTABLE" && .ci/smoke "$EXECUTABLE"
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: [test, smoke]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: dist
+      - run: sha256sum --check SHA256SUMS
+      - name: Attach the files to the tag's release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          if gh release view "$GITHUB_REF_NAME" > /dev/null; then
+            gh release upload "$GITHUB_REF_NAME" walraft-* SHA256SUMS
+          else
+            gh release create "$GITHUB_REF_NAME" walraft-* SHA256SUMS --verify-tag --notes "See CHANGELOG.md."
+          fi

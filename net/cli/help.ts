@@ -21,7 +21,10 @@ const CLIENT_GROUPS: OptionGroups = [["Connection options:", "url token token-fi
 
 const NODE_GROUPS: OptionGroups = [
   ["Network options:", "http raft http-port raft-port listen advertise-http advertise-raft advertise"],
-  ["Membership options:", "node-name bootstrap join role weight failure-domain allow-old-members"],
+  [
+    "Membership options:",
+    "node-name bootstrap join role weight failure-domain allow-old-members removed-exit-code",
+  ],
   [
     "Security options:",
     "token token-file jwt-key-file cluster-secret cluster-secret-file raft-tls tls-cert tls-key tls-ca " +

@@ -81,6 +81,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly allowOldMembers: boolean;
   /** Whether to stop when standard input closes. */
   readonly exitWithParent: boolean;
+  /** The process's exit code if the node was removed from the cluster. */
+  readonly removedExitCode: number;
   /**
    * Whether version 0.1 created the data directory. If so, the options that version 0.1 allowed are still
    * accepted.

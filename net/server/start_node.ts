@@ -5,6 +5,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { MemberChange, NewMember } from "../../core/service/cluster.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
+import { NodeRemovedError } from "../../core/group/members/removal_check.ts";
 import { ConsoleEvents } from "../../core/host/console_events.ts";
 import { DataDirLock } from "../../core/host/data_dir_lock.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
@@ -170,7 +171,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     app: appFor(new Access(node, { clock, random, links: access.links })),
     events,
     stop: async () => {
-      await stopInOrder(jobWaits, [server, ...servers], hrana, node).catch(fatal(events));
+      await stopInOrder(jobWaits, [server, ...servers], hrana, node).catch(fatal(events, options));
       archive.close();
       lock.release();
       events.event("stopped", {});
@@ -309,10 +310,10 @@ function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: C
  * Returns the handler for fatal errors. It exits immediately, so that the node acknowledges no more writes,
  * including writes in progress (promise 1).
  */
-function fatal(events: ConsoleEvents): (error: Error) => void {
+function fatal(events: ConsoleEvents, { removedExitCode }: ServeOptions): (error: Error) => void {
   return (error) => {
     events.event("fatal", { reason: error.message });
-    Deno.exit(1);
+    Deno.exit(error instanceof NodeRemovedError ? removedExitCode : 1);
   };
 }
 
@@ -369,7 +370,7 @@ async function nodeOptions(
     createDatabases: options.createDatabases,
     slowMs: options.slowMs,
     memoryBytes: () => Deno.memoryUsage().rss,
-    onFatal: fatal(events),
+    onFatal: fatal(events, options),
   };
 }
 

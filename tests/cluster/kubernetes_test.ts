@@ -4,69 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
-import { runCommandLine } from "../../net/cli/command_line.ts";
 import { selfCommand } from "../../net/cli/self_command.ts";
-import { capturedContext } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { createSecrets, expand, mountSecrets, type PodSpec, print } from "./kubernetes_pods.ts";
 import { PRESENT_PROGRAM } from "./process_cluster.ts";
 
 const READY_MS_MAX = 60_000;
 const TOKEN = "t".repeat(32);
-
-interface PodSpec {
-  readonly containers: readonly [{
-    readonly args: readonly string[];
-    readonly readinessProbe: { readonly httpGet: { readonly path: string; readonly scheme: string } };
-    readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
-  }];
-  readonly volumes: readonly {
-    readonly name: string;
-    readonly secret: {
-      readonly secretName: string;
-      readonly items?: readonly { readonly key: string; readonly path: string }[];
-    };
-  }[];
-}
-
-async function print(words: readonly string[]): Promise<string> {
-  const context = capturedContext();
-  const code = await runCommandLine(words, context);
-  assert.equal(code, 0, context.output.err);
-  return context.output.out;
-}
-
-/**
- * Emulates the `kubectl create secret` commands at the top of the manifest, using a shell to parse their
- * arguments.
- */
-async function createSecrets(manifest: string, directory: string): Promise<void> {
-  for (const [, command] of manifest.matchAll(/^# +(kubectl create secret .*)$/gm)) {
-    const script = `kubectl() { printf '%s\\n' "$@"; }; ${command}`;
-    const { stdout } = await new Deno.Command("sh", { args: ["-c", script] }).output();
-    const [, , , name, ...files] = new TextDecoder().decode(stdout).trim().split("\n");
-    await Deno.mkdir(`${directory}/${name}`, { recursive: true });
-    for (const file of files) {
-      const [, key, source] = /^--from-file=([^=]+)=(.*)$/.exec(file) ?? assert.fail(file);
-      await Deno.copyFile(source!, `${directory}/${name}/${key}`);
-    }
-  }
-}
-
-/** Copies the secret files into `directory`, arranged as they would be in the pod's volumes. */
-async function mountSecrets({ volumes }: PodSpec, secrets: string, directory: string): Promise<void> {
-  for (const { name, secret: { secretName, items } } of volumes) {
-    const keys = [...Deno.readDirSync(`${secrets}/${secretName}`)].map((file) => file.name);
-    for (const { key, path } of items ?? keys.map((each) => ({ key: each, path: each }))) {
-      await Deno.mkdir(`${directory}/${name}/${path}`.replace(/[^/]*$/, ""), { recursive: true });
-      await Deno.copyFile(`${secrets}/${secretName}/${key}`, `${directory}/${name}/${path}`);
-    }
-  }
-}
-
-/** Expands variables like Kubernetes: `$(NAME)` is a variable, and `$$` is a literal dollar sign. */
-function expand(text: string, variables: Readonly<Record<string, string>>): string {
-  return text.replace(/\$\$|\$\((\w+)\)/g, (all, name) => all === "$$" ? "$" : variables[name] ?? all);
-}
 
 /**
  * Returns the arguments of pod `i`, replacing host names with loopback addresses and volumes with local

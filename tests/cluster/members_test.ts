@@ -3,6 +3,7 @@ import { runStatus } from "../../net/cli/admin/status.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { walraft } from "./run_walraft.ts";
 
 const SECRET = "right-5f2c81d0-5f2c81d0-5f2c81d0";
 const WRONG_SECRET = "other-93be07a6-93be07a6-93be07a6";
@@ -164,6 +165,13 @@ Deno.test("no write is lost while members join, leave, move and rejoin", async (
     const { code, output } = await fourth.ended();
     strictEqual(code, 1, output);
     match(output, new RegExp(`Node ${id} was removed from the cluster`));
+    // The generated systemd unit restarts a node after a failure, so its variables must select exit code 0.
+    const { stdout: unit } = await walraft(["service", "--data", fourth.dataDirectory]);
+    const variables = [...unit.matchAll(/^Environment=(WALRAFT_\w+)=(.*)$/gm)].map((found) => found.slice(1));
+    fourth.environment = Object.fromEntries(variables);
+    fourth.start();
+    const restarted = await fourth.ended();
+    strictEqual(restarted.code, 0, restarted.output);
     await writer.writes(20);
     await writer.stop();
     strictEqual(await memberOf(cluster, fourth), undefined);

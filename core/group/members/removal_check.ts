@@ -11,6 +11,9 @@ export interface RemovalCheckDeps extends Pick<GroupOptions, "clock" | "nodeId" 
   readonly calls: GroupCalls;
 }
 
+/** The fatal error of a removed node. Restarting the node cannot fix this error. */
+export class NodeRemovedError extends Error {}
+
 /**
  * Time without a leader before the first check, and the interval between checks. It is far longer than an
  * election.
@@ -50,7 +53,7 @@ export class RemovalCheck {
       const { isMember, index } = await calls.to(member, "standing", { id: nodeId });
       if (isMember) return;
       onFatal(
-        new Error(
+        new NodeRemovedError(
           `Node ${nodeId} was removed from the cluster at or before index ${index}, according to node ${member}; ` +
             "exiting. To bring the machine back, start it with an empty data directory and --join",
         ),

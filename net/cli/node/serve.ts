@@ -102,6 +102,16 @@ export const SERVE_OPTIONS = [
   ...SERVER_TLS,
   ...NODE_TUNING,
   { kind: "boolean", name: "exit-with-parent", default: false, help: "stop when standard input closes" },
+  {
+    kind: "integer",
+    name: "removed-exit-code",
+    value: "CODE",
+    default: 1,
+    min: 0,
+    // Shells reserve the higher codes.
+    max: 125,
+    help: "exit code if the node was removed from the cluster; 0 prevents a restart on failure",
+  },
   ...OLD_SERVE_OPTIONS,
   CONFIG,
 ] as const satisfies readonly OptionSpec[];
@@ -202,6 +212,7 @@ function readServeOptions(given: Given, reader: OptionReader): ServeOptions {
     failureDomain,
     allowOldMembers: readAllowOldMembers(given, reader, tuning, checks),
     exitWithParent,
+    removedExitCode: given.removedExitCode,
     isOlderDirectory: checks.isOlder,
     warnings: checks.warnings,
   };

@@ -1,24 +1,39 @@
+import { formatHostPort, isLoopback, isWildcard, parseHostPort } from "../../common/host_port.ts";
+import type { ServeOptions } from "../../server/serve_options.ts";
 import { shellQuote } from "../backup/shell_word.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
-/** A non-root user ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
+/** A non-root user and group ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
 export const CONTAINER_USER = 10_001;
 
 /** Returns a Containerfile that runs `serve` with these options. */
-export function containerfile({ flags, archive }: ServiceOptions): string {
-  const mounts = flags.filter(({ source }) => source !== undefined)
-    .map(({ source, value }) => ` --volume ${shellQuote(`${source}:${value}:ro`)}`);
-  const ports = flags.filter(({ name }) => name === "http")
-    .map(({ value }) => value.replace(/.*:/, "")).map((port) => ` --publish ${port}:${port}`);
-  const { words, note } = archiveOf(archive);
-  return `# Save as Containerfile next to the single-file walraft executable for Linux. Then run:
-#   docker build --tag walraft --file Containerfile .
-#   docker run --volume walraft:/data${[...mounts, words, ...ports].join("")} walraft
-# User ${CONTAINER_USER} must be able to read the mounted files.
-${note}FROM debian:trixie-slim
+export function containerfile({ flags, node, archive }: ServiceOptions): string {
+  const files = flags.flatMap(({ source, value }) => source === undefined ? [] : [{ source, value }]);
+  const sources = files.map(({ source }) => shellQuote(source)).join(" ");
+  const ports = publishedPorts(node);
+  const store = archiveOf(archive);
+  const run = [
+    "--volume walraft:/data",
+    ...files.map(({ source, value }) => `--volume ${shellQuote(`${source}:${value}:ro`)}`),
+    ...(ports?.map((port) => `--publish ${port}:${port}`) ?? ["--network host"]),
+    ...store.words,
+  ];
+  const header = [
+    "# Save as Containerfile next to the single-file walraft executable for Linux. Then run as root:",
+    "#   docker build --tag walraft --file Containerfile .",
+    ...(files.length === 0
+      ? []
+      : [`#   chgrp -RH ${CONTAINER_USER} ${sources}`, `#   chmod -R g+rX ${sources}`]),
+    ...store.commands,
+    `#   docker run ${run.join(" ")} walraft`,
+    ...store.notes,
+    ...addressNotes(node),
+  ];
+  return `${header.join("\n")}
+FROM debian:trixie-slim
 COPY --chmod=755 walraft /usr/local/bin/walraft
 RUN useradd --uid ${CONTAINER_USER} --create-home walraft && install -d -o walraft -m 700 /data
-USER ${CONTAINER_USER}
+USER ${CONTAINER_USER}:${CONTAINER_USER}
 ENV XDG_CACHE_HOME=/home/walraft/.cache
 # Unpack the program at build time rather than on every container start.
 RUN walraft --version
@@ -29,17 +44,52 @@ CMD ${JSON.stringify(["serve", ...flags.map(({ name, value }) => `--${name}=${va
 }
 
 /**
- * Returns the `docker run` arguments for an archive. An archive directory has the same path in the container
- * as on the host, because all nodes must use the same archive path.
+ * Returns the ports to publish, or undefined if the node needs the host's network. In a private network, a
+ * container cannot listen on the host's addresses, find the host's address in `--join`, or reach the host's
+ * loopback interface. Docker's default network also has no IPv6.
  */
-function archiveOf(archive: ServiceOptions["archive"]): { words: string; note: string } {
-  if (archive === undefined) return { words: "", note: "" };
+function publishedPorts({ http, raft, listeners, join, advertiseRaft }: ServeOptions): number[] | undefined {
+  const isAlone = isLoopback(raft.host) && join.length === 0 && advertiseRaft === undefined;
+  const addresses = [http, ...(isAlone ? [] : [raft]), ...listeners];
+  if (!addresses.every(({ host, port }) => isWildcard(host) && port !== 0)) return undefined;
+  if (!isAlone) {
+    if (advertiseRaft === undefined) return undefined;
+    const hosts = [advertiseRaft, ...join].map((address) => parseHostPort(address, "--join").host);
+    if (hosts.some((host) => isLoopback(host) || host.includes(":"))) return undefined;
+  }
+  return addresses.map(({ port }) => port);
+}
+
+/** Returns header comments about options that keep the node from serving other machines. */
+function addressNotes({ http, raft, listeners, join, clusterSecrets, raftTls }: ServeOptions): string[] {
+  const named = [{ ...http, protocol: "http" }, { ...raft, protocol: "raft" }, ...listeners];
+  const local = named.filter(({ host }) => isLoopback(host))
+    .map((address) => `${address.protocol}=${formatHostPort(address)}`);
+  // The file omits --bootstrap, and a node that has a secret or a certificate does not bootstrap by default.
+  const needsBootstrap = join.length === 0 && (clusterSecrets.length > 0 || raftTls !== undefined);
+  return [
+    ...(local.length === 0
+      ? []
+      : [`# Other machines cannot reach these loopback addresses: ${local.join(", ")}.`]),
+    ...(needsBootstrap
+      ? ["# To create the cluster, add --env WALRAFT_BOOTSTRAP=true to the first docker run only."]
+      : []),
+  ];
+}
+
+/**
+ * Returns the `docker run` arguments and the header lines for an archive. An archive directory has the same
+ * path in the container as on the host, because all nodes must use the same archive path.
+ */
+function archiveOf(archive: ServiceOptions["archive"]): Record<"words" | "commands" | "notes", string[]> {
+  if (archive === undefined) return { words: [], commands: [], notes: [] };
   if ("bucket" in archive) {
-    return { words: " --env-file archive.env", note: `${archiveKeysNote("archive.env")}\n` };
+    return { words: ["--env-file archive.env"], commands: [], notes: [archiveKeysNote("archive.env")] };
   }
   const { directory } = archive;
   return {
-    words: ` --volume ${shellQuote(`${directory}:${directory}`)}`,
-    note: `# That user must be able to write to ${directory}.\n`,
+    words: [`--volume ${shellQuote(`${directory}:${directory}`)}`],
+    commands: [`#   install -d -o ${CONTAINER_USER} -m 700 ${shellQuote(directory)}`],
+    notes: [],
   };
 }

@@ -1,9 +1,11 @@
 import { shellQuote } from "../backup/shell_word.ts";
 import { parseHostPort } from "../../common/host_port.ts";
+import type { CommandContext } from "../command.ts";
 import { CONTAINER_USER } from "./containerfile.ts";
 import {
   archiveKeysNote,
   CERTIFICATES_DIRECTORY,
+  DEFAULT_IMAGE,
   PODS,
   SECRETS_DIRECTORY,
   type ServiceFlag,
@@ -33,12 +35,17 @@ interface Secret {
 }
 
 /** Returns a manifest for a three-node cluster, with a volume per node and a service for clients. */
-export function kubernetesManifest(options: ServiceOptions): string {
+export function kubernetesManifest(
+  given: ServiceOptions,
+  { version }: Pick<CommandContext, "version">,
+): string {
+  const options = given.image === DEFAULT_IMAGE ? { ...given, image: `${DEFAULT_IMAGE}:${version}` } : given;
   const ports = portsOf(options.flags);
   const secrets = secretsOf(options).filter(({ files }) => files.length > 0);
   const hasTls = options.flags.some(({ name }) => name === "tls-cert");
   const hasArchive = options.archive !== undefined;
   return [
+    ...imageSteps(options.image),
     "# Save as walraft.yaml. Then run:",
     ...secrets.map(({ name, files }) =>
       `#   kubectl create secret generic ${name} ${
@@ -48,13 +55,32 @@ export function kubernetesManifest(options: ServiceOptions): string {
     ...(hasArchive ? [`#   kubectl create secret generic ${KEYS_SECRET} --from-env-file=archive.env`] : []),
     "#   kubectl apply --filename walraft.yaml",
     ...(hasArchive ? [archiveKeysNote("archive.env")] : []),
-    `# Clients connect to walraft-client:${
-      ports.clients[0]?.port
-    }. Create the image with walraft service --container.`,
+    `# Clients connect to walraft-client:${ports.clients[0]?.port}.`,
     ...(hasTls ? [CERTIFICATE_HOSTS] : []),
     services(ports),
     statefulSet(options, ports, secrets),
   ].join("\n");
+}
+
+/** Returns the header lines that build the image and make it available to Kubernetes. */
+function imageSteps(image: string): string[] {
+  // An image with a digest already exists.
+  if (image.includes("@")) return [];
+  const name = shellQuote(image);
+  return [
+    "# Build the image next to the single-file walraft executable for Linux:",
+    "#   walraft service --container > Containerfile",
+    `#   docker build --tag ${name} --file Containerfile .`,
+    ...(image.includes("/") ? [`#   docker push ${name}`] : [
+      `# Load the image into every Kubernetes node, for example with kind load docker-image ${name}.`,
+      "# To use a registry instead, create this manifest with --image REGISTRY/walraft:TAG.",
+    ]),
+  ];
+}
+
+/** A local image cannot be pulled. A registry's `latest` image can change, so it is always pulled. */
+function pullPolicy(image: string): string {
+  return /\/[^/:@]+(:latest)?$/.test(image) ? "Always" : "IfNotPresent";
 }
 
 /** The secret that provides the archive's access keys as environment variables. */
@@ -198,6 +224,7 @@ function containers(
   return `      containers:
         - name: walraft
           image: ${JSON.stringify(image)}
+          imagePullPolicy: ${pullPolicy(image)}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { type ArchivePlace, archivePlace } from "../../common/object_stores/archive_place.ts";
+import type { ServeOptions } from "../../server/serve_options.ts";
 import { command, EXIT } from "../command.ts";
 import { formatHostPort, parseHostPort } from "../../common/host_port.ts";
 import type { OptionReader } from "../options/option_reader.ts";
@@ -14,6 +15,9 @@ import { readProtocolAddresses } from "../node/port_options.ts";
 import { SERVE, SERVE_OPTIONS } from "../node/serve.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
+/** The manifest adds the program's version to this image name as a tag. */
+export const DEFAULT_IMAGE = "walraft";
+
 /** The options that `service` adds to the `serve` options. */
 const SERVICE_OPTIONS = [
   { kind: "boolean", name: "container", default: false, help: "print a Containerfile for Docker or Podman" },
@@ -27,8 +31,8 @@ const SERVICE_OPTIONS = [
     kind: "text",
     name: "image",
     value: "NAME",
-    default: "walraft",
-    help: "with --kubernetes, the image built from the Containerfile",
+    default: DEFAULT_IMAGE,
+    help: "with --kubernetes, the image built from the Containerfile; walraft means walraft:VERSION",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -42,7 +46,8 @@ const FORMS = {
 export interface ServiceOptions {
   readonly form: keyof typeof FORMS;
   readonly image: string;
-  readonly dataDirectory: string;
+  /** The parsed `serve` options, including defaults and values from a config file. */
+  readonly node: ServeOptions;
   readonly flags: readonly ServiceFlag[];
   /** The `walraft certs` directory, which has one subdirectory per pod. */
   readonly memberCertificates: string | undefined;
@@ -75,9 +80,9 @@ read from /run/secrets. With --kubernetes, host names and addresses are also set
 and --listen select only the ports.`,
   read: (given, reader) => readServiceOptions(given, reader),
   endsWithReader: true,
-  async run(options, { output, installedCommand }) {
+  async run(options, context) {
     const write = await FORMS[options.form]();
-    output.stdout(write(options, installedCommand));
+    context.output.stdout(write(options, context));
     return EXIT.ok;
   },
 });
@@ -144,7 +149,8 @@ function readServiceOptions(
     data: CONTAINER_DATA,
     ...(isKubernetes ? { ...addressesOfPod(reader), ...certificatesOfPod(reader) } : {}),
   };
-  const { dataDirectory, archive: url } = SERVE.read(reader.with(chosen));
+  const node = SERVE.read(reader.with(chosen));
+  const url = node.archive;
   const archive = url === undefined ? undefined : archivePlace(url);
   const archiveDirectory = archive !== undefined && "directory" in archive
     ? { archive: archive.directory }
@@ -156,7 +162,10 @@ function readServiceOptions(
   }
   // The archive path must be absolute, because a service has a different working directory.
   const placed = reader.with({ ...chosen, ...archiveDirectory });
-  const flags = placed.given.filter(({ spec, source }) => source !== "file" && !NOT_WRITTEN.has(spec.name))
+  // The node reads the config file itself. In a container, flags must override the host paths in that file.
+  const isWritten = ({ spec, source }: GivenOption): boolean =>
+    !NOT_WRITTEN.has(spec.name) && (source !== "file" || form !== "systemd" && isPath(spec));
+  const flags = placed.given.filter(isWritten)
     .map((option) => toFlag(option, option.spec.name in chosen, form !== "systemd"));
   const secret = flags.find(({ name }) => SECRETS.has(name))?.name;
   if (secret !== undefined) {
@@ -175,7 +184,7 @@ function readServiceOptions(
       `Cannot write ${JSON.stringify(broken)}: it contains a line break or another control character`,
     );
   }
-  return { form, image, dataDirectory, flags, memberCertificates, archive };
+  return { form, image, node, flags, memberCertificates, archive };
 }
 
 /** Returns a pod's address options. The user chooses only the ports; Kubernetes assigns the host names. */
@@ -210,11 +219,15 @@ function certificatesOfPod(reader: OptionReader): Record<string, OptionValue> {
   };
 }
 
+function isPath(spec: OptionSpec): boolean {
+  return "value" in spec && ["DIR", "FILE"].includes(spec.value);
+}
+
 function toFlag(option: GivenOption, isChosen: boolean, isContainer: boolean): ServiceFlag {
   const { spec, value } = option;
   const { name } = spec;
   if (isChosen) return { name, isChosen, value: String(value) };
-  if ("value" in spec && ["DIR", "FILE"].includes(spec.value)) {
+  if (isPath(spec)) {
     // The path must be absolute, because a service has a different working directory.
     const source = resolve(value as string);
     return isContainer

@@ -48,7 +48,59 @@ Deno.test("service --container preserves special characters and uses mounted fil
     `--advertise-http=${text}`,
     "--token-file=/run/secrets/walraft/token-file",
   ]);
-  match(unit, /^# +docker run .* --volume \S+:\/run\/secrets\/walraft\/token-file:ro walraft$/m);
+  match(unit, /^# +docker run .* --volume \S+:\/run\/secrets\/walraft\/token-file:ro /m);
+});
+
+Deno.test("service --container publishes every port, or uses the host's network if the addresses need it", async () => {
+  const http = `--token-file ${SECRET_FILE} --insecure http --http 0.0.0.0:4001`;
+  const alone = `${http} --advertise-http a:4001`;
+  const node = `${http} --cluster-secret-file ${SECRET_FILE} --raft 0.0.0.0:7001`;
+  const known = `${node} --advertise-raft a:7001`;
+  const mysql = "--insecure mysql --advertise mysql=a:3306 --listen mysql";
+  const host = "--network host";
+  const cases = [
+    ["", host],
+    [alone, "--publish 4001:4001"],
+    [`${alone} ${mysql}=127.0.0.1:3306`, host],
+    [`${alone} --join 127.0.0.1:7002`, host],
+    [
+      `${known} --join b:7001 ${mysql}=0.0.0.0:3306`,
+      "--publish 4001:4001 --publish 7001:7001 --publish 3306:3306",
+    ],
+    [`${known} --join b:7001 ${mysql}=10.0.0.1:3306`, host],
+    [`${known} --join 127.0.0.1:7002`, host],
+    [`${known} --join [fd00::2]:7001`, host],
+    [`${node} --join a:7001 b:7001`, host],
+  ] as const;
+  for (const [line, expected] of cases) {
+    const { unit, error } = await print(["--container", ...line.split(" ").filter((word) => word !== "")]);
+    strictEqual(error, "");
+    strictEqual(unit.match(/--(publish|network) \S+/g)?.join(" "), expected, line);
+  }
+  match((await print(["--container"])).unit, /cannot reach these loopback addresses: http=127\.0\.0\.1:4001/);
+  match((await print(["--container", ...known.split(" ")])).unit, /--env WALRAFT_BOOTSTRAP=true/);
+});
+
+Deno.test("service mounts the files and publishes the ports that a config file names", async () => {
+  const config = await Deno.makeTempFile();
+  const files = ["token-file", "cluster-secret-file", "tls-cert", "tls-key"];
+  const values = Object.fromEntries(files.map((name) => [name, SECRET_FILE]));
+  await Deno.writeTextFile(
+    config,
+    JSON.stringify({ ...values, http: "0.0.0.0:80", "advertise-http": "a:80" }),
+  );
+  const [container, manifest] = await Promise.all(["--container", "--kubernetes"].map(async (form) => {
+    const context = capturedContext();
+    strictEqual(await runCommandLine(["service", form, "--config", config], context), 0, context.output.err);
+    return context.output.out;
+  })) as [string, string];
+  await Deno.remove(config);
+  match(container, / --publish 80:80 /);
+  for (const name of files) {
+    ok(container.includes(`${SECRET_FILE}:/run/secrets/walraft/${name}:ro`), container);
+    ok(manifest.includes(`--${name}=/run/secrets/walraft/${name}`), manifest);
+  }
+  match(manifest, /scheme: HTTPS/);
 });
 
 Deno.test("service --kubernetes preserves special characters", async () => {
@@ -83,6 +135,21 @@ const SAFE_PODS = [
   "--insecure",
   "http",
 ];
+
+Deno.test("service --kubernetes uses the image that its header builds", async () => {
+  const cases = [
+    [[], `walraft:${capturedContext().version}`, "IfNotPresent", "kind load docker-image"],
+    [["--image", "mine"], "mine", "IfNotPresent", "kind load docker-image"],
+    [["--image", "r.example:5000/w:1"], "r.example:5000/w:1", "IfNotPresent", "docker push"],
+    [["--image", "r.example:5000/w"], "r.example:5000/w", "Always", "docker push"],
+  ] as const;
+  for (const [words, image, policy, delivery] of cases) {
+    const { unit } = await print([...SAFE_PODS, ...words]);
+    const [container] = parseAllDocuments(unit).at(-1)!.toJS().spec.template.spec.containers;
+    deepStrictEqual([container.image, container.imagePullPolicy], [image, policy]);
+    ok(unit.includes(`docker build --tag ${image} `) && unit.includes(`${delivery} ${image}`), unit);
+  }
+});
 
 Deno.test("service passes bucket credentials in every format without printing them", async () => {
   const withBucket = async (words: readonly string[]) => {

@@ -1,21 +1,18 @@
 import { resolve } from "node:path";
 import { shellQuote } from "../backup/shell_word.ts";
+import type { CommandContext } from "../command.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
 /** systemd reads this file as root, so it does not need to be readable by other users. */
 const KEYS_FILE = "/etc/walraft/archive.env";
 
-/**
- * Returns a systemd unit that runs `serve` with these options.
- *
- * @param program the value of `CommandContext.installedCommand`
- */
+/** Returns a systemd unit that runs `serve` with these options. */
 export function systemdUnit(
-  { flags, dataDirectory, archive }: ServiceOptions,
-  program: readonly string[],
+  { flags, node, archive }: ServiceOptions,
+  { installedCommand: program }: Pick<CommandContext, "installedCommand">,
 ): string {
   const directories = [
-    resolve(dataDirectory),
+    resolve(node.dataDirectory),
     ...(archive !== undefined && "directory" in archive ? [archive.directory] : []),
   ];
   const needsKeys = archive !== undefined && "bucket" in archive;
@@ -45,6 +42,8 @@ Restart=on-failure
 RestartSec=2
 # Exit code 2 is a usage error, which a restart cannot fix.
 RestartPreventExitStatus=2
+# A node that was removed from the cluster must not be restarted.
+Environment=WALRAFT_REMOVED_EXIT_CODE=0
 # A statement that runs out of memory kills only its executor; the node keeps running.
 OOMPolicy=continue
 # The node stops its own executors after their statements finish.

@@ -21,6 +21,7 @@ const FACTS: ServerFacts = {
   lock: () => null,
   table: () => NO_TABLE,
   isUpgraded: true,
+  countsFound: false,
 };
 
 /** Runs MySQL statements against a database without a node. */

@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import { IS_COMPILED } from "../../core/host/compiled.ts";
 
 /**
  * The program's Deno permissions. The program must be able to access any file or address in its options,
@@ -17,7 +18,7 @@ export const V8_FLAGS = "--v8-flags=--max-semi-space-size=2";
 /**
  * Returns the executable and leading arguments that start another copy of this program. The self-extracting
  * executable passes this command as a JSON array in `WALRAFT_SELF_COMMAND`. If that variable is not set, the
- * command runs the entry module with Deno.
+ * command is the compiled binary itself, or Deno with the entry module.
  */
 export function selfCommand(
   environment: Readonly<Record<string, string | undefined>>,
@@ -26,6 +27,7 @@ export function selfCommand(
 ): readonly string[] {
   const given = givenCommand("WALRAFT_SELF_COMMAND", environment);
   if (given !== undefined) return given;
+  if (IS_COMPILED) return [execPath];
   const entry = mainModule.startsWith("file:") ? fileURLToPath(mainModule) : mainModule;
   return [execPath, "run", ...PERMISSIONS, V8_FLAGS, entry];
 }

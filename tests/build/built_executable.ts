@@ -6,7 +6,7 @@ const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
 /** The only programs that the executable requires (see net/cli/README.md). It does not need deno, node or npx. */
 const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
 
-/** A self-extracting executable, set up to run in an empty directory without Deno or Node. */
+/** An executable, set up to run in an empty directory without Deno or Node. */
 export interface BuiltExecutable {
   readonly path: string;
   /** The working directory, which is initially empty. */
@@ -17,16 +17,25 @@ export interface BuiltExecutable {
   command(args: readonly string[], more?: Readonly<Record<string, string>>): Deno.Command;
 }
 
-/** Builds the executable from `entryPath`, calls `body`, and cleans up. */
-export async function withBuiltExecutable(
+/** Builds the self-extracting executable from `entryPath`, calls `body`, and cleans up. */
+export function withBuiltExecutable(
   body: (executable: BuiltExecutable) => Promise<void>,
   entryPath = `${REPOSITORY_ROOT}main.ts`,
+): Promise<void> {
+  // Use the fastest compression, because size does not matter in a test.
+  const options = { entryPath, target: ownTarget(), compressionLevel: 1 };
+  return withExecutable((outputPath) => buildExecutable({ ...options, outputPath }), body);
+}
+
+/** Calls `build` with a path in a temporary directory, calls `body` with the result, and cleans up. */
+export async function withExecutable(
+  build: (path: string) => Promise<void>,
+  body: (executable: BuiltExecutable) => Promise<void>,
 ): Promise<void> {
   const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-executable-" }));
   try {
     const path = `${directory}/dist/walraft`;
-    // Use the fastest compression, because size does not matter in a test.
-    await buildExecutable({ entryPath, outputPath: path, target: ownTarget(), compressionLevel: 1 });
+    await build(path);
     const workDirectory = `${directory}/empty`;
     await Deno.mkdir(workDirectory);
     const env = { PATH: await toolDirectory(`${directory}/tools`), XDG_CACHE_HOME: `${directory}/cache` };

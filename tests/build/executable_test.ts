@@ -1,8 +1,17 @@
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { freePorts } from "../support/free_ports.ts";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
-import { type BuiltExecutable, withBuiltExecutable } from "./built_executable.ts";
+import {
+  compileExecutable,
+  embeddedFiles,
+  RUNTIME_FLAGS,
+} from "../../net/cli/packaging/compile_executable.ts";
+import { ownTarget } from "../../net/cli/packaging/targets.ts";
+import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
+import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
 
 const ENTRY = new URL("../../main.ts", import.meta.url).pathname;
 const text = new TextDecoder();
@@ -55,6 +64,8 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
     .output();
   assert.equal(text.decode(stderr), "");
   assert.match(text.decode(stdout), /^main: deployed orders with buy, stock/);
+  const again = await executable.command(["deploy", url, file, "--database", "main"], registry).output();
+  assert.match(text.decode(again.stdout), /^main: .*(?:already|unchanged)/, "bundling is deterministic");
 }
 
 /** Checks that the executable includes the archive code, which is loaded lazily. */
@@ -66,6 +77,47 @@ async function restoreNotes(executable: BuiltExecutable, url: string): Promise<v
   const { stdout, stderr } = await executable.command(["restore", url, "--all", "notes"]).output();
   assert.equal(text.decode(stderr), "");
   assert.match(text.decode(stdout), /^notes: restored as of/);
+}
+
+async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Promise<void> {
+  await test.step("serve: a single node needs only --data", async () => {
+    const http = freePorts(2);
+    const raft = http + 1;
+    const args = ["serve", "--data", "node", "--http", `127.0.0.1:${http}`, "--raft", `127.0.0.1:${raft}`];
+    const { child } = await startUntil(executable, args, /became_leader/);
+    const url = `http://127.0.0.1:${http}`;
+    await call(url, "execute", "CREATE TABLE t (a)");
+    await call(url, "execute", "INSERT INTO t VALUES (42)");
+    assert.deepEqual((await call(url, "query", "SELECT a FROM t")).rows, [[42]]);
+    await restoreNotes(executable, url);
+    await deployOrders(executable, url);
+    assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
+    child.kill("SIGTERM");
+    assert.equal((await child.status).code, 0);
+  });
+
+  await test.step("cluster: three nodes, a write through one is read through another", async () => {
+    const httpPort = freePorts(6);
+    const args = [
+      "cluster",
+      "--nodes",
+      "3",
+      "--data",
+      "cluster",
+      "--http-port",
+      `${httpPort}`,
+      "--raft-port",
+      `${httpPort + 3}`,
+    ];
+    const { child, printed } = await startUntil(executable, args, /^ready .*$/m);
+    const urls = /^ready (.*)$/m.exec(printed)?.[1]?.split(" ") as string[];
+    assert.equal(urls.length, 3);
+    await call(urls[1]!, "execute", "CREATE TABLE t AS SELECT 7 AS a");
+    assert.deepEqual((await call(urls[2]!, "query", "SELECT a FROM t")).rows, [[7]]);
+    child.kill("SIGTERM");
+    assert.equal((await child.status).code, 0);
+    for (const url of urls) await assert.rejects(fetch(url), "no node is left behind");
+  });
 }
 
 Deno.test("the executable runs in an empty directory on a machine without Deno", async (test) => {
@@ -85,45 +137,85 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
       assert.deepEqual([...Deno.readDirSync(executable.workDirectory)], []);
     });
 
-    await test.step("serve: a single node needs only --data", async () => {
+    await runNodes(test, executable);
+  });
+});
+
+/** Writes a script that behaves like a compiled binary, but runs the embedded files with `deno run`. */
+async function writeWrapper(path: string): Promise<void> {
+  const directory = `${dirname(path)}/embedded`;
+  await Deno.mkdir(directory, { recursive: true });
+  const { programName } = await embeddedFiles(ownTarget(), directory);
+  await Deno.writeTextFile(
+    `${directory}/preload.js`,
+    `Object.defineProperty(Deno, "build", { value: { ...Deno.build, standalone: true } });
+    Deno.execPath = () => ${JSON.stringify(path)};
+    // An executor reads its standard input once it is ready for work.
+    if (Deno.env.has("PRINT_PERMISSIONS")) Deno.stdin.readSync = (buffer) => {
+      delete Deno.stdin.readSync;
+      const granted = [...["read", "write", "net", "env", "run"].map((name) => ({ name })), { name: "sys", kind: "statfs" }]
+        .filter((permission) => Deno.permissions.querySync(permission).state === "granted");
+      console.error("granted: " + granted.map(({ name }) => name) + ".");
+      return Deno.stdin.readSync(buffer);
+    };`,
+  );
+  const words = [
+    Deno.execPath(),
+    "run",
+    ...RUNTIME_FLAGS,
+    `--preload=${directory}/preload.js`,
+    `${directory}/${programName}`,
+  ];
+  const command = words.map((word) => `'${word}'`).join(" ");
+  await Deno.writeTextFile(path, `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
+}
+
+Deno.test("compiled mode works under deno run", async (test) => {
+  await withExecutable(writeWrapper, async (executable) => {
+    await runNodes(test, executable);
+
+    await test.step("an executor that runs SQL keeps only the read permission", async () => {
       const http = freePorts(2);
-      const raft = http + 1;
-      const args = ["serve", "--data", "node", "--http", `127.0.0.1:${http}`, "--raft", `127.0.0.1:${raft}`];
-      const { child } = await startUntil(executable, args, /became_leader/);
-      const url = `http://127.0.0.1:${http}`;
-      await call(url, "execute", "CREATE TABLE t (a)");
-      await call(url, "execute", "INSERT INTO t VALUES (42)");
-      assert.deepEqual((await call(url, "query", "SELECT a FROM t")).rows, [[42]]);
-      await restoreNotes(executable, url);
-      await deployOrders(executable, url);
-      assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
+      const args = [
+        "serve",
+        "--data",
+        "other",
+        "--http",
+        `127.0.0.1:${http}`,
+        "--raft",
+        `127.0.0.1:${http + 1}`,
+      ];
+      const command = () => executable.command(args, { PRINT_PERMISSIONS: "1" });
+      const { child, printed } = await startUntil({ ...executable, command }, args, /granted: .*\./);
       child.kill("SIGTERM");
-      assert.equal((await child.status).code, 0);
+      await child.status;
+      assert.match(printed, /granted: read\./);
     });
 
-    await test.step("cluster: three nodes, a write through one is read through another", async () => {
-      const httpPort = freePorts(6);
-      const args = [
-        "cluster",
-        "--nodes",
-        "3",
-        "--data",
-        "cluster",
-        "--http-port",
-        `${httpPort}`,
-        "--raft-port",
-        `${httpPort + 3}`,
-      ];
-      const { child, printed } = await startUntil(executable, args, /^ready .*$/m);
-      const urls = /^ready (.*)$/m.exec(printed)?.[1]?.split(" ") as string[];
-      assert.equal(urls.length, 3);
-      await call(urls[1]!, "execute", "CREATE TABLE t AS SELECT 7 AS a");
-      assert.deepEqual((await call(urls[2]!, "query", "SELECT a FROM t")).rows, [[7]]);
-      child.kill("SIGTERM");
-      assert.equal((await child.status).code, 0);
-      for (const url of urls) await assert.rejects(fetch(url), "no node is left behind");
+    await test.step("deploying a Deno project asks for Deno and leaves no files behind", async () => {
+      const [project, temporary] = ["project", "temporary"].map((name) =>
+        `${executable.workDirectory}/${name}`
+      );
+      for (const directory of [project!, temporary!]) await Deno.mkdir(directory);
+      await Deno.writeTextFile(`${project}/deno.json`, "{}");
+      await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), `${project}/orders.ts`);
+      const args = ["deploy", `http://127.0.0.1:${freePorts(1)}`, "project/orders.ts", "--database", "main"];
+      const { stderr } = await executable.command(args, { TMPDIR: temporary! }).output();
+      assert.match(text.decode(stderr), /needs `deno` on the PATH/);
+      assert.deepEqual([...Deno.readDirSync(temporary!)], []);
     });
   });
+});
+
+/** Whether `deno compile` can run without a download. Running it once puts the base binary in Deno's cache. */
+const HAS_BASE = Deno.env.has("DENORT_BIN") ||
+  existsSync(`${await denoDirectory()}/dl/release/v${Deno.version.deno}/denort-${Deno.build.target}.zip`);
+
+Deno.test("the binary from deno compile runs in an empty directory", { ignore: !HAS_BASE }, async (test) => {
+  await withExecutable(
+    (path) => compileExecutable(ownTarget(), path),
+    (executable) => runNodes(test, executable),
+  );
 });
 
 Deno.test("a cross-built macOS executable contains a signed Deno for that platform", async () => {

@@ -11,6 +11,7 @@ import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
+import { IS_COMPILED } from "../compiled.ts";
 import { ProcessPipe } from "../process_pipe.ts";
 
 /** An executor's startup settings, passed as a JSON argument to the `executor` command. */
@@ -19,6 +20,8 @@ export interface ExecutorSettings {
   /** Index of this executor's record in the `executors` file. */
   readonly record: number;
   readonly nodeProcessId: number;
+  /** Whether the executor writes files. Only a compiled binary needs this setting. */
+  readonly mayWrite: boolean;
   /** The SQLite build to use for all databases except UTF-16 ones. */
   readonly engine: EngineName;
   readonly engineFiles: Readonly<Record<EngineName, string>>;
@@ -29,7 +32,8 @@ export interface ExecutorSettings {
   readonly log: readonly [LogLevel, LogFormat];
 }
 
-export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "engine"> {
+export interface ExecutorOptions
+  extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "engine" | "mayWrite"> {
   /**
    * Returns the SQLite build to use. It is called each time an executor starts, because the node does not
    * know the build until it joins a cluster.
@@ -49,11 +53,11 @@ export interface ExecutorOptions extends Omit<ExecutorSettings, "record" | "node
  * process can also write to the data directory.
  */
 export function executorProcesses({ program, countMax, ...settings }: ExecutorOptions): StartExecutor {
-  // A compiled binary cannot start a sandboxed Deno process. It can only start a copy of itself, and that
-  // copy would have all of the binary's permissions.
-  if (Deno.build.standalone) {
+  // A compiled binary can only start itself. If it is another program that embeds walraft, it would start that
+  // program again instead of an executor.
+  if (IS_COMPILED && program !== Deno.mainModule) {
     throw new Error(
-      "Cannot run SQL in a binary built with `deno compile`; use `deno task build` to create a single-file bundle",
+      "Cannot run SQL: walraft/embedded does not work in a binary built with `deno compile`; start the program with `deno run -A`",
     );
   }
   // On a terminal, Deno prompts for the permission.
@@ -77,9 +81,16 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
       ];
       if (options.mayWrite) permissions.push(allow("write", dataDirectory));
       const engine = settings.engine();
-      const given: ExecutorSettings = { ...settings, engine, dataDirectory, record, nodeProcessId: Deno.pid };
-      const command = [...selfArguments(program, permissions), "executor", JSON.stringify(given)];
-      const [starter = "", ...words] = [...FIRST_TO_END, Deno.execPath(), ...command];
+      const given: ExecutorSettings = {
+        ...settings,
+        engine,
+        dataDirectory,
+        record,
+        nodeProcessId: Deno.pid,
+        mayWrite: options.mayWrite,
+      };
+      const command = [...selfCommand(program, permissions), "executor", JSON.stringify(given)];
+      const [starter = "", ...words] = [...FIRST_TO_END, ...command];
       const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
       child.on("error", (error) => fail(error.message));
       if (child.pid !== undefined) return connect(child, file, record, options);
@@ -184,15 +195,18 @@ function allow(what: "read" | "write", ...paths: string[]): string {
   return paths.some((path) => path.includes(",")) ? `--allow-${what}` : `--allow-${what}=${paths.join(",")}`;
 }
 
-/** Returns the Deno arguments that run this program with the given permissions. */
-function selfArguments(program: string, permissions: readonly string[]): string[] {
+/** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
+function selfCommand(program: string, permissions: readonly string[]): string[] {
+  // `spawn` rewrites the arguments after `Deno.execPath()` as if they were meant for Node.js, unless they start
+  // with a Deno subcommand. A different spelling of the path prevents this.
+  if (IS_COMPILED) return [`/.${Deno.execPath()}`];
   const path = fileURLToPath(program);
   const flags = ["--v8-flags=--max-semi-space-size=2", "--no-prompt", "--cached-only"];
   // A bundle has no dependencies.
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
   // Make the executor use the same package versions as the node. By default, Deno would look for newer ones.
   else flags.push(hasLockFile(dirname(path)) ? "--frozen" : "--no-lock");
-  return ["run", ...flags, ...permissions, path];
+  return [Deno.execPath(), "run", ...flags, ...permissions, path];
 }
 
 /** Whether there is a lock file next to the nearest configuration file, which is where Deno looks for it. */

@@ -9,6 +9,7 @@ import { scriptsOf } from "../../sql/procedures/script_file.ts";
 import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
 import type { CpuCounters } from "../../executor/statement_cpu.ts";
+import { IS_COMPILED, revokeExecutorPermissions } from "../compiled.ts";
 import { ConsoleEvents } from "../console_events.ts";
 import { DenoDisk } from "../deno_disk.ts";
 import { SystemClock } from "../system_clock.ts";
@@ -33,6 +34,7 @@ export async function runExecutor(
   // it stops.
   for (const signal of ["SIGINT", "SIGTERM"] as const) Deno.addSignalListener(signal, () => {});
   const given = JSON.parse(settings) as ExecutorSettings;
+  if (IS_COMPILED) revokeExecutorPermissions(given.mayWrite);
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const engineFor = enginesOf(given.engine, given.engineFiles);
   // Load SQLite now. If the first job had to load it, the job would look slow and the node would assign

@@ -1,13 +1,29 @@
 import { runDeno } from "./run_deno.ts";
 import type { NamedFile } from "./self_extracting.ts";
 
-/** Maps each build target to the npm package with its Deno binary. `stub.sh` uses the same target names. */
-const DENO_PACKAGES: Readonly<Record<string, string>> = {
-  "linux-x64": "@deno/linux-x64-glibc",
-  "linux-arm64": "@deno/linux-arm64-glibc",
-  "macos-x64": "@deno/darwin-x64",
-  "macos-arm64": "@deno/darwin-arm64",
+interface Target {
+  /** The npm package that contains the target's Deno binary. */
+  readonly denoPackage: string;
+  /** The target's name in `deno compile`. */
+  readonly triple: string;
+}
+
+/** The build targets. `stub.sh` uses the same names. */
+const TARGETS: Readonly<Record<string, Target>> = {
+  "linux-x64": { denoPackage: "@deno/linux-x64-glibc", triple: "x86_64-unknown-linux-gnu" },
+  "linux-arm64": { denoPackage: "@deno/linux-arm64-glibc", triple: "aarch64-unknown-linux-gnu" },
+  "macos-x64": { denoPackage: "@deno/darwin-x64", triple: "x86_64-apple-darwin" },
+  "macos-arm64": { denoPackage: "@deno/darwin-arm64", triple: "aarch64-apple-darwin" },
 };
+
+function targetNamed(name: string): Target {
+  if (Object.hasOwn(TARGETS, name)) return TARGETS[name]!;
+  throw new Error(`Cannot build for ${name}: --target must be one of ${Object.keys(TARGETS).join(", ")}`);
+}
+
+export function compileTarget(target: string): string {
+  return targetNamed(target).triple;
+}
 
 /** Returns the name of the current platform, which may not be a supported target. */
 export function ownTarget(): string {
@@ -21,13 +37,7 @@ export function ownTarget(): string {
  * distribution's build may need libraries that other machines lack.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
-  const denoPackage = DENO_PACKAGES[target];
-  if (denoPackage === undefined) {
-    throw new Error(
-      `Cannot build for ${target}: --target must be one of ${Object.keys(DENO_PACKAGES).join(", ")}`,
-    );
-  }
-  return await fileOfPackage(`${denoPackage}@${Deno.version.deno}`, "deno");
+  return await fileOfPackage(`${targetNamed(target).denoPackage}@${Deno.version.deno}`, "deno");
 }
 
 /**

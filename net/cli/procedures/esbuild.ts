@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { IS_COMPILED, onDisk } from "../../../core/host/compiled.ts";
 import { denoDirectory, runDeno } from "./own_deno.ts";
 
 /**
@@ -16,8 +17,10 @@ const VERSION = /^esbuild-[\d.]+-\d+$/;
  * @throws an error that explains how to install esbuild
  */
 export async function findEsbuild(directory: string): Promise<string> {
+  const own = includedEsbuild();
+  if (IS_COMPILED && own !== undefined) return onDisk(own);
   const denoDir = await denoDirectory();
-  const kept = keptIn(denoDir) ?? placeOwn(denoDir);
+  const kept = keptIn(denoDir) ?? (own && place(own, denoDir, basename(own)));
   if (kept !== undefined) return kept;
   const file = await Deno.makeTempFile({ prefix: "walraft-deploy-", suffix: ".js" });
   const { error } = await runDeno(["bundle", "--quiet", "--no-config", file]).finally(() =>
@@ -55,10 +58,10 @@ function binaryName(): string {
   return `esbuild-${os}-${arch === "x86_64" ? "x64" : "arm64"}`;
 }
 
-function placeOwn(denoDir: string): string | undefined {
+function includedEsbuild(): string | undefined {
   const adjacent = fileURLToPath(new URL(".", import.meta.url));
   const own = [...Deno.readDirSync(adjacent)].find(({ name }) => VERSION.test(name));
-  return own && place(`${adjacent}/${own.name}`, denoDir, own.name);
+  return own && `${adjacent}${own.name}`;
 }
 
 /** Installs the binary atomically, so that other processes never find a partially written file. */

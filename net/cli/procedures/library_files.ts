@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { onDisk } from "../../../core/host/compiled.ts";
 
 export interface LibraryFiles {
   /** The exports of `walraft/procedures`, and the code that communicates with the node. */
@@ -26,5 +27,6 @@ export function libraryFiles(): LibraryFiles {
     globals: new URL("../../client/procedures/globals/all.ts", import.meta.url),
   };
   const { library, facts, globals } = existsSync(fileURLToPath(adjacent.library)) ? adjacent : source;
-  return { library: fileURLToPath(library), facts: fileURLToPath(facts), globals: fileURLToPath(globals) };
+  const pathOf = (url: URL): string => onDisk(fileURLToPath(url));
+  return { library: pathOf(library), facts: pathOf(facts), globals: pathOf(globals) };
 }

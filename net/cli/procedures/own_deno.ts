@@ -1,4 +1,5 @@
-/** Runs subcommands of the Deno binary that runs this program. */
+/** Runs Deno subcommands. A compiled binary has none, so it uses the `deno` on the PATH. */
+import { IS_COMPILED } from "../../../core/host/compiled.ts";
 
 export interface DenoResponse {
   readonly success: boolean;
@@ -19,7 +20,7 @@ export async function runDeno(
   args: readonly string[],
   { cwd, denoDir }: DenoOptions = {},
 ): Promise<DenoResponse> {
-  const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
+  const command = new Deno.Command(IS_COMPILED ? "deno" : Deno.execPath(), {
     args: [...args],
     env: {
       NO_COLOR: "1",
@@ -28,7 +29,13 @@ export async function runDeno(
     },
     stdin: "null",
     ...(cwd === undefined ? {} : { cwd }),
-  }).output();
+  });
+  const { success, stdout, stderr } = await Promise.try(() => command.output()).catch((error: unknown) => {
+    if (!IS_COMPILED || !(error instanceof Deno.errors.NotFound)) throw error;
+    throw new Error(
+      "this build needs `deno` on the PATH to bundle a Deno project; install Deno and try again",
+    );
+  });
   const text = new TextDecoder();
   return { success, output: text.decode(stdout), error: text.decode(stderr).trim() };
 }

@@ -1,0 +1,39 @@
+/**
+ * What differs in a binary from `deno compile`. Such a binary has no Deno subcommands, its permissions are
+ * fixed at build time, and other processes cannot see the files that are embedded in it.
+ */
+import { basename } from "node:path";
+
+export const IS_COMPILED: boolean = Deno.build.standalone;
+
+const REVOKED = ["net", "env", "run", "sys"] as const;
+
+/**
+ * Revokes the permissions that an executor inherits from the binary but does not need. Deno cannot narrow a
+ * permission to one directory at run time, so file access is either kept or revoked as a whole.
+ */
+export function revokeExecutorPermissions(mayWrite: boolean): void {
+  for (const name of REVOKED) Deno.permissions.revokeSync({ name });
+  if (!mayWrite) Deno.permissions.revokeSync({ name: "write" });
+}
+
+let copies: string | undefined;
+
+/**
+ * Returns a path at which other processes can read or execute one of the program's files. A compiled binary
+ * copies the file into a temporary directory, which is removed on exit.
+ */
+export function onDisk(path: string): string {
+  if (!IS_COMPILED) return path;
+  if (copies === undefined) {
+    const directory = copies = Deno.realPathSync(Deno.makeTempDirSync({ prefix: "walraft-files-" }));
+    addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+  }
+  const copy = `${copies}/${basename(path)}`;
+  try {
+    Deno.writeFileSync(copy, Deno.readFileSync(path), { createNew: true, mode: 0o700 });
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
+  }
+  return copy;
+}

@@ -1,0 +1,68 @@
+/**
+ * `deno task compile`: creates `dist/walraft-compiled` with `deno compile`, which downloads Deno's base binary
+ * for the target. The options are those of `deno task build`.
+ */
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { PERMISSIONS, V8_FLAGS } from "../self_command.ts";
+import { type BundledProgram, bundleProgram } from "./bundle_program.ts";
+import { runDeno } from "./run_deno.ts";
+import { compileTarget, esbuildBinary, ownTarget } from "./targets.ts";
+
+const ENTRY = fileURLToPath(new URL("../../../main.ts", import.meta.url));
+
+/** The options that are fixed in the binary at build time. */
+export const RUNTIME_FLAGS: readonly string[] = [
+  ...PERMISSIONS,
+  V8_FLAGS,
+  ...["--no-prompt", "--no-config", "--no-lock", "--no-remote", "--no-npm", "--no-check"],
+];
+
+/** Writes every file that the binary embeds to `directory`. */
+export async function embeddedFiles(target: string, directory: string): Promise<BundledProgram> {
+  const program = await bundleProgram(ENTRY, directory);
+  const esbuild = await esbuildBinary(target);
+  await Deno.writeFile(`${directory}/${esbuild.name}`, esbuild.bytes);
+  return { ...program, assetNames: [...program.assetNames, esbuild.name] };
+}
+
+export async function compileExecutable(target: string, outputPath: string): Promise<void> {
+  const targetFlag = `--target=${compileTarget(target)}`;
+  const directory = await Deno.makeTempDir({ prefix: "walraft-compile-" });
+  try {
+    const { programName, assetNames } = await embeddedFiles(target, directory);
+    const { success, output } = await runDeno([
+      "compile",
+      ...RUNTIME_FLAGS,
+      targetFlag,
+      ...assetNames.map((name) => `--include=${directory}/${name}`),
+      `--output=${resolve(outputPath)}`,
+      `${directory}/${programName}`,
+    ]);
+    if (success) return;
+    throw new Error(
+      `Cannot compile for ${target}. If Deno's base binary cannot be downloaded, set DENORT_BIN to its path, or ` +
+        `use \`deno task build\`, which needs only npm.\n${output}`,
+    );
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+async function main(): Promise<void> {
+  const { values: { target, output } } = parseArgs({
+    args: Deno.args,
+    options: { target: { type: "string" }, output: { type: "string" } },
+  });
+  const outputPath = output ?? `dist/walraft-compiled${target === undefined ? "" : `-${target}`}`;
+  await compileExecutable(target ?? ownTarget(), outputPath);
+  console.log(`${outputPath}: ${((await Deno.stat(outputPath)).size / 1_000_000).toFixed(1)} MB`);
+}
+
+if (import.meta.main) {
+  await main().catch((error: Error) => {
+    console.error(error.message);
+    Deno.exit(1);
+  });
+}

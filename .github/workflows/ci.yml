@@ -52,6 +52,7 @@ jobs:
         run: |
           for target in linux-x64 linux-arm64 macos-x64 macos-arm64; do
             npx -y deno@2.9.6 task build --target "$target"
+            npx -y deno@2.9.6 task compile --target "$target"
           done
           npx -y deno@2.9.6 task pack
           cd dist
@@ -83,11 +84,14 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Run the executable
+      - name: Run both executables
         env:
-          EXECUTABLE: dist/walraft-${{ matrix.target }}
+          TARGET: ${{ matrix.target }}
         # Artifacts do not keep file modes.
-        run: chmod +x "$EXECUTABLE" && .ci/smoke "$EXECUTABLE"
+        run: |
+          chmod +x dist/walraft-*
+          .ci/smoke "dist/walraft-$TARGET"
+          .ci/smoke "dist/walraft-compiled-$TARGET"
 
   release:
     if: github.ref_type == 'tag'

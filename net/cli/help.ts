@@ -31,7 +31,10 @@ const NODE_GROUPS: OptionGroups = [
     "cors-origin insecure",
   ],
   ["Storage options:", "create-databases retain log-bytes checkpoint-bytes checkpoint-age cache-bytes"],
-  ["Archive options:", "archive archive-every archive-keep archive-requests archive-instance-role"],
+  [
+    "Archive options:",
+    "archive archive-every archive-keep archive-requests archive-instance-role archive-key-file archive-kms-key",
+  ],
   ["Tuning options:", "election-timeout-ms heartbeat-ms lease-ms readers engine mysql-snapshot-isolation"],
   ["Logging options:", "log-level log-format slow-ms"],
 ];

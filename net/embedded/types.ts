@@ -46,6 +46,10 @@ export interface OpenOptions {
   readonly archiveRequests?: number;
   /** Whether to use the EC2 instance role if no other AWS credentials are configured. Default: false. */
   readonly archiveInstanceRole?: boolean;
+  /** A file of base64 keys that encrypt the archive with SSE-C. */
+  readonly archiveKeyFile?: string;
+  /** The KMS key that encrypts the archive with SSE-KMS. */
+  readonly archiveKmsKey?: string;
   /** The maximum size of the Raft log, such as `1GiB`. */
   readonly logBytes?: string;
   /** The minimum level of server log lines written to standard error. Default: `warn`. */

@@ -17,25 +17,19 @@ export interface OpenArchive {
  * option is set. Throws UsageError if credentials are missing.
  */
 export async function openArchive(
-  {
-    archive: url,
-    archiveEveryMs: everyMs,
-    archiveKeepMs: keepMs,
-    archiveRequests,
-    archiveInstanceRole,
-    dataDirectory,
-  }:
-    & NodeTuning
-    & { readonly dataDirectory: string },
+  tuning: NodeTuning & { readonly dataDirectory: string },
   deps: Omit<StoreDeps, "signal">,
 ): Promise<OpenArchive> {
+  const { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory } =
+    tuning;
   if (url === undefined) return { options: {}, close: () => {} };
   const { openStore, SYSTEM_SOURCES } = await import("../common/object_stores/open_store.ts");
   const { LocalSites } = await import("./local_sites.ts");
   const closing = new AbortController();
   try {
-    const sources = { ...SYSTEM_SOURCES, allowsInstanceRole: archiveInstanceRole };
-    const store = openStore(url, { ...deps, signal: closing.signal }, sources);
+    const sources = { ...SYSTEM_SOURCES, allowsInstanceRole: tuning.archiveInstanceRole };
+    const encryption = tuning.archiveEncryption;
+    const store = openStore(url, { ...deps, signal: closing.signal, encryption }, sources);
     return {
       options: {
         archive: {

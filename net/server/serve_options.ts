@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { HostPort } from "../common/host_port.ts";
 import type { TlsFiles } from "../common/tcp/credentials.ts";
 import type { TokenFile } from "../common/token_file.ts";
+import type { ArchiveEncryption } from "../common/object_stores/archive_encryption.ts";
 
 /** Options that all nodes of a cluster share. */
 export interface NodeTuning {
@@ -30,6 +31,7 @@ export interface NodeTuning {
   readonly archiveKeepMs: Milliseconds;
   readonly archiveRequests: number;
   readonly archiveInstanceRole: boolean;
+  readonly archiveEncryption?: ArchiveEncryption;
   readonly engine: "wa-sqlite" | "sqlite-wasm" | undefined;
   readonly slowMs: Milliseconds;
   readonly logLevel: "debug" | "info" | "warn" | "error";

@@ -1,6 +1,8 @@
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
+import { ARCHIVE_KEY_FILE, readArchiveEncryption } from "../options/archive_encryption.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import { INSTANCE_ROLE } from "../options/shared_options.ts";
+import type { ArchiveEncryption } from "../../common/object_stores/archive_encryption.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { copyArguments, type CopyOptions, readCopy, readState, replaceOption } from "./file_options.ts";
 import { PAST, readPast, restorePast } from "./restore_past.ts";
@@ -12,6 +14,7 @@ export interface RestoreCopyOptions extends CopyOptions {
   readonly skip: readonly string[];
   readonly concurrency: number;
   readonly archiveInstanceRole: boolean;
+  readonly encryption?: ArchiveEncryption;
 }
 
 export const RESTORE = clientCommand({
@@ -40,6 +43,7 @@ export const RESTORE = clientCommand({
         "with --all and an archive, how many databases to restore in parallel; each needs space in TMPDIR",
     },
     INSTANCE_ROLE,
+    ARCHIVE_KEY_FILE,
   ],
   examples: [
     "walraft restore shop-before before.db",
@@ -65,12 +69,15 @@ interrupted, run it again. Litestream 0.5 archives are also supported.`,
       );
     }
     const { skip, concurrency, archiveInstanceRole } = given;
+    const encryption = readArchiveEncryption(reader);
+    const timeMs = readTime(given.asOf, reader);
     return {
       ...readCopy(given),
-      timeMs: readTime(given.asOf, reader),
+      timeMs,
       skip,
       concurrency,
       archiveInstanceRole,
+      ...(encryption && { encryption }),
     };
   },
   async run(options, context) {

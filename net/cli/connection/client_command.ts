@@ -15,6 +15,7 @@ import { DAY_MS } from "../options/amount.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import type { OptionSpec } from "../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../options/shared_options.ts";
+import { trustingFetch } from "../../common/trusting_fetch.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstResponse } from "./first_response.ts";
@@ -122,7 +123,7 @@ export function openClient(
   output: Pick<Output, "stderr">,
   { fetch = globalThis.fetch, ...tries }: Tries = {},
 ): Client {
-  const trusted = authority === undefined ? fetch : trusting(authority);
+  const trusted = authority === undefined ? fetch : trustingFetch(authority);
   const client: Client = connect(urls, {
     ...tries,
     // Print no notice for a client that is limited to one attempt. Such a client only checks whether a node
@@ -134,10 +135,4 @@ export function openClient(
     ...(token === undefined ? {} : { token }),
   });
   return client;
-}
-
-/** Returns a `fetch` that trusts this CA in addition to the public CAs. */
-function trusting(authority: string): NonNullable<ClientOptions["fetch"]> {
-  const client = Deno.createHttpClient({ caCerts: [authority] });
-  return (url, init) => fetch(url, { ...init, client });
 }

@@ -39,7 +39,7 @@ export function untilFirstResponse(
     } catch (error) {
       // `fetch` reports the underlying error in `cause`.
       const { cause } = error as { readonly cause?: unknown };
-      if (!/connection refused/i.test(`${error} ${cause}`)) throw error;
+      if (!/connection refused|ECONNREFUSED/i.test(`${error} ${cause}`)) throw error;
       rejected.add(url);
       const isRejected = (node: string) => [...rejected].some((each) => each.startsWith(`${node}/`));
       if (hasResponded || !urls().every(isRejected)) throw error;

@@ -2,6 +2,7 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
+import { ARCHIVE_KEY_FILE, ARCHIVE_KMS_KEY, readArchiveEncryption } from "../options/archive_encryption.ts";
 import type { OptionReader } from "../options/option_reader.ts";
 import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { INSTANCE_ROLE, TOKEN } from "../options/shared_options.ts";
@@ -116,6 +117,8 @@ const ARCHIVE = [
     help: "maximum object store requests per second across all databases, to limit cost",
   },
   INSTANCE_ROLE,
+  ARCHIVE_KEY_FILE,
+  ARCHIVE_KMS_KEY,
 ] as const satisfies readonly OptionSpec[];
 
 const TUNING = [
@@ -230,7 +233,7 @@ const TUNING = [
 export const NODE_TUNING = [...TOKEN, ...CLUSTER_SECRET, ...TUNING] as const;
 
 export function readNodeTuning(reader: OptionReader): NodeTuning {
-  const tuning = reader.valuesOf(TUNING);
+  const { archiveKeyFile: _file, archiveKmsKey: _id, ...tuning } = reader.valuesOf(TUNING);
   const { electionTimeoutMs, heartbeatMs, leaseMs, corsOrigin: origins } = tuning;
   if (heartbeatMs * 2 > electionTimeoutMs) {
     throw new UsageError(
@@ -252,7 +255,8 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
         "such as https://app.example or http://localhost:5173, without a path",
     );
   }
-  return { ...tuning, ...secrets };
+  const archiveEncryption = readArchiveEncryption(reader);
+  return { ...tuning, ...secrets, ...(archiveEncryption && { archiveEncryption }) };
 }
 
 /** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */

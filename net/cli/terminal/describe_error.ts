@@ -8,7 +8,11 @@ export function messageOf(error: unknown): string {
 /** CLI-specific advice for common errors. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/UnknownIssuer/, "pass the nodes' CA certificate with --tls-ca ca.pem"],
-  [/Connection refused/, "start a node there, or point --url or WALRAFT_URL at a running node"],
+  [
+    /CaUsedAsEndEntity/,
+    "pass the node's self-signed certificate with --tls-ca cert.pem; its subjectAltName must name this host",
+  ],
+  [/Connection refused|ECONNREFUSED/, "start a node there, or point --url or WALRAFT_URL at a running node"],
 ];
 
 /**

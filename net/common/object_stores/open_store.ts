@@ -12,7 +12,12 @@ import type { StoreDeps } from "./store_deps.ts";
  */
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM_SOURCES): ObjectStore {
   const place = archivePlace(url);
-  if ("directory" in place) return new DirectoryStore(place.directory, deps.clock);
+  if ("directory" in place) {
+    if (deps.encryption === undefined) return new DirectoryStore(place.directory, deps.clock);
+    throw new Error(
+      `Cannot use an encryption key with the directory ${url}: only a bucket supports one; use disk encryption`,
+    );
+  }
   try {
     return new S3Store(place.bucket, place.prefix, () => readAwsSettings(sources), deps);
   } catch (cause) {

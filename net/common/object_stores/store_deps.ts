@@ -1,11 +1,13 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
+import type { ArchiveEncryption } from "./archive_encryption.ts";
 
 export interface StoreDeps {
   readonly clock: Clock;
   readonly random: Random;
   /** Cancels in-flight requests when the node stops. */
   readonly signal?: AbortSignal;
+  readonly encryption?: ArchiveEncryption | undefined;
 }
 
 /** No write takes this long, so any older unfinished object must come from a process that was killed. */

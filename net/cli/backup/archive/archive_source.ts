@@ -14,6 +14,7 @@ import type { AsOf } from "../../../../core/service/sql.ts";
 import { DenoDisk } from "../../../../core/host/deno_disk.ts";
 import { SystemClock } from "../../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../../core/host/system_random.ts";
+import type { ArchiveEncryption } from "../../../common/object_stores/archive_encryption.ts";
 import { openStore } from "../../../common/object_stores/open_store.ts";
 import type { CommandContext } from "../../command.ts";
 
@@ -28,6 +29,11 @@ const LEVEL_DIRECTORY = /^(000\d|ltx)$/;
 const TURN_MS = 20;
 
 type Context = Pick<CommandContext, "environment" | "readFile" | "signal">;
+
+interface StoreAccess {
+  readonly allowsInstanceRole?: boolean;
+  readonly encryption?: ArchiveEncryption | undefined;
+}
 
 /** A downloaded database. Disposing of it deletes the file. */
 export interface FetchedDatabase extends RestoredDatabase, Disposable {
@@ -61,14 +67,14 @@ export class ArchiveSource implements Disposable {
   }
 
   /** @param url the URL of an archive, or of one database in it */
-  static async open(url: string, context: Context, allowsInstanceRole = false): Promise<ArchiveSource> {
-    const store = storeAt(url, context, allowsInstanceRole);
+  static async open(url: string, context: Context, access: StoreAccess = {}): Promise<ArchiveSource> {
+    const store = storeAt(url, context, access);
     const directories = await Array.fromAsync(store.listDirectories(""));
     if (!await isOneDatabase(store, directories)) {
       return new ArchiveSource(store, directories, false, context.signal);
     }
     const [above, directory] = splitUrl(url);
-    return new ArchiveSource(storeAt(above, context, allowsInstanceRole), [directory], true, context.signal);
+    return new ArchiveSource(storeAt(above, context, access), [directory], true, context.signal);
   }
 
   /**
@@ -140,9 +146,9 @@ export class ArchiveSource implements Disposable {
 function storeAt(
   url: string,
   { environment, readFile, signal }: Context,
-  allowsInstanceRole: boolean,
+  { allowsInstanceRole = false, encryption }: StoreAccess,
 ): ObjectStore {
-  const deps = { clock: new SystemClock(), random: new SystemRandom(), signal };
+  const deps = { clock: new SystemClock(), random: new SystemRandom(), signal, encryption };
   return openStore(url, deps, { variable: (name) => environment[name], readFile, allowsInstanceRole });
 }
 

@@ -7,11 +7,12 @@ import { runRestoreOne } from "./restore_one.ts";
 
 /** Runs `walraft restore` when the source is an archive. */
 export async function runRestoreArchive(
-  { database, path, timeMs, ...rest }: RestoreCopyOptions & Pick<ConnectionOptions, "timeoutMs">,
+  { database, path, timeMs, encryption, ...rest }: RestoreCopyOptions & Pick<ConnectionOptions, "timeoutMs">,
   context: ClientContext,
 ): Promise<number> {
   const options = { ...rest, asOf: timeMs === undefined ? undefined : { wallMs: timeMs } };
-  using source = await ArchiveSource.open(path, context, rest.archiveInstanceRole);
+  const access = { allowsInstanceRole: rest.archiveInstanceRole, encryption };
+  using source = await ArchiveSource.open(path, context, access);
   if (database === undefined && !source.isSingleDatabase) {
     return await runRestoreAll(source, options, context);
   }

@@ -1,5 +1,6 @@
 /** Reads the credentials, region and endpoint from the same places as the AWS CLI. */
 import { type CredentialSource, findCredentials } from "./credential_source.ts";
+import { readDialect } from "./store_dialect.ts";
 
 export type AwsSettings = CredentialSource & StoreSettings;
 
@@ -7,6 +8,10 @@ interface StoreSettings {
   readonly region: string | undefined;
   /** The URL of an S3-compatible store, or undefined for Amazon S3. */
   readonly endpoint: string | undefined;
+  /** Whether the bucket goes in the host name or in the path. By default, the endpoint determines the style. */
+  readonly addressing?: "virtual" | "path";
+  /** Whether the store is Google Cloud Storage, whose conditional writes differ from Amazon's. */
+  readonly isGoogle?: true;
   /** PEM text of CA certificates to trust in addition to the public CAs. */
   readonly authority: string | undefined;
 }
@@ -72,6 +77,7 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
     }),
     region,
     endpoint,
+    ...readDialect(given, endpoint, rest?.get("s3.addressing_style")),
     authority,
   };
 }

@@ -54,6 +54,7 @@ Deno.test("readAwsSettings() reads the profile's credentials, region and endpoin
     sessionToken: "token==",
     region: "auto",
     endpoint: "https://r2.example",
+    addressing: "path",
     authority: "PEM",
   });
 });

@@ -2,11 +2,15 @@
 import { AwsV4Signer } from "aws4fetch";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { type TrustingFetch, trustingFetch } from "../../trusting_fetch.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
 import type { AwsKeys } from "./credential_source.ts";
 import { isTransientFailure, KeyCache } from "./key_cache.ts";
+import { contentMd5 } from "./content_md5.ts";
+import { signForGoogle } from "./google_signature.ts";
 import { readError, textOf } from "./s3_responses.ts";
+import { certificateAdvice, storeAdvice } from "./store_advice.ts";
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
@@ -20,6 +24,8 @@ export interface S3Request {
    * time of each attempt.
    */
   readonly signedMs?: Milliseconds;
+  /** The signature scheme, if it is not Amazon's. */
+  readonly signature?: "google";
   /** Error statuses that are returned to the caller instead of thrown. */
   readonly accepts?: readonly number[];
 }
@@ -28,6 +34,16 @@ export interface S3Response {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Uint8Array;
+}
+
+/** The cause of an `archive_failed` error for a request that the store rejected. */
+export class Rejection extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
 }
 
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
@@ -52,7 +68,7 @@ export class S3Requests {
   readonly #bucket: string;
   readonly #keys: KeyCache;
   readonly #deps: StoreDeps;
-  readonly #client: Deno.HttpClient | undefined;
+  readonly #fetch: TrustingFetch;
   readonly #settings: AwsSettings;
   #region: string;
 
@@ -62,12 +78,8 @@ export class S3Requests {
     this.#settings = readSettings();
     this.#region = this.#settings.region ?? REGION_DEFAULT;
     const { authority } = this.#settings;
-    this.#client = authority === undefined ? undefined : Deno.createHttpClient({ caCerts: [authority] });
-    const trust = this.#client === undefined ? {} : { client: this.#client };
-    this.#keys = new KeyCache(this.#settings, readSettings, {
-      ...deps,
-      fetch: (url, init) => fetch(url, { ...init, ...trust }),
-    });
+    this.#fetch = authority === undefined ? (url, init) => fetch(url, init) : trustingFetch(authority);
+    this.#keys = new KeyCache(this.#settings, readSettings, { ...deps, fetch: this.#fetch });
   }
 
   /**
@@ -76,8 +88,11 @@ export class S3Requests {
    * @param what the action for the error message, such as `write shop/0000/….ltx to s3://bucket`
    */
   async send(what: string, request: S3Request): Promise<S3Response> {
+    // Amazon S3 requires this checksum for bulk deletes, and for writes to a bucket with Object Lock.
+    const checksum = request.body === undefined ? {} : { "content-md5": await contentMd5(request.body) };
+    const complete = { ...request, headers: { ...request.headers, ...checksum } };
     for (let attempt = 1;; attempt++) {
-      const problem = await this.#attempt(request);
+      const problem = await this.#attempt(complete);
       if ("status" in problem) return problem;
       const { reason, isTransient, cause } = problem;
       this.#deps.signal?.throwIfAborted();
@@ -99,7 +114,7 @@ export class S3Requests {
       result = await this.#exchange(request, keys);
     } catch (cause) {
       const reason = `${this.#urlOf(undefined).host} cannot be reached (${causeOf(cause)})`;
-      return { reason, isTransient: true, cause };
+      return { reason: reason + certificateAdvice(reason), isTransient: true, cause };
     }
     const { status, body, headers } = result;
     // A slow POST can send status 200 first and then report an error in the body.
@@ -117,29 +132,28 @@ export class S3Requests {
     const reason = `the store returned ${status}${error === undefined ? "" : ` ${code} (${error.message})`}`;
     const isTransient = status < 300 || RETRIED_STATUSES.has(status) || RETRIED_CODES.has(code) ||
       OLD_KEYS_CODES.has(code) && await this.#keys.replace(keys);
-    return { reason: reason + adviceFor(code), isTransient };
+    const advice = storeAdvice(request, status, error) ?? adviceFor(code);
+    return { reason: reason + advice, isTransient, cause: new Rejection(status, reason) };
   }
 
-  async #exchange(
-    { method, key, query = {}, headers = {}, body, signedMs }: S3Request,
-    keys: AwsKeys,
-  ): Promise<S3Response> {
+  async #exchange(request: S3Request, keys: AwsKeys): Promise<S3Response> {
+    const { method, key, query = {}, headers = {}, body, signedMs } = request;
     const url = this.#urlOf(key);
     // `searchParams` would encode a space as `+`, which stores interpret inconsistently.
     url.search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
     const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", body ?? new Uint8Array()));
     const { accessKeyId, secretAccessKey, sessionToken } = keys;
-    const signed = await new AwsV4Signer({
-      method,
-      url: url.href,
-      headers: { ...headers, "x-amz-content-sha256": hash.toHex() },
-      accessKeyId,
-      secretAccessKey,
-      ...(sessionToken === undefined ? {} : { sessionToken }),
-      service: "s3",
-      region: this.#region,
-      datetime: new Date(signedMs ?? this.#deps.clock.wallMs()).toISOString().replace(/[:-]|\.\d{3}/g, ""),
-    }).sign();
+    const signedAt = new Date(signedMs ?? this.#deps.clock.wallMs());
+    const datetime = signedAt.toISOString().replace(/[:-]|\.\d{3}/g, "");
+    const unsigned = { method, url: url.href, accessKeyId, secretAccessKey, region: this.#region, datetime };
+    const signed = request.signature === "google"
+      ? signForGoogle({ ...unsigned, headers, bodyHash: hash.toHex() })
+      : await new AwsV4Signer({
+        ...unsigned,
+        headers: { ...headers, "x-amz-content-sha256": hash.toHex() },
+        ...(sessionToken === undefined ? {} : { sessionToken }),
+        service: "s3",
+      }).sign();
     const limit = new AbortController();
     const bytesMax = Math.max(body?.length ?? 0, method === "GET" ? LIMITS.archivePieceBytesMax : 0);
     const limitMs = LIMITS.archiveAnswerMsMax + bytesMax / BYTES_PER_MS_MIN;
@@ -149,13 +163,12 @@ export class S3Requests {
     );
     const { signal } = this.#deps;
     try {
-      const response = await fetch(signed.url, {
+      const response = await this.#fetch(signed.url, {
         method,
         headers: signed.headers,
         redirect: "manual",
         signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]),
         ...(body === undefined ? {} : { body }),
-        ...(this.#client === undefined ? {} : { client: this.#client }),
       });
       return { status: response.status, headers: response.headers, body: await response.bytes() };
     } finally {
@@ -164,7 +177,7 @@ export class S3Requests {
   }
 
   #urlOf(key: string | undefined): URL {
-    return objectUrl({ endpoint: this.#settings.endpoint, region: this.#region }, this.#bucket, key);
+    return objectUrl({ ...this.#settings, region: this.#region }, this.#bucket, key);
   }
 
   /** Backs off with jitter, so that requests that failed together do not retry together. */
@@ -186,19 +199,23 @@ export class S3Requests {
 }
 
 /**
- * Returns the URL of an object. Amazon buckets normally use virtual-hosted URLs. A bucket name with a dot
- * goes in the path instead, because such a host name would fail certificate verification.
+ * Returns the URL of an object. By default, the bucket goes in the host name for Amazon S3, and in the path for
+ * other stores. The bucket always goes in the path if the endpoint is an IP address, or if the bucket name
+ * contains a dot, because such a host name would fail certificate verification.
  * @param key the object key, or undefined to get the URL of the bucket
  */
 export function objectUrl(
-  { endpoint, region }: { readonly endpoint: string | undefined; readonly region: string },
+  { endpoint, region, addressing }: Pick<AwsSettings, "endpoint" | "addressing"> & {
+    readonly region: string;
+  },
   bucket: string,
   key: string | undefined,
 ): URL {
   const amazon = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
-  const base = endpoint === undefined && !bucket.includes(".")
-    ? `https://${bucket}.${amazon}`
-    : `${endpoint?.replace(/\/+$/, "") ?? `https://${amazon}`}/${bucket}`;
+  const root = endpoint?.replace(/\/+$/, "") ?? `https://${amazon}`;
+  const isVirtual = (addressing === undefined ? endpoint === undefined : addressing === "virtual") &&
+    !bucket.includes(".") && !/^(\[.*\]|[\d.]+)$/.test(new URL(root).hostname);
+  const base = isVirtual ? root.replace("://", `://${bucket}.`) : `${root}/${bucket}`;
   return new URL(key === undefined ? base : `${base}/${key.split("/").map(encodeURIComponent).join("/")}`);
 }
 

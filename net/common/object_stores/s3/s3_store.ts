@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { parseFileName } from "../../../../core/archive/names.ts";
 import type {
@@ -9,9 +8,11 @@ import type {
 } from "../../../../core/archive/object_store.ts";
 import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
+import { type EncryptionHeaders, encryptionHeaders } from "./encryption.ts";
+import { putToGoogle } from "./google_put.ts";
 import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_responses.ts";
 import { partsOf } from "./parts.ts";
-import { type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
+import { Rejection, type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
 /** The maximum number of objects that S3 deletes in one request. */
@@ -28,6 +29,8 @@ export class S3Store implements ObjectStore {
   readonly #root: string;
   readonly #requests: S3Requests;
   readonly #deps: StoreDeps;
+  readonly #encryption: EncryptionHeaders;
+  readonly #isGoogle: boolean;
   #cleanedUpMs: Milliseconds = -Infinity;
 
   /** @param prefix the key prefix, without leading or trailing `/` */
@@ -36,14 +39,34 @@ export class S3Store implements ObjectStore {
     this.#root = prefix === "" ? "" : `${prefix}/`;
     this.#requests = new S3Requests(bucket, readSettings, deps);
     this.#deps = deps;
+    const settings = readSettings();
+    this.#encryption = encryptionHeaders(deps.encryption, settings);
+    this.#isGoogle = settings.isGoogle === true;
   }
 
   async put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+    try {
+      return await this.#put(name, chunks, timeMs);
+    } catch (error) {
+      // If the object exists but was not written with the current key, MinIO reports the key, not the conflict.
+      const mayExist = this.#encryption.reads.length > 1 && mayBeWrongKey(error);
+      if (mayExist && await this.get(name, { last: 1 }).catch(() => undefined) !== undefined) return false;
+      throw error;
+    }
+  }
+
+  async #put(name: string, chunks: ObjectChunks, timeMs: Milliseconds): Promise<boolean> {
+    const [parts, timestamp] = [partsOf(chunks), new Date(timeMs).toISOString()];
+    if (this.#isGoogle) {
+      const send = (request: Omit<S3Request, "key">) => this.#send("write", name, request);
+      const what = `write ${name} to ${this.name}`;
+      return await putToGoogle({ what, parts, timestamp, clock: this.#deps.clock, send })
+        .finally(() => parts.return(undefined));
+    }
     // Sign every attempt with the start time of the write. After a long suspension, this process has a stale
     // view of the archive and must not write. The store enforces this by rejecting the old signature.
     const signedMs = this.#deps.clock.wallMs();
-    const headers = { "x-amz-meta-litestream-timestamp": new Date(timeMs).toISOString() };
-    const parts = partsOf(chunks);
+    const headers = { "x-amz-meta-litestream-timestamp": timestamp, ...this.#encryption.create };
     const { value: first = new Uint8Array() } = await parts.next();
     const second = await parts.next();
     if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
@@ -53,7 +76,7 @@ export class S3Store implements ObjectStore {
 
   async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
     const headers = range === undefined ? {} : { range: `bytes=${rangeText(range)}` };
-    const { status, body } = await this.#send("read", name, { method: "GET", headers, accepts: [404, 416] });
+    const { status, body } = await this.#read(name, headers);
     if (status === 404) return undefined;
     if (status === 416) return new Uint8Array();
     if (status === 206 || range === undefined) return body;
@@ -82,14 +105,30 @@ export class S3Store implements ObjectStore {
       const some = names.slice(at, at + REMOVAL_BATCH_SIZE);
       const objects = some.map((name) => `<Object><Key>${escapeXml(this.#root + name)}</Key></Object>`);
       const body = encoder.encode(`<Delete><Quiet>true</Quiet>${objects.join("")}</Delete>`);
-      const headers = { "content-md5": createHash("md5").update(body).digest("base64") };
       await this.#requests.send(`remove objects from ${this.name}`, {
         method: "POST",
         query: { delete: "" },
-        headers,
         body,
       });
     }
+  }
+
+  /** Reads an object with each encryption key in turn. If none works, throws the error for the current key. */
+  async #read(name: string, headers: Readonly<Record<string, string>>): Promise<S3Response> {
+    let firstError: unknown;
+    for (const key of this.#encryption.reads) {
+      try {
+        return await this.#send("read", name, {
+          method: "GET",
+          headers: { ...headers, ...key },
+          accepts: [404, 416],
+        });
+      } catch (error) {
+        if (!mayBeWrongKey(error)) throw error;
+        firstError ??= error;
+      }
+    }
+    throw firstError;
   }
 
   /**
@@ -117,7 +156,7 @@ export class S3Store implements ObjectStore {
     const tags: string[] = [];
     const sendPart = async (body: Uint8Array<ArrayBuffer>) => {
       const query = { partNumber: String(tags.length + 1), uploadId };
-      const sent = await send({ method: "PUT", query, body });
+      const sent = await send({ method: "PUT", query, headers: this.#encryption.upload, body });
       tags.push(sent.headers.get("etag") ?? "");
     };
     let isDone = false;
@@ -132,7 +171,7 @@ export class S3Store implements ObjectStore {
       const ended = await send({
         method: "POST",
         query,
-        headers: NEW_ONLY,
+        headers: { ...NEW_ONLY, ...this.#encryption.upload },
         body,
         accepts: [404, 412],
       });
@@ -201,6 +240,12 @@ export class S3Store implements ObjectStore {
     const way = verb === "read" ? "from" : "to";
     return this.#requests.send(`${verb} ${name} ${way} ${this.name}`, { ...request, key: this.#root + name });
   }
+}
+
+/** Whether the store rejected a request in a way that a mismatched encryption key can cause. */
+function mayBeWrongKey(error: unknown): boolean {
+  return error instanceof Error && error.cause instanceof Rejection &&
+    [400, 403].includes(error.cause.status);
 }
 
 function rangeText(range: ObjectRange): string {

@@ -12,7 +12,9 @@ export function readDialect(
   endpoint: string | undefined,
   profileStyle: string | undefined,
 ): { readonly addressing?: "virtual" | "path"; readonly isGoogle?: true } {
-  const style = variable("AWS_S3_ADDRESSING_STYLE") ?? profileStyle ?? "auto";
+  // Earlier releases ignored the profile's setting, so an invalid one must not keep a node from starting.
+  const style = variable("AWS_S3_ADDRESSING_STYLE") ??
+    (profileStyle === "virtual" || profileStyle === "path" ? profileStyle : "auto");
   if (style !== "auto" && style !== "virtual" && style !== "path") {
     throw new Error(
       `the addressing style "${style}" is invalid; set AWS_S3_ADDRESSING_STYLE to auto, virtual or path`,

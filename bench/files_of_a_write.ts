@@ -8,7 +8,7 @@
 import { parseArgs } from "node:util";
 import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
 import { NODE_FLAGS, prepareTables } from "./cluster_lines.ts";
-import { InspectedNode } from "./inspected_node.ts";
+import { InspectedNode, lead } from "./inspected_node.ts";
 import { versionsOf } from "./versions.ts";
 
 const INSERTS = 100;
@@ -28,11 +28,15 @@ export async function filesOfWrite(program?: string): Promise<string[]> {
   };
   // Warm up, so that the statement runs on the main thread and its session is open.
   await insert();
-  const files = await inspector.filesRun(INSERTS, insert);
-  const { body } = await node.request("GET", "/v1/cluster");
-  if (body.role !== "leader") {
-    throw new Error("The leader changed during the measurement; run the benchmark again");
-  }
+  const files = await inspector.filesRun(INSERTS, async () => {
+    // Enabling coverage pauses the node. On a busy machine, the pause can trigger an election.
+    await lead(cluster, node);
+    await insert();
+    const { body } = await node.request("GET", "/v1/cluster");
+    if (body.role !== "leader") {
+      throw new Error("The leader changed during the measurement; run the benchmark again");
+    }
+  });
   const directory = new URL(".", `file://${node.program}`).href;
   return files.filter((url) => url.startsWith(directory)).map((url) => url.slice(directory.length)).sort();
 }

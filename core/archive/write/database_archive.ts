@@ -136,8 +136,8 @@ export class DatabaseArchive {
   }
 
   /**
-   * Recovers from corrupt or missing files. Writes the whole database to a new file whose number is higher
-   * than that of any existing file.
+   * Recovers from corrupt or missing files. Writes the whole database to a new file, numbered after
+   * all existing files.
    */
   restartChain(find: FindDatabase, highest: number): Promise<unknown> {
     return this.#inTurn(async () => {

@@ -1,6 +1,6 @@
 /**
  * `deno task compile`: creates `dist/walraft-compiled` with `deno compile`, which downloads Deno's base binary
- * for the target. The options are those of `deno task build`.
+ * for the target. It accepts `--target` and `--output`.
  */
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";

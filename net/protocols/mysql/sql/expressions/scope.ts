@@ -24,7 +24,7 @@ export interface Source {
   readonly columns: ReadonlyMap<string, SourceColumn> | undefined;
   /** Whether only a qualified name can refer to the columns, as with NEW and OLD. */
   readonly isQualified?: boolean;
-  /** The keys of the columns that USING or NATURAL merges with those of an earlier source. */
+  /** The keys of the columns that USING or NATURAL merges into an earlier source. */
   readonly merged?: ReadonlySet<string> | undefined;
 }
 

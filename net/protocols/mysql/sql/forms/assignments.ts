@@ -38,7 +38,7 @@ export interface Target {
 export interface Change {
   /** The column's name in SQL. */
   readonly name: string;
-  /** Undefined for a view, or if the name is not that of a known column. */
+  /** Undefined for a view or an unknown column. */
   readonly column: Column | undefined;
   readonly value: StoredValue;
   /** Whether the value may differ each time it is evaluated. */

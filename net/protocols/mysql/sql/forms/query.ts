@@ -230,7 +230,7 @@ function sorted(writer: SqlWriter, inner: Query, tail: readonly Clause[], isRecu
 }
 
 /**
- * Returns a query's columns as those of a table.
+ * Returns a query's result columns as table columns.
  * @param names the parenthesized list that renames the columns, if any
  */
 export function sourceColumns(columns: Query["columns"], names?: Token): Source["columns"] {

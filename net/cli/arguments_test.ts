@@ -43,6 +43,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     jwtKeyFile: undefined,
     leaseMs: 0,
     readers: undefined,
+    memory: undefined,
     retainMs: 0,
     logBytes: 1_073_741_824,
     checkpointBytes: undefined,

@@ -35,7 +35,10 @@ const NODE_GROUPS: OptionGroups = [
     "Archive options:",
     "archive archive-every archive-keep archive-requests archive-instance-role archive-key-file archive-kms-key",
   ],
-  ["Tuning options:", "election-timeout-ms heartbeat-ms lease-ms readers engine mysql-snapshot-isolation"],
+  [
+    "Tuning options:",
+    "election-timeout-ms heartbeat-ms lease-ms readers memory engine mysql-snapshot-isolation",
+  ],
   ["Logging options:", "log-level log-format slow-ms"],
 ];
 

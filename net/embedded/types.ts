@@ -52,6 +52,8 @@ export interface OpenOptions {
   readonly archiveKmsKey?: string;
   /** The maximum size of the Raft log, such as `1GiB`. */
   readonly logBytes?: string;
+  /** The memory budget of the node and its executors, such as `512MiB`. It excludes your program's own data. */
+  readonly memory?: string;
   /** The minimum level of server log lines written to standard error. Default: `warn`. */
   readonly logLevel?: "debug" | "info" | "warn" | "error";
 }

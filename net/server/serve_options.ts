@@ -21,6 +21,8 @@ export interface NodeTuning {
   readonly heartbeatMs: Milliseconds;
   readonly leaseMs: Milliseconds;
   readonly readers: number | undefined;
+  /** The memory budget in bytes. */
+  readonly memory: number | undefined;
   readonly retainMs: Milliseconds;
   readonly logBytes: number;
   readonly checkpointBytes: number | undefined;

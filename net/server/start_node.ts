@@ -25,6 +25,7 @@ import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
 import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
+import { memorySharesOf, readerCountOf } from "./node_memory.ts";
 import { openArchive } from "./open_archive.ts";
 import {
   OLDER_DIRECTORY_MARK,
@@ -55,12 +56,6 @@ import type { TlsFiles } from "../common/tcp/credentials.ts";
 import { listen } from "../common/tcp/listen.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 
-/**
- * The upper limit for the default number of readers. Each reader uses about 50 MiB. Without this limit, a
- * node in a container with no CPU quota would size its reader pool for all of the host's cores.
- */
-const READERS_DEFAULT_MAX = 16;
-const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
 const CHECKPOINT_BYTES_DEFAULT = 32 * 1024 * 1024;
 const DRAIN_MS = 5_000;
 
@@ -332,7 +327,7 @@ async function nodeOptions(
   await recognizeFirstRelease(disk, events);
   const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
   const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
-  const readerCount = options.readers ?? READERS_DEFAULT;
+  const readerCount = readerCountOf(options);
   return {
     disk,
     clock,
@@ -360,6 +355,7 @@ async function nodeOptions(
     }),
     inlineWork: inlineWork(engine, cacheKib),
     readerCount,
+    memory: memorySharesOf(options),
     electionTimeoutMs: options.electionTimeoutMs,
     heartbeatMs: options.heartbeatMs,
     leaseMs: options.leaseMs,

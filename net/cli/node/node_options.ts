@@ -1,5 +1,6 @@
 /** Node options shared by `serve`, `cluster` and `demo`. */
 import { LIMITS } from "../../../core/base/limits.ts";
+import { MEMORY_BYTES_MIN } from "../../../core/base/memory_budget.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
 import { DAY_MS } from "../options/amount.ts";
 import { ARCHIVE_KEY_FILE, ARCHIVE_KMS_KEY, readArchiveEncryption } from "../options/archive_encryption.ts";
@@ -191,6 +192,15 @@ const TUNING = [
     max: 256,
     defaultText: "CPU cores minus 1, from 2 to 16",
     help: "number of executor processes for short statements; long statements run in additional ones",
+  },
+  {
+    kind: "size",
+    name: "memory",
+    value: "SIZE",
+    min: MEMORY_BYTES_MIN,
+    max: 16 * MIB * MIB,
+    defaultText: "no budget",
+    help: "memory budget of a node and its executors; client work that does not fit waits or fails",
   },
   ...STORAGE,
   ...ARCHIVE,

@@ -41,7 +41,7 @@ export type OptionSpec =
    * A value with a unit, such as `90m` or `256MiB`. The parsed value and the bounds are in milliseconds or
    * bytes.
    */
-  | AmountSpec & { readonly kind: "duration" | "size"; readonly default: string };
+  | AmountSpec & { readonly kind: "duration" | "size"; readonly default?: string };
 
 /**
  * Option values by property name: `http-port` becomes `httpPort`, and the duration `retain` becomes

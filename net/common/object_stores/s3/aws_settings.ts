@@ -77,7 +77,7 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
     }),
     region,
     endpoint,
-    ...readDialect(given, endpoint, rest?.get("s3.addressing_style")),
+    ...readDialect(given, endpoint),
     authority,
   };
 }

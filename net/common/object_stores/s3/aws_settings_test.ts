@@ -18,7 +18,9 @@ region = auto
 ca_bundle = /etc/ca.pem
 services = r2
 s3 =
-  addressing_style = path
+  addressing_style = virtual
+role_arn = arn:unused
+source_profile = backup
 endpoint_url = http://everything.example
 [services r2]
 dynamodb =
@@ -54,7 +56,6 @@ Deno.test("readAwsSettings() reads the profile's credentials, region and endpoin
     sessionToken: "token==",
     region: "auto",
     endpoint: "https://r2.example",
-    addressing: "path",
     authority: "PEM",
   });
 });
@@ -70,6 +71,11 @@ Deno.test("readAwsSettings() prefers environment variables and never mixes keys 
     "http://127.0.0.1:9000",
   ]);
   assert.equal(read({ AWS_ACCESS_KEY_ID: "alone" }).accessKeyId, "usual");
+});
+
+Deno.test("readAwsSettings() ignores a profile's addressing style, and its role if it also has keys", () => {
+  const { accessKeyId, addressing } = read({ AWS_PROFILE: "backup" });
+  assert.deepEqual([accessKeyId, addressing], ["other", undefined]);
 });
 
 Deno.test("readAwsSettings() reports missing or invalid settings", () => {

@@ -96,13 +96,13 @@ function fromProfile(
   const keys = settings.sectionsOf(profile)
     .map((section) => keysIn((name) => section?.get(name.toLowerCase())))
     .find((each) => each !== undefined);
-  const arn = get("role_arn");
-  // A profile that names itself as the source uses its own keys to assume its role.
-  const assumesOwnRole = arn !== undefined && chain.length === 0 && get("source_profile") === profile;
-  if (keys !== undefined && !assumesOwnRole) return keys;
+  // Unlike in the AWS CLI, keys take precedence over a role in the same profile. Earlier releases used those
+  // keys directly, and the role may lack access to the archive.
+  if (keys !== undefined) return keys;
   if (chain.includes(profile)) {
     throw new Error(`source_profile forms a loop (${[...chain, profile].join(", ")}); end it with keys`);
   }
+  const arn = get("role_arn");
   if (arn !== undefined) return { provider: profileRole(settings, profile, arn, chain) };
   const command = get("credential_process");
   if (command !== undefined) return { provider: { kind: "process", profile, command } };

@@ -101,12 +101,11 @@ Deno.test("KeyCache assumes a chain of roles, each with the keys of its source",
   assert.deepEqual([form.Action, form.ExternalId, form.DurationSeconds], ["AssumeRole", "x", "900"]);
   assert.equal(headers.get("x-amz-security-token"), "token1");
   assert.match(headers.get("authorization")!, /\/eu-west-3\/sts\//);
-  await open({}, `role_arn = arn:own\nsource_profile = default\n${BASE_KEYS}`).current();
   await open(container, "role_arn = arn:ecs\ncredential_source = EcsContainer").current();
   await open({}, "role_arn = arn:ec2\ncredential_source = Ec2InstanceMetadata", true).current();
   assert.deepEqual(
     aws.requests.filter(({ path }) => path === "/sts").map(({ form, signer }) => `${form.RoleArn} ${signer}`),
-    ["arn:inner base", "arn:outer key1", "arn:own base", "arn:ecs key4", "arn:ec2 key6"],
+    ["arn:inner base", "arn:outer key1", "arn:ecs key3", "arn:ec2 key5"],
   );
 });
 

@@ -3,18 +3,14 @@
 /** Matches Google's HMAC access IDs, which identify Google Cloud Storage even behind a proxy. */
 const GOOGLE_ACCESS_ID = /^GOOG(?:[0-9A-Z]{16}|[0-9A-Z]{20}|1[0-9A-Z]{56})$/;
 
-/**
- * @param variable returns the value of an environment variable
- * @param profileStyle the profile's `s3.addressing_style`
- */
+/** @param variable returns the value of an environment variable */
 export function readDialect(
   variable: (name: string) => string | undefined,
   endpoint: string | undefined,
-  profileStyle: string | undefined,
 ): { readonly addressing?: "virtual" | "path"; readonly isGoogle?: true } {
-  // Earlier releases ignored the profile's setting, so an invalid one must not keep a node from starting.
-  const style = variable("AWS_S3_ADDRESSING_STYLE") ??
-    (profileStyle === "virtual" || profileStyle === "path" ? profileStyle : "auto");
+  // The profile's `s3.addressing_style` is ignored, as in earlier releases. It may be meant for another store,
+  // and `BUCKET.HOST` may not resolve for this one.
+  const style = variable("AWS_S3_ADDRESSING_STYLE") ?? "auto";
   if (style !== "auto" && style !== "virtual" && style !== "path") {
     throw new Error(
       `the addressing style "${style}" is invalid; set AWS_S3_ADDRESSING_STYLE to auto, virtual or path`,

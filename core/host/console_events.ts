@@ -40,6 +40,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   transfer_aborted: "debug",
 
   archive_checked: "info",
+  archive_credentials_refreshed: "info",
   engine_kept: "info",
   log_restarted: "info",
   started: "info",
@@ -66,6 +67,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   token_file_changed: "info",
   damage_repaired: "info",
   addresses_not_announced: "warn",
+  archive_credentials_failed: "warn",
   damage_found: "warn",
   damage_not_repaired: "warn",
   disk_full: "warn",

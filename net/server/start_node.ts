@@ -110,7 +110,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const signed = await signedTokens(options, clock, events);
   const tlsOf = await openTls(options, clock, events);
   for (const { event, facts } of options.warnings) events.event(event, facts);
-  const archive = await openArchive(options, { clock, random });
+  const archive = await openArchive(options, { clock, random, events });
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import type { Clock, Random } from "../../../core/base/ports.ts";
+import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import type { ArchiveEncryption } from "./archive_encryption.ts";
 
 export interface StoreDeps {
@@ -7,6 +7,8 @@ export interface StoreDeps {
   readonly random: Random;
   /** Cancels in-flight requests when the node stops. */
   readonly signal?: AbortSignal;
+  /** Receives failures that do not yet cause a request to fail. */
+  readonly events?: EventSink;
   readonly encryption?: ArchiveEncryption | undefined;
 }
 

@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import type { EventSink } from "../../../../core/base/ports.ts";
 import type { AwsKeys, CredentialSource } from "./credential_source.ts";
 import { type ExpiringKeys, fetchKeys, type ProviderDeps, ProviderError } from "./temporary_keys.ts";
 
@@ -7,13 +8,15 @@ const REFRESH_AHEAD_MS = 15 * 60_000;
 /** The minimum interval between refreshes, so that a busy archive does not flood a failing provider. */
 const REFRESH_INTERVAL_MS_MIN = 10_000;
 
+type KeyCacheDeps = ProviderDeps & { readonly events?: EventSink };
+
 /**
  * Holds the current AWS keys and refreshes them before they expire. Requests trigger the refreshes, so an
  * unused store contacts no provider. Concurrent requests share one refresh.
  */
 export class KeyCache {
   readonly #readSource: () => CredentialSource;
-  readonly #deps: ProviderDeps;
+  readonly #deps: KeyCacheDeps;
   #keys: ExpiringKeys | undefined;
   #hasProvider: boolean;
   #refreshing: Promise<void> | undefined;
@@ -27,7 +30,7 @@ export class KeyCache {
   #forcedMs: Milliseconds = -Infinity;
 
   /** @param readSource rereads the settings for each refresh, because another program may rewrite the files */
-  constructor(source: CredentialSource, readSource: () => CredentialSource, deps: ProviderDeps) {
+  constructor(source: CredentialSource, readSource: () => CredentialSource, deps: KeyCacheDeps) {
     this.#readSource = readSource;
     this.#deps = deps;
     this.#hasProvider = "provider" in source;
@@ -73,15 +76,24 @@ export class KeyCache {
   }
 
   async #load(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, events, signal } = this.#deps;
     try {
       const source = this.#readSource();
       this.#hasProvider = "provider" in source;
       this.#keys = await fetchKeys(source, this.#deps);
+      if (this.#failure !== undefined) events?.event("archive_credentials_refreshed", {});
       this.#failure = undefined;
       const { expiresMs } = this.#keys;
       this.#dueMs = expiresMs - Math.min(REFRESH_AHEAD_MS, (expiresMs - clock.wallMs()) / 2);
     } catch (error) {
+      // Only the first of consecutive failures is logged. A refresh that a shutdown aborted is not a failure.
+      if (this.#failure === undefined && !signal?.aborted) {
+        const expiresMs = this.#keys?.expiresMs ?? Infinity;
+        events?.event("archive_credentials_failed", {
+          error: (error as Error).message,
+          ...(expiresMs === Infinity ? {} : { expires: new Date(expiresMs).toISOString() }),
+        });
+      }
       this.#failure = error as Error;
       this.#dueMs = -Infinity;
     }

@@ -12,13 +12,23 @@ function setUp() {
   const aws = new MockAws(() => clock.wallMs());
   const files: Record<string, string> = { "/token": "first\n" };
   const container = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${aws.url}/container` };
+  const logged: [string, Record<string, unknown>][] = [];
+  const events = { event: (name: string, facts: Record<string, unknown>) => void logged.push([name, facts]) };
   const open = (variables: Record<string, string>, config = "", allowsInstanceRole = false) => {
     const all: Record<string, string> = { ...aws.environment, AWS_CONFIG_FILE: "/config", ...variables };
     const readFile = (path: string) => path === "/config" ? `[default]\n${config}` : files[path];
     const read = () => readAwsSettings({ variable: (name) => all[name], readFile, allowsInstanceRole });
-    return new KeyCache(read(), read, { clock, fetch });
+    return new KeyCache(read(), read, { clock, fetch, events });
   };
-  return { clock, aws, files, container, open, [Symbol.asyncDispose]: () => aws[Symbol.asyncDispose]() };
+  return {
+    clock,
+    aws,
+    files,
+    container,
+    open,
+    logged,
+    [Symbol.asyncDispose]: () => aws[Symbol.asyncDispose](),
+  };
 }
 
 const idOf = async (cache: KeyCache) => (await cache.current()).accessKeyId;
@@ -28,8 +38,9 @@ const printing = (value: unknown) => `credential_process = echo '${JSON.stringif
 
 Deno.test("KeyCache refreshes keys early, and keeps the old keys while refreshes fail", async () => {
   await using fixture = setUp();
-  const { clock, aws, container, open } = fixture;
+  const { clock, aws, container, open, logged } = fixture;
   const cache = open(container);
+  const expires = new Date(clock.wallMs() + 60 * MINUTE_MS).toISOString();
   assert.deepEqual(await Promise.all([idOf(cache), idOf(cache)]), ["key1", "key1"]);
   const after = async (ms: number) => {
     clock.advance(ms);
@@ -42,9 +53,15 @@ Deno.test("KeyCache refreshes keys early, and keeps the old keys while refreshes
   assert.deepEqual(await after(MINUTE_MS), ["key1", 2]);
   assert.deepEqual(await after(9_999), ["key1", 2]);
   assert.deepEqual(await after(1), ["key1", 3]);
+  assert.deepEqual(logged.map(([name, facts]) => [name, facts.expires]), [[
+    "archive_credentials_failed",
+    expires,
+  ]]);
+  assert.match(String(logged[0]?.[1].error), /container credentials endpoint.*500/);
   aws.override = () => undefined;
   assert.deepEqual(await after(10_000), ["key1", 4]);
   assert.deepEqual(await after(10_000), ["key2", 4]);
+  assert.deepEqual(logged.slice(1), [["archive_credentials_refreshed", {}]]);
   aws.override = () => new Response(null, { status: 500 });
   await assert.rejects(after(60 * MINUTE_MS), isTransientFailure);
   aws.override = () => undefined;

@@ -240,6 +240,19 @@ Deno.test("parseCommandLine() accepts several cluster secrets during rotation", 
   assertRejected(/secret of 5 characters/, "serve --data d --cluster-secret-file wrong", {}, files);
 });
 
+Deno.test("parseCommandLine() rejects bucket options without an archive in a bucket", () => {
+  const files = { key: `${"k".repeat(43)}=` };
+  for (const option of ["--archive-instance-role", "--archive-kms-key id", "--archive-key-file key"]) {
+    assertRejected(/Cannot use --archive-.* without an archive/, `serve --data d ${option}`, {}, files);
+    assertRejected(/not a bucket/, `cluster --data d --archive old ${option}`, {}, files);
+    assert.equal(
+      options(SERVE, `serve --data d --archive s3://old ${option}`, {}, files).archive,
+      "s3://old",
+    );
+  }
+  assert.equal(options(SERVE, "serve --data d --archive-instance-role=false").archiveInstanceRole, false);
+});
+
 Deno.test("parseCommandLine() gives a node both tokens in a file, and a client the first", () => {
   const files = { two: "old\r\n\nnew\n", three: "a\nb\nc", spaced: "old new" };
   const { tokenFile } = options(SERVE, "serve --data d --token-file two", {}, files);

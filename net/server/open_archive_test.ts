@@ -33,10 +33,13 @@ Deno.test("serve rejects an invalid archive URL and an archive inside the data d
 Deno.test("serve rejects invalid archive keys, two kinds of encryption, and a key for a directory", async () => {
   const key = new Uint8Array(32).toBase64();
   const read = (flags: string, text = key) =>
-    options(SERVE, `serve --data d --archive /srv/archive --archive-key-file k ${flags}`, {}, { k: text });
+    options(SERVE, `serve --data d --archive s3://backups --archive-key-file k ${flags}`, {}, { k: text });
   assert.deepEqual(read("", `${key}\r\n${key}\n`).archiveEncryption, { kind: "customer", keys: [key, key] });
   assert.throws(() => read("", ""), /key 1 is not 32 bytes in base64/);
   assert.throws(() => read("", `${key}\n${"ab".repeat(32)}`), /key 2 is not 32 bytes in base64/);
   assert.throws(() => read("--archive-kms-key id"), /specify only one of them/);
-  await assert.rejects(openArchive(read(""), deps), { name: "UsageError", message: /use disk encryption/ });
+  await assert.rejects(openArchive({ ...read(""), archive: "/srv/archive" }, deps), {
+    name: "UsageError",
+    message: /use disk encryption/,
+  });
 });

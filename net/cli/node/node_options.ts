@@ -266,7 +266,22 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
     );
   }
   const archiveEncryption = readArchiveEncryption(reader);
+  checkBucketOptions(reader, tuning.archive);
   return { ...tuning, ...secrets, ...(archiveEncryption && { archiveEncryption }) };
+}
+
+/** Rejects options that would have no effect, because the archive is missing or is not in a bucket. */
+function checkBucketOptions(reader: OptionReader, archive: string | undefined): void {
+  if (archive !== undefined && /^s3:/i.test(archive)) return;
+  const specs: readonly OptionSpec[] = [INSTANCE_ROLE, ARCHIVE_KEY_FILE, ARCHIVE_KMS_KEY];
+  const option = reader.given.find(({ spec, value }) => specs.includes(spec) && value !== false);
+  if (option === undefined) return;
+  const problem = archive === undefined
+    ? "without an archive"
+    : `with the archive ${archive}, which is not a bucket`;
+  throw new UsageError(
+    `Cannot use ${option.origin} ${problem}: specify --archive s3://BUCKET/PREFIX, or remove the option`,
+  );
 }
 
 /** Rejects a short secret. An attacker who records traffic between nodes can try guesses offline without limit. */

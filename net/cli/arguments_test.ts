@@ -258,7 +258,8 @@ Deno.test("parseCommandLine() gives a node both tokens in a file, and a client t
   const { tokenFile } = options(SERVE, "serve --data d --token-file two", {}, files);
   assert.deepEqual(tokenFile, { path: "two", tokens: ["old", "new"] });
   assert.equal(options(STATUS, "status --token-file two", {}, files).token, "old");
-  assertRejected(/contains two tokens/, "cluster --data d --token-file two", {}, files);
+  // This file is not on disk, so the nodes could not read it, as with a pipe.
+  assertRejected(/two tokens.*regular file/, "cluster --data d --token-file two", {}, files);
   assertRejected(/3 lines, .* at most 2 tokens/, "serve --data d --token-file three", {}, files);
   assertRejected(/without spaces/, "serve --data d --token-file spaced", {}, files);
 });

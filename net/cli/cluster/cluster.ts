@@ -8,8 +8,9 @@ import { checkListeners, LISTEN, readProtocolAddresses } from "../node/port_opti
 import { OLD_CLUSTER_OPTIONS } from "../options/old_options.ts";
 import { CONFIG } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
+import { sharedPath } from "./cluster_plan.ts";
 
-export interface ClusterOptions extends Pick<NodeTuning, "token" | "clusterSecrets"> {
+export interface ClusterOptions extends Pick<NodeTuning, "token" | "tokenFile" | "clusterSecrets"> {
   readonly dataDirectory: string;
   readonly nodes: number;
   readonly httpPort: number;
@@ -78,9 +79,9 @@ code 0). The nodes also stop if this process dies.`,
     checkNoOverlap(ranges, nodes);
     const tuning = readNodeTuning(reader);
     const { token, tokenFile, clusterSecrets } = tuning;
-    if (tokenFile !== undefined && tokenFile.tokens.length > 1) {
+    if (tokenFile !== undefined && tokenFile.tokens.length > 1 && sharedPath(tokenFile) === undefined) {
       throw new UsageError(
-        `Cannot use ${tokenFile.path} for a development cluster: it contains two tokens; keep only one`,
+        `Cannot use ${tokenFile.path} for a development cluster: it contains two tokens, so every node must read it; use a regular file`,
       );
     }
     checkListeners(listen, tuning);
@@ -96,6 +97,7 @@ code 0). The nodes also stop if this process dies.`,
       listen,
       restart: given.restart,
       token,
+      tokenFile,
       clusterSecrets,
       flags: tuningFlags(reader),
       // Include only the warnings about renamed options. Each node logs its own warnings about unsafe legacy

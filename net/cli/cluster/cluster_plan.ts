@@ -1,5 +1,8 @@
 /** Computes the arguments and environment for each node of a development cluster. */
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
 import { formatHostPort } from "../../common/host_port.ts";
+import type { TokenFile } from "../../common/token_file.ts";
 import type { ClusterOptions } from "./cluster.ts";
 
 export interface PlannedNode {
@@ -41,6 +44,14 @@ export function planNodes(options: ClusterOptions): PlannedNode[] {
   });
 }
 
+/** Returns the path of the token file, or undefined if other processes cannot read it, as with a pipe. */
+export function sharedPath({ path }: TokenFile): string | undefined {
+  const absolute = resolve(path);
+  // These paths name a different file in each process.
+  if (/^\/(dev\/(stdin$|fd\/)|proc\/)/.test(absolute)) return undefined;
+  return statSync(absolute, { throwIfNoEntry: false })?.isFile() ? absolute : undefined;
+}
+
 /**
  * Returns the environment for the nodes. Secrets are passed in the environment, because flags are visible in
  * process lists. Variables that configure the `cluster` command itself are removed. For example, an inherited
@@ -48,14 +59,17 @@ export function planNodes(options: ClusterOptions): PlannedNode[] {
  */
 export function nodeEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
-  { token, clusterSecrets }: Pick<ClusterOptions, "token" | "clusterSecrets">,
+  { token, tokenFile, clusterSecrets }: Pick<ClusterOptions, "token" | "tokenFile" | "clusterSecrets">,
 ): Record<string, string> {
   const result: Record<string, string> = {};
   for (const [name, value] of Object.entries(environment)) {
     if (value === undefined || (name.startsWith("WALRAFT_") && name !== "WALRAFT_SELF_COMMAND")) continue;
     result[name] = value;
   }
-  if (token !== undefined) result.WALRAFT_TOKEN = token;
+  // Nodes that read the file themselves accept both of its tokens, and reload it when it changes.
+  const path = tokenFile && sharedPath(tokenFile);
+  if (path !== undefined) result.WALRAFT_TOKEN_FILE = path;
+  else if (token !== undefined) result.WALRAFT_TOKEN = token;
   if (clusterSecrets.length > 0) result.WALRAFT_CLUSTER_SECRET = clusterSecrets.join(" ");
   return result;
 }

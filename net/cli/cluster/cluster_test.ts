@@ -68,6 +68,16 @@ Deno.test("nodeEnvironment() passes secrets to nodes and removes this command's 
   });
 });
 
+Deno.test("nodeEnvironment() passes a token file by path, unless the nodes cannot read it", () => {
+  const path = Deno.makeTempFileSync();
+  const parsed = optionsOf(CLUSTER, `cluster --data d --token-file ${path}`, {}, { [path]: "old\nnew\n" });
+  assert.deepEqual(nodeEnvironment({}, parsed), { WALRAFT_TOKEN_FILE: path });
+  Deno.removeSync(path);
+  assert.deepEqual(nodeEnvironment({}, parsed), { WALRAFT_TOKEN: "old" });
+  const tokenFile = { path: "/dev/stdin", tokens: ["old"] };
+  assert.deepEqual(nodeEnvironment({}, { ...parsed, tokenFile }), { WALRAFT_TOKEN: "old" });
+});
+
 Deno.test("planNodes() gives every node the same --join list, so a wiped node cannot bootstrap a second cluster", () => {
   const starts = (nodes: number): string[] =>
     planNodes(options({ nodes })).map(({ serveArgs }) =>

@@ -10,6 +10,7 @@ import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
 import { ForkJudge } from "./health/fork_judge.ts";
 import { KnownMembers } from "./members/known_members.ts";
+import { namedEvents } from "./members/named_events.ts";
 import { LeaderLost } from "./members/leader_lost.ts";
 import { MemberAdmin } from "./members/member_admin.ts";
 import { MemberVersions } from "./members/member_versions.ts";
@@ -58,7 +59,9 @@ export class Group implements DriverListener {
     this.options = options;
     // Keep `disk`, `log` and `store` out of `shared`, so that each constructor call shows which of them the
     // component uses.
-    const { disk, log, store, ...shared } = options;
+    const { disk, log, store, ...rest } = options;
+    const events = namedEvents(options.events, options.nodeId, () => this.driver.raft.membership.members);
+    const shared = { ...rest, events };
     const versions = this.versions = new MemberVersions(options.beganWithFirstRelease);
     const known = this.known = new KnownMembers(shared, versions);
     const featureGate = this.featureGate = new FeatureGate({ ...shared, log, store, versions });

@@ -325,3 +325,10 @@ function asIds(value: unknown, what: string): NodeId[] {
   }
   return ids;
 }
+
+/** Returns the name by which operators know a member, if it has one. */
+export function nameOf(
+  member: Pick<Member, "nameAddress" | "certificateName"> | undefined,
+): string | undefined {
+  return member?.nameAddress ?? member?.certificateName;
+}

@@ -1,7 +1,14 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { addressesOf, hasAddresses, type Member, type Membership, roleOf } from "../../raft/membership.ts";
+import {
+  addressesOf,
+  hasAddresses,
+  type Member,
+  type Membership,
+  nameOf,
+  roleOf,
+} from "../../raft/membership.ts";
 import type { ChangeRejection, MembershipChange } from "../../raft/plan_change.ts";
 import type { ProgressStatus } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
@@ -105,8 +112,9 @@ export class MemberAdmin {
    */
   async remove(id: NodeId, deadlineMs: Milliseconds): Promise<void> {
     await this.#handOffLeadership(id, deadlineMs);
+    const name = nameOf(this.#deps.driver.raft.membership.members.find((member) => member.id === id));
     await this.#change(() => [{ kind: "remove", id }], deadlineMs, id);
-    this.#deps.events.event("member_removed", { id });
+    this.#deps.events.event("member_removed", { id, ...(name === undefined ? {} : { name }) });
   }
 
   /**

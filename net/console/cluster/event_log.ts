@@ -65,7 +65,9 @@ export function extendEventLog(
     describeMember(past.get(member.info.id), member, addEvent, returned, at.getTime());
     past.delete(member.info.id);
   }
-  for (const id of past.keys()) addEvent("plain", `Node ${id} was removed from the cluster`);
+  for (const { info } of past.values()) {
+    addEvent("plain", `Node ${labelOf(info)} was removed from the cluster`);
+  }
   const leaderlessSince = describeLeader(eventLog, now, addEvent, at.getTime());
   const isSame = lines.length === eventLog.lines.length;
   return {
@@ -76,6 +78,10 @@ export function extendEventLog(
     returned,
   };
 }
+
+/** Returns the text that follows the word "node", such as `2 (db-east)`. */
+const labelOf = ({ id, name }: Pick<MemberOverview["info"], "id" | "name">): string =>
+  name === undefined ? `${id}` : `${id} (${name})`;
 
 const isDown = (member: MemberOverview): boolean =>
   member.state === "unreachable" || member.state === "cut_off";
@@ -88,8 +94,9 @@ function describeMember(
   atMs: number,
 ): void {
   const { id } = now.info;
+  const label = labelOf(now.info);
   if (past === undefined) {
-    addEvent("plain", `Node ${id} joined the cluster`);
+    addEvent("plain", `Node ${label} joined the cluster`);
     return;
   }
   if (!isDown(past) && isDown(now)) {
@@ -98,8 +105,8 @@ function describeMember(
     addEvent(
       "bad",
       now.state === "cut_off"
-        ? `Node ${id}${isLeader ? ", the leader," : ""} is disconnected from the leader`
-        : `This page got no response from node ${id}${isLeader ? ", the leader" : ""}`,
+        ? `Node ${label}${isLeader ? ", the leader," : ""} is disconnected from the leader`
+        : `This page got no response from node ${label}${isLeader ? ", the leader" : ""}`,
     );
   }
   if (isDown(past) && !isDown(now)) {
@@ -108,7 +115,7 @@ function describeMember(
     const { behind = 0 } = now;
     addEvent(
       "plain",
-      `Node ${id} is reachable again${
+      `Node ${label} is reachable again${
         behind === 0 ? "" : `, ${formatNumberOf(behind, "entry", "entries")} behind`
       }`,
     );
@@ -118,11 +125,11 @@ function describeMember(
     returned.delete(id);
     addEvent(
       "good",
-      `Node ${id} caught up${atMs > since ? ` in ${formatDuration(atMs - since)}` : ""}`,
+      `Node ${label} caught up${atMs > since ? ` in ${formatDuration(atMs - since)}` : ""}`,
     );
   }
   if (past.info.role !== now.info.role && ![past, now].some(({ info }) => info.role === "leader")) {
-    addEvent("plain", `Node ${id} ${ROLE_EVENTS[now.info.role]}`);
+    addEvent("plain", `Node ${label} ${ROLE_EVENTS[now.info.role]}`);
   }
 }
 
@@ -141,25 +148,26 @@ const ROLE_EVENTS: Readonly<Record<MemberOverview["info"]["role"], string>> = {
  */
 function describeLeader(
   { leader, leaderlessSince: since }: EventLog,
-  { leaderId, info: { term } }: ClusterOverview,
+  { leaderId, members, info: { term } }: ClusterOverview,
   addEvent: AddEvent,
   atMs: number,
 ): number | undefined {
   if (leaderId === undefined) return since ?? atMs;
   // This is an outdated response from a node that missed the election.
   if (leader !== undefined && term < leader.term) return since;
+  const label = labelOf(members.find(({ info }) => info.id === leaderId)?.info ?? { id: leaderId });
   const gap = since === undefined ? undefined : formatDuration(atMs - since);
   if (leader === undefined || term > leader.term) {
     addEvent(
       "good",
-      `Node ${leaderId} was elected leader in term ${term}${
+      `Node ${label} was elected leader in term ${term}${
         gap === undefined ? "" : `; this page saw no leader for ${gap}`
       }`,
     );
   } else if (gap !== undefined) {
     addEvent(
       "plain",
-      `No election took place: node ${leaderId} is still the leader, but this page got no response for ${gap}`,
+      `No election took place: node ${label} is still the leader, but this page got no response for ${gap}`,
     );
   }
   return undefined;

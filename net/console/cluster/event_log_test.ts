@@ -57,3 +57,20 @@ Deno.test("extendEventLog() reports a reelection, and ignores a response from an
   const eventLog = report([allSay(2, 2), allSay(2, 3), allSay(1, 1), allSay(2, 3)]);
   deepEqual(eventLog.lines.map(({ text }) => text), ["Node 2 was elected leader in term 3"]);
 });
+
+Deno.test("extendEventLog() shows node names", () => {
+  const overviews = [
+    overviewOf(statusFrom(1, { leader: 1 }), statusFrom(2, { leader: 1 }), statusFrom(3, { leader: 1 })),
+    overviewOf(statusFrom(1, { leader: 2, term: 3 }), statusFrom(2, { leader: 2, term: 3 }), "gone"),
+  ].map((overview) => ({
+    ...overview,
+    members: overview.members.map((each) => ({
+      ...each,
+      info: { ...each.info, name: `db-${"abc"[each.info.id - 1]}` },
+    })),
+  }));
+  deepEqual(report(overviews).lines.map(({ text }) => text), [
+    "This page got no response from node 3 (db-c)",
+    "Node 2 (db-b) was elected leader in term 3",
+  ]);
+});

@@ -1,6 +1,6 @@
 /**
  * A minimal container runtime that understands the Containerfile from `walraft service`. It changes mounts and
- * network interfaces, so it must run in the private namespaces that `containers_test.ts` creates.
+ * network interfaces, so it must run in the private namespaces that `containers_soak.ts` creates.
  */
 import assert from "node:assert/strict";
 import { connect, createServer } from "node:net";

@@ -1,5 +1,5 @@
 /**
- * Follows the files that `walraft service` prints and checks the resulting cluster. `containers_test.ts` runs
+ * Follows the files that `walraft service` prints and checks the resulting cluster. `containers_soak.ts` runs
  * this program in private namespaces, in an empty directory. The namespaces end when the program exits.
  *
  * Arguments: `docker` or `kubernetes`, and the directory that contains the executable.
@@ -167,7 +167,7 @@ async function checkCluster(
 
 if (import.meta.main) {
   // Only the first process of a new PID namespace has this ID. The check protects the host's network and mounts.
-  assert.equal(Deno.pid, 1, "Run containers_test.ts instead of this file");
+  assert.equal(Deno.pid, 1, "Run containers_soak.ts instead of this file");
   const [form, context = ""] = Deno.args;
   Deno.umask(0o022);
   await createNetwork();

@@ -1,7 +1,7 @@
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from "../../common/host_port.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { shellQuote } from "../backup/shell_word.ts";
-import { archiveKeysNote, type ServiceOptions } from "./service.ts";
+import { archiveKeysNote, HOP_LIMIT_NOTE, type ServiceOptions } from "./service.ts";
 
 /** A non-root user and group ID that is unlikely to exist on the host. The Kubernetes manifest uses it too. */
 export const CONTAINER_USER = 10_001;
@@ -11,7 +11,7 @@ export function containerfile({ flags, node, archive }: ServiceOptions): string 
   const files = flags.flatMap(({ source, value }) => source === undefined ? [] : [{ source, value }]);
   const sources = files.map(({ source }) => shellQuote(source)).join(" ");
   const ports = publishedPorts(node);
-  const store = archiveOf(archive);
+  const store = archiveOf(archive, node);
   const run = [
     "--volume walraft:/data",
     ...files.map(({ source, value }) => `--volume ${shellQuote(`${source}:${value}:ro`)}`),
@@ -81,9 +81,13 @@ function addressNotes({ http, raft, listeners, join, clusterSecrets, raftTls }: 
  * Returns the `docker run` arguments and the header lines for an archive. An archive directory has the same
  * path in the container as on the host, because all nodes must use the same archive path.
  */
-function archiveOf(archive: ServiceOptions["archive"]): Record<"words" | "commands" | "notes", string[]> {
+function archiveOf(
+  archive: ServiceOptions["archive"],
+  { archiveInstanceRole }: ServeOptions,
+): Record<"words" | "commands" | "notes", string[]> {
   if (archive === undefined) return { words: [], commands: [], notes: [] };
   if ("bucket" in archive) {
+    if (archiveInstanceRole) return { words: [], commands: [], notes: [HOP_LIMIT_NOTE] };
     return { words: ["--env-file archive.env"], commands: [], notes: [archiveKeysNote("archive.env")] };
   }
   const { directory } = archive;

@@ -6,6 +6,7 @@ import {
   archiveKeysNote,
   CERTIFICATES_DIRECTORY,
   DEFAULT_IMAGE,
+  HOP_LIMIT_NOTE,
   PODS,
   SECRETS_DIRECTORY,
   type ServiceFlag,
@@ -43,7 +44,7 @@ export function kubernetesManifest(
   const ports = portsOf(options.flags);
   const secrets = secretsOf(options).filter(({ files }) => files.length > 0);
   const hasTls = options.flags.some(({ name }) => name === "tls-cert");
-  const hasArchive = options.archive !== undefined;
+  const needsKeys = options.archive !== undefined && !hasRole(options);
   return [
     ...imageSteps(options.image),
     "# Save as walraft.yaml. Then run:",
@@ -52,9 +53,10 @@ export function kubernetesManifest(
         files.map(({ key, source }) => `--from-file=${shellQuote(`${key}=${source}`)}`).join(" ")
       }`
     ),
-    ...(hasArchive ? [`#   kubectl create secret generic ${KEYS_SECRET} --from-env-file=archive.env`] : []),
+    ...(needsKeys ? [`#   kubectl create secret generic ${KEYS_SECRET} --from-env-file=archive.env`] : []),
     "#   kubectl apply --filename walraft.yaml",
-    ...(hasArchive ? [archiveKeysNote("archive.env")] : []),
+    ...(needsKeys ? [archiveKeysNote("archive.env"), ROLE_NOTE] : []),
+    ...(options.node.archiveInstanceRole ? [HOP_LIMIT_NOTE] : []),
     `# Clients connect to walraft-client:${ports.clients[0]?.port}.`,
     ...(hasTls ? [CERTIFICATE_HOSTS] : []),
     services(ports),
@@ -85,6 +87,13 @@ function pullPolicy(image: string): string {
 
 /** The secret that provides the archive's access keys as environment variables. */
 const KEYS_SECRET = "walraft-archive";
+
+const ROLE_NOTE = "# To use an IAM role instead of keys, create this manifest with --service-account NAME.";
+
+/** Whether the platform can provide the archive's credentials, which makes the secret optional. */
+function hasRole({ serviceAccount, node }: ServiceOptions): boolean {
+  return serviceAccount !== undefined || node.archiveInstanceRole;
+}
 
 const CERTIFICATE_HOSTS =
   `# The certificate for walraft-0 must list the hosts walraft-client and walraft-0.walraft.NAMESPACE.svc, and so on.`;
@@ -162,6 +171,10 @@ spec:
 }
 
 function statefulSet(options: ServiceOptions, ports: Ports, secrets: readonly Secret[]): string {
+  const { serviceAccount } = options;
+  const account = serviceAccount === undefined
+    ? ""
+    : `\n      serviceAccountName: ${JSON.stringify(serviceAccount)}`;
   return `---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -180,7 +193,7 @@ spec:
       labels: { app: walraft }
     spec:
       # Allows requests to finish and a leader to transfer leadership.
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 30${account}
       automountServiceAccountToken: false
       # The WALRAFT_* variables of service links would be read as options.
       enableServiceLinks: false
@@ -211,15 +224,18 @@ ${secrets.length === 0 ? "" : `      volumes:\n${secrets.map(volume).join("")}`}
 }
 
 function containers(
-  { flags, image, archive }: ServiceOptions,
+  options: ServiceOptions,
   { clients, raft }: Ports,
   secrets: readonly Secret[],
 ): string {
+  const { flags, image, archive } = options;
   const scheme = flags.some(({ name }) => name === "tls-cert") ? "HTTPS" : "HTTP";
   const probe = (path: string) => `httpGet: { path: ${path}, port: http, scheme: ${scheme} }`;
   const keys = archive === undefined
     ? ""
-    : `\n          envFrom:\n            - secretRef: { name: ${KEYS_SECRET} }`;
+    : `\n          envFrom:\n            - secretRef: { name: ${KEYS_SECRET}${
+      hasRole(options) ? ", optional: true" : ""
+    } }`;
   // JSON strings are valid YAML.
   return `      containers:
         - name: walraft
@@ -227,6 +243,8 @@ function containers(
           imagePullPolicy: ${pullPolicy(image)}
           env:
             - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: WALRAFT_NODE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }${keys}

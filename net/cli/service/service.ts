@@ -34,6 +34,12 @@ const SERVICE_OPTIONS = [
     default: DEFAULT_IMAGE,
     help: "with --kubernetes, the image built from the Containerfile; walraft means walraft:VERSION",
   },
+  {
+    kind: "text",
+    name: "service-account",
+    value: "NAME",
+    help: "with --kubernetes, an existing service account for the pods, such as one with an IAM role",
+  },
 ] as const satisfies readonly OptionSpec[];
 
 /** Loads the generator for each output format. */
@@ -46,6 +52,7 @@ const FORMS = {
 export interface ServiceOptions {
   readonly form: keyof typeof FORMS;
   readonly image: string;
+  readonly serviceAccount: string | undefined;
   /** The parsed `serve` options, including defaults and values from a config file. */
   readonly node: ServeOptions;
   readonly flags: readonly ServiceFlag[];
@@ -53,14 +60,18 @@ export interface ServiceOptions {
   readonly memberCertificates: string | undefined;
   /**
    * The archive location. If it is a directory, it must be writable. If it is a bucket, its access keys come
-   * from an environment file or a secret.
+   * from an environment file, a secret or a role.
    */
   readonly archive: ArchivePlace | undefined;
 }
 
 /** Returns a header comment that explains how to provide the bucket's access keys in `file`. */
 export const archiveKeysNote = (file: string): string =>
-  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=… (with an IAM role, only AWS_REGION=…), and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
+  `# ${file} must set AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=…, and for MinIO or R2 also AWS_ENDPOINT_URL_S3=…`;
+
+/** A container is one network hop farther from the metadata service than its host is. */
+export const HOP_LIMIT_NOTE =
+  "# The archive uses the instance role. Set the instance's metadata hop limit to at least 2.";
 
 export const SERVICE = command({
   name: "service",
@@ -133,15 +144,20 @@ const POD = "$(POD_NAME)";
  * directly instead of in a file.
  */
 function readServiceOptions(
-  { container: isContainer, kubernetes: isKubernetes, image }: OptionValues<typeof SERVICE_OPTIONS>,
+  { container: isContainer, kubernetes: isKubernetes, image, serviceAccount }: OptionValues<
+    typeof SERVICE_OPTIONS
+  >,
   reader: OptionReader,
 ): ServiceOptions {
   if (isContainer && isKubernetes) {
     throw new UsageError("Cannot combine --container with --kubernetes; run the command once for each");
   }
+  if (serviceAccount !== undefined) {
+    checkServiceAccount(serviceAccount, isKubernetes, reader.origin("service-account"));
+  }
   if (isKubernetes && reader.source("node-name") !== undefined) {
     throw new UsageError(
-      "Cannot use --node-name with --kubernetes: every pod would have the same name; omit it, and use --raft-tls to name the pods",
+      "Cannot use --node-name with --kubernetes: every pod would have the same name; omit it, and each node is named after its pod",
     );
   }
   const form = isContainer ? "container" : isKubernetes ? "kubernetes" : "systemd";
@@ -184,7 +200,17 @@ function readServiceOptions(
       `Cannot write ${JSON.stringify(broken)}: it contains a line break or another control character`,
     );
   }
-  return { form, image, node, flags, memberCertificates, archive };
+  return { form, image, serviceAccount, node, flags, memberCertificates, archive };
+}
+
+function checkServiceAccount(name: string, isKubernetes: boolean, origin: string): void {
+  if (!isKubernetes) throw new UsageError(`Cannot use ${origin} without --kubernetes`);
+  if (/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(name)) return;
+  throw new UsageError(
+    `Cannot use ${
+      JSON.stringify(name)
+    } for ${origin}: it must be a Kubernetes name of lowercase letters, digits, "-" and "."`,
+  );
 }
 
 /** Returns a pod's address options. The user chooses only the ports; Kubernetes assigns the host names. */

@@ -163,12 +163,28 @@ Deno.test("service passes bucket credentials in every format without printing th
     );
     return unit;
   };
-  match(await withBucket(["--data", "d"]), /^EnvironmentFile=\/etc\/walraft\/archive\.env$/m);
+  match(await withBucket(["--data", "d"]), /^EnvironmentFile=-\/etc\/walraft\/archive\.env$/m);
   match(await withBucket(["--container"]), /^# +docker run .* --env-file archive\.env walraft$/m);
   const manifest = await withBucket(SAFE_PODS);
   match(manifest, /^# +kubectl create secret generic walraft-archive /m);
   const { spec } = parseAllDocuments(manifest).at(-1)!.toJS();
   deepStrictEqual(spec.template.spec.containers[0].envFrom, [{ secretRef: { name: "walraft-archive" } }]);
+});
+
+Deno.test("service needs no file of keys if the archive uses a role", async () => {
+  // This command only prints files, and never requests credentials.
+  const archive = ["--archive", "s3://backups/prod"];
+  const { unit: container } = await print(["--container", ...archive, "--archive-instance-role"]);
+  ok(container.includes('"--archive-instance-role=true"') && !container.includes("archive.env"), container);
+  for (const [role, account] of [["--archive-instance-role"], ["--service-account=123", "123"]]) {
+    const { unit: manifest } = await print([...SAFE_PODS, ...archive, role!]);
+    ok(!manifest.includes("archive.env") && !manifest.includes("--service-account"), manifest);
+    const { spec } = parseAllDocuments(manifest).at(-1)!.toJS().spec.template;
+    strictEqual(spec.serviceAccountName, account);
+    deepStrictEqual(spec.containers[0].envFrom, [{ secretRef: { name: "walraft-archive", optional: true } }]);
+  }
+  match((await print(["--container", "--service-account", "a"])).error, /without --kubernetes/);
+  match((await print([...SAFE_PODS, "--service-account", "A b"])).error, /must be a Kubernetes name/);
 });
 
 Deno.test("service makes an archive directory absolute and keeps it outside containers", async () => {

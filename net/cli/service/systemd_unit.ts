@@ -3,7 +3,10 @@ import { shellQuote } from "../backup/shell_word.ts";
 import type { CommandContext } from "../command.ts";
 import { archiveKeysNote, type ServiceOptions } from "./service.ts";
 
-/** systemd reads this file as root, so it does not need to be readable by other users. */
+/**
+ * systemd reads this file as root, so it does not need to be readable by other users. The file is optional,
+ * because a node that finds no credentials exits with an error that lists their sources.
+ */
 const KEYS_FILE = "/etc/walraft/archive.env";
 
 /** Returns a systemd unit that runs `serve` with these options. */
@@ -15,13 +18,16 @@ export function systemdUnit(
     resolve(node.dataDirectory),
     ...(archive !== undefined && "directory" in archive ? [archive.directory] : []),
   ];
-  const needsKeys = archive !== undefined && "bucket" in archive;
+  const hasBucket = archive !== undefined && "bucket" in archive;
+  const keysNote = node.archiveInstanceRole
+    ? `# The archive uses the instance role. The optional file ${KEYS_FILE} can set AWS_REGION=…`
+    : archiveKeysNote(`Unless the walraft user has an AWS profile, ${KEYS_FILE} (mode 600)`);
   return `# Save as /etc/systemd/system/walraft.service. Then run once:
 #   useradd --system walraft
 #   install -d -o walraft -m 700 ${directories.map(shellQuote).join(" ")}
 #   systemctl enable --now walraft
 # The user walraft must be able to read the files named below.
-${needsKeys ? `${archiveKeysNote(`${KEYS_FILE} (mode 600)`)}\n` : ""}[Unit]
+${hasBucket ? `${keysNote}\n` : ""}[Unit]
 Description=walraft, a distributed SQLite
 Wants=network-online.target
 After=network-online.target
@@ -32,8 +38,8 @@ ExecStart=${
     [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quote).join(" ")
   }
 ${
-    needsKeys
-      ? `EnvironmentFile=${KEYS_FILE}\n`
+    hasBucket
+      ? `EnvironmentFile=-${KEYS_FILE}\n`
       : ""
   }# The program unpacks itself into this directory on first start.
 CacheDirectory=walraft

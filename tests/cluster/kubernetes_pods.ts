@@ -7,6 +7,10 @@ export interface PodSpec {
   readonly containers: readonly [{
     readonly image: string;
     readonly args: readonly string[];
+    readonly env: readonly {
+      readonly name: string;
+      readonly valueFrom: { readonly fieldRef: { readonly fieldPath: string } };
+    }[];
     readonly ports: readonly { readonly containerPort: number }[];
     readonly readinessProbe: { readonly httpGet: { readonly path: string; readonly scheme: string } };
     readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];

@@ -7,10 +7,16 @@ import { parseAllDocuments } from "yaml";
 import { selfCommand } from "../../net/cli/self_command.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { createSecrets, expand, mountSecrets, type PodSpec, print } from "./kubernetes_pods.ts";
-import { PRESENT_PROGRAM } from "./process_cluster.ts";
+import { eventually, PRESENT_PROGRAM } from "./process_cluster.ts";
 
 const READY_MS_MAX = 60_000;
 const TOKEN = "t".repeat(32);
+
+/** Returns the environment variables of pod `i`. */
+function variablesOf({ containers: [{ env }] }: PodSpec, i: number): Record<string, string> {
+  const fields: Record<string, string> = { "metadata.name": `walraft-${i}`, "metadata.namespace": "shop" };
+  return Object.fromEntries(env.map(({ name, valueFrom }) => [name, fields[valueFrom.fieldRef.fieldPath]!]));
+}
 
 /**
  * Returns the arguments of pod `i`, replacing host names with loopback addresses and volumes with local
@@ -19,13 +25,37 @@ const TOKEN = "t".repeat(32);
 function argumentsOf(spec: PodSpec, i: number, directory: string): string[] {
   const [{ args, volumeMounts }] = spec.containers;
   return args.map((arg) => {
-    const text = expand(arg, { POD_NAME: `walraft-${i}`, NAMESPACE: "shop" })
+    const text = expand(arg, variablesOf(spec, i))
       .replace("=0.0.0.0:", `=127.0.0.${i + 2}:`)
       .replace(/walraft-(\d)\.walraft\.shop\.svc/g, (_, n) => `127.0.0.${Number(n) + 2}`);
     const mount = volumeMounts.find(({ mountPath }) => text.includes(`=${mountPath}/`));
     const place = mount?.name === "data" ? `${directory}/data-${i}` : `${directory}/${mount?.name}`;
     return mount === undefined ? text : text.replace(mount.mountPath, place);
   });
+}
+
+/** Adds a fourth pod, and removes it as the manual describes. */
+async function scaleUpAndDown(url: string, startPod: (i: number) => Deno.ChildProcess): Promise<void> {
+  const walraft = (...words: string[]) => print([...words, "--url", url, "--token", TOKEN]);
+  const run = async (whileRunning?: () => Promise<void>): Promise<number> => {
+    const pod = startPod(3);
+    const timer = setTimeout(() => pod.kill("SIGKILL"), READY_MS_MAX);
+    try {
+      await whileRunning?.();
+      return (await pod.status).code;
+    } finally {
+      clearTimeout(timer);
+      await pod.stdin.close().catch(() => {});
+    }
+  };
+  const remove = async () => {
+    await eventually("walraft-3 is a voter", async () => /walraft-3 .*voter/.test(await walraft("status")));
+    await walraft("member", "walraft-3", "--remove");
+  };
+  assert.equal(await run(remove), 1);
+  // Kubernetes restarts the pod until the StatefulSet is scaled down.
+  assert.equal(await run(), 1);
+  assert.doesNotMatch(await walraft("status", "--check"), /walraft-3/);
 }
 
 async function bootstrapCluster(
@@ -42,10 +72,12 @@ async function bootstrapCluster(
   const spec: PodSpec = template.spec;
   await mountSecrets(spec, `${directory}/secrets`, directory);
   const [program = "", ...own] = selfCommand({}, Deno.execPath(), PRESENT_PROGRAM);
-  const pods = Array.from({ length: replicas }, (_, i) => {
+  const startPod = (i: number) => {
+    const env = variablesOf(spec, i);
     const args = [...own, ...argumentsOf(spec, i, directory), "--exit-with-parent"];
-    return new Deno.Command(program, { args, stdin: "piped", stdout: "null", stderr: "null" }).spawn();
-  });
+    return new Deno.Command(program, { args, env, stdin: "piped", stdout: "null", stderr: "null" }).spawn();
+  };
+  const pods = Array.from({ length: replicas }, (_, i) => startPod(i));
   using client = Deno.createHttpClient(authority === undefined ? {} : { caCerts: [authority] });
   try {
     const { path, scheme } = spec.containers[0].readinessProbe.httpGet;
@@ -66,6 +98,8 @@ async function bootstrapCluster(
     const { members } = await (await fetch(`${urls[0]}/v1/cluster`, { client, headers })).json();
     const addresses: string[] = members.map((member: { http_address: string }) => member.http_address);
     assert.deepEqual(addresses.sort(), urls.map((url) => new URL(url).host));
+    // With certificates, a fourth pod would need changes to the manifest.
+    if (authority === undefined) await scaleUpAndDown(urls[0]!, startPod);
   } finally {
     for (const pod of pods) pod.kill("SIGTERM");
     assert.deepEqual(await Promise.all(pods.map(async (pod) => (await pod.status).code)), pods.map(() => 0));
@@ -86,7 +120,7 @@ Deno.test(
     await Deno.writeTextFile(token, TOKEN);
     await Deno.writeTextFile(secret, "s".repeat(32));
     try {
-      await test.step("with a secret", () => {
+      await test.step("with a secret, and scaled up and down", () => {
         const words = ["--token-file", token, "--cluster-secret-file", secret, "--insecure", "http"];
         return bootstrapCluster(`${directory}/1`, words);
       });

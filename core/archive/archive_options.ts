@@ -19,6 +19,8 @@ export interface ArchiveOptions {
    * cluster. If omitted, a copy goes undetected until one of the two clusters archives a change.
    */
   readonly sites?: Sites | undefined;
+  /** Maximum number of concurrent uploads. Defaults to `LIMITS.archiveUploadsMax`. */
+  readonly uploadsMax?: number;
   /** Defaults to `PERIODS`. Tests use shorter periods. */
   readonly periods?: ArchivePeriods;
 }

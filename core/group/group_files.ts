@@ -1,5 +1,7 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
 import { ChangedPages } from "../archive/write/changed_pages.ts";
+import { bufferLimits } from "../base/buffer_limits.ts";
+import type { MemoryShares } from "../base/memory_budget.ts";
 import { NodeError } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -47,6 +49,8 @@ export interface GroupFilesOptions {
   /** Maximum total size of the entries in one append message. Defaults to `LIMITS.appendBytesMax`. */
   readonly appendBytesMax?: number;
   readonly archive?: ArchiveOptions;
+  /** The shares of `--memory`. If omitted, only the fixed limits apply. */
+  readonly memory?: MemoryShares | undefined;
   /** If the local log has lost durable entries, fetches them from the other nodes. */
   readonly rebuild: (hardState: HardStateFile, corruption: DamageError) => Promise<void>;
 }
@@ -106,7 +110,7 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
 
 /** Scans the log once to rebuild the page index and the membership. */
 async function readLog(
-  { groupId, clusterId, disk, events, logBytesMax, archive }: GroupFilesOptions,
+  { groupId, clusterId, disk, events, logBytesMax, archive, memory }: GroupFilesOptions,
   hardState: HardStateFile,
 ) {
   const checkpoints = readCheckpoints(disk);
@@ -123,6 +127,7 @@ async function readLog(
     publishedIndex,
     events,
     segmentBytesMax: segmentBytesFor(logBytesMax),
+    cacheBytesMax: bufferLimits(memory).logCacheBytesMax,
     onEntry: (entry, bodyPosition) => {
       if (entry.type === EntryType.empty) store.beginTerm(entry.index);
       else if (entry.type === EntryType.membership) membership = decodeMembership(entry.data);
@@ -171,7 +176,8 @@ function raftOptions(options: GroupFilesOptions) {
     heartbeatTicks: 1,
     appendBytesMax: options.appendBytesMax ?? LIMITS.appendBytesMax,
     appendsInFlightMax: LIMITS.appendsInFlightMax,
-    appendBytesInFlightMax: LIMITS.appendBytesInFlightMax,
+    appendBytesInFlightMax: bufferLimits(options.memory).appendBytesInFlightMax,
+    // A memory budget only makes writers wait earlier. See `LeaderLog.hasSpace`.
     uncommittedBytesMax: LIMITS.uncommittedBytesMax,
     chainHash,
   };

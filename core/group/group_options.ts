@@ -1,4 +1,5 @@
 import type { ArchiveOptions } from "../archive/archive_options.ts";
+import type { MemoryShares } from "../base/memory_budget.ts";
 import type { Milliseconds, NodeId } from "../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, PeerAddress, Random, Transport } from "../base/ports.ts";
 import type { SqlPool } from "../executor/pool.ts";
@@ -57,6 +58,8 @@ export interface GroupOptions extends GroupFiles {
   readonly logBytesMax: number;
   /** Whether the first write to an unknown name creates the database. */
   readonly createDatabases: boolean;
+  /** The shares of `--memory`. If omitted, only the fixed limits apply. */
+  readonly memory?: MemoryShares | undefined;
   /** Omitted if there is no archive. */
   readonly archive?: ArchiveOptions;
   /** Called when a request is about to wait. The node must then call `Group.expireWaiting` to enforce timeouts. */

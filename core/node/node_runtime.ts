@@ -91,7 +91,7 @@ export class NodeRuntime implements TransportHandler {
     const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber);
     const activities = this.activities = new Activities({ ...options, store, known, remote, pool, writes });
     const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads });
-    const queued = this.queued = new QueuedWrites({ clock, raft: driver.raft, writes });
+    const queued = this.queued = new QueuedWrites({ ...options, raft: driver.raft, writes });
     const handlers = this.handlers = peerHandlers({
       options,
       group,

@@ -1,5 +1,5 @@
+import type { ByteBudget } from "../base/buffer_limits.ts";
 import type { Milliseconds } from "../base/ids.ts";
-import type { MemoryShares } from "../base/memory_budget.ts";
 import type { CallOnce, Transport } from "../base/ports.ts";
 import type { StartExecutor } from "../executor/slots.ts";
 import type { InlineWorkOptions } from "../executor/local_executor.ts";
@@ -36,8 +36,8 @@ export interface NodeRuntimeOptions extends Omit<GroupOptions, OfGroup> {
   readonly startExecutor: StartExecutor;
   readonly inlineWork?: InlineWorkOptions;
   readonly readerCount: number;
-  /** The shares of `--memory`. If omitted, only the fixed limits apply. */
-  readonly memory?: MemoryShares | undefined;
+  /** The budget that forwarded client requests share with this node's own clients. If omitted, they are not counted. */
+  readonly requestBudget?: ByteBudget | undefined;
   /** Statements that take at least this long are logged. If 0 or omitted, slow statements are not logged. */
   readonly slowMs?: Milliseconds;
   /** Returns the main process's memory usage. */

@@ -2,6 +2,7 @@ import { clusterHashOf } from "../archive/owners.ts";
 import { restoreDatabase, type RestoredDatabase } from "../archive/restore_database.ts";
 import { StoredFiles } from "../archive/restore_files.ts";
 import { NoState } from "../archive/restore_state.ts";
+import { bufferLimits, orRaiseMemory } from "../base/buffer_limits.ts";
 import { NodeError } from "../base/errors.ts";
 import { isWithinFairShare } from "../base/fair_share.ts";
 import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
@@ -28,7 +29,7 @@ import type { AsOf } from "../service/sql.ts";
 import { hiddenStates } from "./dropped_states.ts";
 
 export interface PastDeps
-  extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed"> {
+  extends Pick<GroupOptions, "disk" | "clock" | "store" | "archive" | "log" | "changed" | "memory"> {
   readonly clusterId: string;
   readonly duty: Pick<ArchiveService, "status" | "foreignFiles">;
   readonly reads: ReadPath;
@@ -273,8 +274,9 @@ export class Past {
     const options = { database, asOf, clusterHash: clusterHashOf(clusterId), into };
     const fetches = [...this.#fetches];
     const own = asOf.tokenCreatedMs === undefined ? [] : fetches.filter((each) => each.database === database);
-    if (!isWithinFairShare(LIMITS.archiveFetchesMax, fetches.length, own.length)) {
-      throw tooManyFetches(database, fetches.length);
+    const { archiveFetchesMax } = bufferLimits(this.#deps.memory);
+    if (!isWithinFairShare(archiveFetchesMax, fetches.length, own.length)) {
+      throw tooManyFetches(database, fetches.length, archiveFetchesMax);
     }
     const running = { database };
     this.#fetches.add(running);
@@ -336,10 +338,10 @@ export class Past {
   }
 }
 
-function tooManyFetches(database: string, count: number): NodeError {
-  const value = LIMITS.archiveFetchesMax;
+function tooManyFetches(database: string, count: number, value: number): NodeError {
   const message =
-    `Cannot restore ${database}: this node is already fetching ${count} databases from the archive; try again later`;
+    `Cannot restore ${database}: this node is already fetching ${count} databases from the archive; try again later` +
+    orRaiseMemory({ isLowered: value < LIMITS.archiveFetchesMax });
   return new NodeError("queue_full", message, { limit: { name: "archiveFetchesMax", value } });
 }
 

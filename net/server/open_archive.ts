@@ -1,9 +1,11 @@
 import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
+import { bufferLimits } from "../../core/base/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
+import { memorySharesOf } from "./node_memory.ts";
 import type { NodeTuning } from "./serve_options.ts";
 
 export interface OpenArchive {
@@ -37,6 +39,7 @@ export async function openArchive(
           everyMs,
           keepMs,
           requestsPerSecond: archiveRequests,
+          uploadsMax: bufferLimits(memorySharesOf(tuning)).archiveUploadsMax,
           sites: new LocalSites(dataDirectory),
         },
       },

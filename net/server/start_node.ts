@@ -1,6 +1,7 @@
 /** Starts a node from its options. `walraft serve` and embedded nodes both use this module. */
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers";
+import { bufferLimits, connectionCountOf } from "../../core/base/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { MemberChange, NewMember } from "../../core/service/cluster.ts";
@@ -43,7 +44,7 @@ import { errorResponse } from "./http/error_response.ts";
 import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
 import { memberOrigins, type Scheme } from "./http/member_origins.ts";
 import { HttpMetrics } from "./http/metrics.ts";
-import type { ClientMemory } from "./service/client_memory.ts";
+import { ClientMemory } from "./service/client_memory.ts";
 import { HttpServer } from "./http/server.ts";
 import { JobWaits } from "./service/job_waits.ts";
 import { Access } from "./service/access.ts";
@@ -114,12 +115,11 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const lock = DataDirLock.take(options.dataDirectory);
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
-  const metrics = new HttpMetrics(clock.delays);
+  const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
   const jobWaits = new JobWaits(clock);
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
-  const { host: hostname, port } = options.http;
-  const tls = tlsOf("http");
+  const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
   const handler: HttpHandler = (request) => app(request);
   const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls });
   const http = { host: hostname, port: server.port };
@@ -136,6 +136,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const node = await openNode({
     ...await nodeOptions(entry, options, addresses, clock, events, memberTls),
     ...archive.options,
+    requestBudget: options.memory === undefined ? undefined : metrics.memory.requests,
     onWait: (reason) => {
       waitsFor = reason;
     },
@@ -290,15 +291,16 @@ async function signedTokens(
 
 /**
  * Returns the connection limit for each client listener. The limit leaves enough file descriptors for the
- * Raft log.
+ * Raft log, and fits in the memory budget.
  */
-function connectionsOfEach({ dataDirectory, listeners }: ServeOptions, events: ConsoleEvents): number {
+function connectionsOfEach(options: ServeOptions, events: ConsoleEvents): number {
+  const { dataDirectory, listeners } = options;
   const { connectionCountMax, filesReserved } = LIMITS;
   const count = 1 + listeners.length;
   const files = countFreeFiles(count * connectionCountMax + filesReserved, dataDirectory);
   const connections = Math.floor(Math.max(files - filesReserved, files / 2) / count);
   if (connections < connectionCountMax) events.event("few_files", { files, connections });
-  return connections;
+  return Math.min(connections, Math.floor(connectionCountOf(memorySharesOf(options)) / count));
 }
 
 /**

@@ -122,6 +122,7 @@ export type NodeTuning = Partial<
     | "slowMs"
     | "leadershipReturnMs"
     | "archive"
+    | "memory"
   > & {
     /** Whether the disks are case-insensitive. */
     foldsCase: boolean;

@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ArchiveStatus } from "../../service/cluster.ts";
+import { LIMITS } from "../../base/limits.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
 import { Admission, type AdmissionDeps, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
@@ -49,7 +50,8 @@ export class Archiver {
   constructor({ archive, ...deps }: ArchiverDeps) {
     const store = this.requests = new RequestBudget(archive.store, deps.clock, archive.requestsPerSecond);
     const periods = archive.periods ?? PERIODS;
-    this.#deps = { ...deps, ...archive, periods, leaseRenewalMs: periods.leaseRenewalMs, store };
+    const uploadsMax = archive.uploadsMax ?? LIMITS.archiveUploadsMax;
+    this.#deps = { ...deps, ...archive, uploadsMax, periods, leaseRenewalMs: periods.leaseRenewalMs, store };
     this.#admission = new Admission(this.#deps);
     const wallMs = deps.clock.wallMs();
     this.completeMs = deps.clock.nowMs() - Math.max(0, wallMs - (deps.memory.behindSinceMs ?? wallMs));

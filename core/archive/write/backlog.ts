@@ -1,5 +1,4 @@
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
@@ -12,6 +11,7 @@ export interface BacklogDeps {
   readonly clock: Clock;
   readonly everyMs: Milliseconds;
   readonly requestsPerSecond: number;
+  readonly uploadsMax: number;
   /** Whether another upload may start now. */
   readonly mayBegin: () => boolean;
   /** Archives all published changes to the database with this name. */
@@ -129,7 +129,7 @@ export class Backlog {
   #begin(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const [name, due] of this.#queue) {
-      if (this.#running.size >= LIMITS.archiveUploadsMax || !this.#deps.mayBegin()) return;
+      if (this.#running.size >= this.#deps.uploadsMax || !this.#deps.mayBegin()) return;
       if (this.#running.has(name) || !due.backoff.isOver(nowMs)) continue;
       if (due.backoff.count === 0) this.#waitedMs = nowMs - due.queuedMs;
       this.#queue.delete(name);

@@ -13,12 +13,20 @@ export class LeaderLog {
   readonly #gate: Pick<ReadGate, "confirm">;
   readonly #log: Log;
   readonly #commits: CommitQueue;
+  readonly #uncommittedBytesMax: number;
 
-  constructor(driver: Driver, gate: Pick<ReadGate, "confirm">, log: Log, commits: CommitQueue) {
+  constructor(
+    driver: Driver,
+    gate: Pick<ReadGate, "confirm">,
+    log: Log,
+    commits: CommitQueue,
+    uncommittedBytesMax: number,
+  ) {
     this.#driver = driver;
     this.#gate = gate;
     this.#log = log;
     this.#commits = commits;
+    this.#uncommittedBytesMax = uncommittedBytesMax;
   }
 
   requireLeadership(): void {
@@ -29,7 +37,7 @@ export class LeaderLog {
 
   /** Whether the uncommitted part of the log is small enough to start more writes. */
   get hasSpace(): boolean {
-    return this.#driver.raft.uncommittedBytes < LIMITS.uncommittedBytesMax / 2;
+    return this.#driver.raft.uncommittedBytes < this.#uncommittedBytesMax / 2;
   }
 
   /** Whether the disk is full. If so, only writes that free space are accepted. */

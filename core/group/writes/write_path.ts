@@ -1,3 +1,5 @@
+import { bufferLimits } from "../../base/buffer_limits.ts";
+import type { MemoryShares } from "../../base/memory_budget.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -52,6 +54,7 @@ export interface WritePathDeps extends Pick<RollbackEntriesDeps, "events" | "fea
   readonly quarantine: Quarantine;
   readonly quotas: Quotas;
   readonly systemTables: SystemTableList;
+  readonly memory?: MemoryShares | undefined;
 }
 
 /**
@@ -76,7 +79,8 @@ export class WritePath {
       driver.schedule();
     });
     const commits = this.commits = new CommitQueue(deps);
-    const log = this.#log = new LeaderLog(driver, deps.reads, deps.log, commits);
+    const { uncommittedBytesMax } = bufferLimits(deps.memory);
+    const log = this.#log = new LeaderLog(driver, deps.reads, deps.log, commits, uncommittedBytesMax);
     let batchNumber = 0;
     const shared = { ...deps, log, commits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);

@@ -1,5 +1,7 @@
+import { requestRejection } from "../../base/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Caller, Transport } from "../../base/ports.ts";
 import type { Driver } from "../../group/driver.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
@@ -15,7 +17,7 @@ import {
   servePeerCall,
 } from "./peer_calls.ts";
 
-export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId"> {
+export interface MemberCallsDeps extends Pick<NodeRuntimeOptions, "clock" | "nodeId" | "requestBudget"> {
   readonly transport: Pick<Transport, "doubt">;
   readonly remote: RemoteCalls;
   /** This node's handlers. They also serve the calls that this node makes to itself. */
@@ -136,8 +138,18 @@ export class MemberCalls {
 
   /** Serves a call from another node. */
   serve(from: Caller, method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (!this.#isStopped) return servePeerCall(this.#deps.handlers, from, method, body);
-    return Promise.reject(new NodeError("not_leader", "The node is stopping; nothing was logged"));
+    if (this.#isStopped) {
+      return Promise.reject(new NodeError("not_leader", "The node is stopping; nothing was logged"));
+    }
+    const { handlers, requestBudget: budget } = this.#deps;
+    if (budget === undefined || !FOR_CLIENTS.has(method)) return servePeerCall(handlers, from, method, body);
+    const bytes = body.length;
+    // As on a client connection, a small request is always accepted. A commit or rollback is therefore never rejected.
+    if (bytes > LIMITS.connectionBufferBytes && budget.bytes + bytes > budget.bytesMax) {
+      return Promise.reject(requestRejection(budget, bytes));
+    }
+    budget.bytes += bytes;
+    return servePeerCall(handlers, from, method, body).finally(() => budget.bytes -= bytes);
   }
 
   /** Fails all calls that are waiting for a leader. */
@@ -181,6 +193,16 @@ export class MemberCalls {
     return new NodeError(error.code, error.message, { ...error.details, leader }, { cause: error });
   }
 }
+
+/** The methods that carry a client's request. Other calls, such as those for snapshots, never use the request budget. */
+const FOR_CLIENTS: ReadonlySet<string> = new Set<PeerMethod>([
+  "write",
+  "write_for_protocol",
+  "write_queued",
+  "query",
+  "transaction",
+  "pass_on",
+]);
 
 const READS: ReadonlySet<PeerMethod> = new Set([
   "query",

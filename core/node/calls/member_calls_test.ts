@@ -3,7 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Role } from "../../raft/output.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { MemberCalls, RemoteCalls } from "./member_calls.ts";
-import { type PeerHandlers, servePeerCall } from "./peer_calls.ts";
+import { encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
 
 /** Requests a leadership transfer. The fake handlers respond with the id of the node that was called. */
 class Bench {
@@ -13,7 +13,9 @@ class Bench {
   readonly doubted: number[] = [];
   remoteError: NodeError | undefined;
   readonly quorum: { loss: NodeError | undefined } = { loss: undefined };
+  readonly requestBudget = { bytes: 0, bytesMax: 1_000_000, isLowered: true };
   readonly calls = new MemberCalls({
+    requestBudget: this.requestBudget,
     clock: {
       nowMs: () => this.now,
       wallMs: () => 0,
@@ -48,7 +50,8 @@ class Bench {
 }
 
 function respondWith(leaderId: number): PeerHandlers {
-  return { transfer: () => Promise.resolve({ leaderId }) } as unknown as PeerHandlers;
+  const respond = () => Promise.resolve({ leaderId });
+  return { transfer: respond, write: respond, snapshot_pages: respond } as unknown as PeerHandlers;
 }
 
 Deno.test("MemberCalls.atLeader() runs locally on the leader and forwards from a follower", async () => {
@@ -174,4 +177,24 @@ Deno.test("RemoteCalls waits for the response of a node that stops at the time l
   });
   clock.advance(2_000);
   await response;
+});
+
+Deno.test("MemberCalls.serve() rejects only large client requests when the request budget is full", async () => {
+  const { calls, requestBudget } = new Bench();
+  const bodyOf = (bytes: number) =>
+    encodeRequest<"snapshot_pages">({
+      sessionId: 1,
+      databaseId: 1,
+      first: 1,
+      count: 1,
+      digests: new Uint8Array(bytes),
+    }, 1);
+  requestBudget.bytes = requestBudget.bytesMax;
+  await rejects(calls.serve({ id: 2 }, "write", bodyOf(100_000)), {
+    code: "queue_full",
+    message: /--memory/,
+  });
+  await calls.serve({ id: 2 }, "write", bodyOf(100));
+  await calls.serve({ id: 2 }, "snapshot_pages", bodyOf(100_000));
+  strictEqual(requestBudget.bytes, requestBudget.bytesMax);
 });

@@ -1,3 +1,5 @@
+import { bufferLimits, orRaiseMemory } from "../../base/buffer_limits.ts";
+import type { MemoryShares } from "../../base/memory_budget.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import { isWithinFairShare } from "../../base/fair_share.ts";
 import type { Milliseconds, Term } from "../../base/ids.ts";
@@ -12,6 +14,7 @@ import { RememberedErrors } from "./remembered_errors.ts";
 
 export interface QueuedWritesDeps {
   readonly clock: Clock;
+  readonly memory?: MemoryShares | undefined;
   readonly raft: Pick<Raft, "term" | "termBefore">;
   readonly writes: Pick<WritePath, "write" | "hasKey" | "confirmTip">;
 }
@@ -59,7 +62,8 @@ export class QueuedWrites {
   readonly #deps: QueuedWritesDeps;
   /** The number of writes in progress, by database and key. */
   readonly #waiting = new Map<string, number>();
-  readonly #failed = new RememberedErrors();
+  readonly #failed: RememberedErrors;
+  readonly #bytesMax: number;
   /** The number and size of the writes in progress for each token. See `ownerOf`. */
   readonly #shares = new Map<string, { readonly count: number; readonly bytes: number }>();
   readonly #moving = new Set<Promise<unknown>>();
@@ -74,6 +78,9 @@ export class QueuedWrites {
 
   constructor(deps: QueuedWritesDeps) {
     this.#deps = deps;
+    const limits = bufferLimits(deps.memory);
+    this.#failed = new RememberedErrors(limits.queuedFailuresBytesMax);
+    this.#bytesMax = limits.queuedWritesBytesMax;
   }
 
   /**
@@ -112,13 +119,14 @@ export class QueuedWrites {
   }
 
   #requireFreeSpace(request: WriteRequest, bytes: number): void {
-    const { queuedWritesMax: countMax, queuedWritesBytesMax: bytesMax } = LIMITS;
+    const [countMax, bytesMax] = [LIMITS.queuedWritesMax, this.#bytesMax];
     const own = this.#shares.get(ownerOf(request)) ?? NO_SHARE;
     const fits = this.#bytes === 0 || isWithinFairShare(bytesMax, this.#bytes + bytes, own.bytes);
     if (fits && isWithinFairShare(countMax, this.#count, own.count)) return;
     throw new NodeError(
       "queue_full",
-      `Cannot queue the write: ${this.#count} writes (${this.#bytes} bytes) are already in progress; try again later`,
+      `Cannot queue the write: ${this.#count} writes (${this.#bytes} bytes) are already in progress; try again later` +
+        orRaiseMemory({ isLowered: !fits && bytesMax < LIMITS.queuedWritesBytesMax }),
       { limit: { name: "queuedWritesBytesMax", value: bytesMax } },
     );
   }

@@ -2,6 +2,7 @@ import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../base/errors.ts";
 import type { NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../base/memory_budget.ts";
 import type { WriteRequest, WriteResponse } from "../../service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -20,7 +21,7 @@ function request(key: string, sql = "DELETE FROM t WHERE id = 1"): WriteRequest 
 }
 
 /** Returns a writer that queues every write and completes it only when the test requests it. */
-function slowWriter() {
+function slowWriter(memory?: MemoryShares) {
   const ends: PromiseWithResolvers<WriteResponse>[] = [];
   const write = (_request: unknown, _deadline: number, _isPassedOn: boolean, onQueued = () => {}) => {
     const end = Promise.withResolvers<WriteResponse>();
@@ -30,7 +31,7 @@ function slowWriter() {
   };
   const writes = { write, hasKey: () => false, confirmTip: () => Promise.resolve(1) };
   const raft = { term: 1, termBefore: 0 };
-  return { ends, raft, queued: new QueuedWrites({ clock: new ManualClock(), raft, writes }) };
+  return { ends, raft, queued: new QueuedWrites({ clock: new ManualClock(), raft, writes, memory }) };
 }
 
 Deno.test("QueuedWrites rejects writes while the queue is full, and accepts them again once it drains", async () => {
@@ -192,4 +193,11 @@ Deno.test("QueuedWrites limits the bytes of remembered errors, at the expense of
     await isKept("loud", "k0"),
     await isKept("loud", `k${count - 1}`),
   ], [true, false, true]);
+});
+
+Deno.test("under --memory, QueuedWrites holds fewer bytes, and its error names the option", async () => {
+  const { queued } = slowWriter(divideMemory(MEMORY_BYTES_MIN, 2));
+  const large = "x".repeat(LIMITS.statementBytesMax);
+  await queued.add(request("first", large), 1);
+  await rejects(async () => await queued.add(request("second", large), 1), /raise --memory/);
 });

@@ -13,8 +13,13 @@ interface DatabaseErrors {
  */
 export class RememberedErrors {
   readonly #databases = new Map<string, DatabaseErrors>();
+  readonly #bytesMax: number;
   #count = 0;
   #bytes = 0;
+
+  constructor(bytesMax: number = LIMITS.queuedFailuresBytesMax) {
+    this.#bytesMax = bytesMax;
+  }
 
   get(database: string, key: string): ErrorRecord | undefined {
     return this.#databases.get(database)?.errors.get(key)?.error;
@@ -30,7 +35,7 @@ export class RememberedErrors {
     own.bytes += bytes;
     this.#bytes += bytes;
     this.#count++;
-    while (this.#count > LIMITS.queuedFailuresMax || this.#bytes > LIMITS.queuedFailuresBytesMax) {
+    while (this.#count > LIMITS.queuedFailuresMax || this.#bytes > this.#bytesMax) {
       const [name, { errors }] = this.#databases.entries().reduce((a, b) => b[1].bytes > a[1].bytes ? b : a);
       const [oldest = ""] = errors.keys();
       this.delete(name, oldest);

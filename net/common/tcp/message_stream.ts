@@ -1,15 +1,10 @@
 import { setImmediate } from "node:timers";
+import { type ByteBudget, requestRejection } from "../../../core/base/buffer_limits.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";
 import { Deadline } from "./deadline.ts";
 import type { ServerTls } from "./server_tls.ts";
-
-/** A memory budget shared by all of a server's connections. */
-export interface ByteBudget {
-  bytes: number;
-  readonly bytesMax: number;
-}
 
 export interface MessageStreamLimits {
   /** The timeout for the opening handshake. It also limits the wait between two reads of the same message. */
@@ -213,7 +208,7 @@ export class MessageStream<T> {
     this.#held += count;
     this.#budget.bytes += count;
     if (this.#held > LIMITS.connectionBufferBytes && this.#budget.bytes > this.#budget.bytesMax) {
-      throw new MessageError("Cannot receive the message: the node's request memory is full; retry later");
+      throw new MessageError(requestRejection(this.#budget, this.#held).message);
     }
     this.#reader.push(this.#chunk, count);
     return true;

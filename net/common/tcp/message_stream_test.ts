@@ -50,7 +50,7 @@ Deno.test("MessageStream rejects only messages larger than the connection buffer
     stream.release(length ?? 0);
   }
   deepStrictEqual(served, [1_000, 9_000, undefined]);
-  match(String(stream.refusal), /request memory is full/);
+  match(String(stream.refusal), /too many large requests/);
   stream.close();
   equal(budget.bytes, 100_000);
 });

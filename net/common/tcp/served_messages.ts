@@ -1,9 +1,10 @@
+import type { ByteBudget } from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { ServedConnection } from "./acceptor.ts";
 import { Interruption } from "./interruption.ts";
-import { type ByteBudget, type MessageStream, SendError } from "./message_stream.ts";
+import { type MessageStream, SendError } from "./message_stream.ts";
 
 /** Dependencies shared by all of a server's connections. */
 export interface ServedMessagesDeps {

@@ -1,3 +1,4 @@
+import { orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 
@@ -8,9 +9,9 @@ const HELLO_FIRST: CloseReason = [
   1008,
   "Message too large before authentication; wait for the response to hello",
 ];
-const NO_SPACE: CloseReason = [
-  1013,
-  "Too many large requests are in progress; try again later",
+const TOO_LARGE: CloseReason = [
+  1009,
+  "Message too large for the node's memory budget; split it, or raise --memory",
 ];
 
 /**
@@ -38,7 +39,10 @@ export class ReceivedMessages {
     if (isUnauthenticated && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
     const hasSpace = this.#heldBytes <= LIMITS.connectionBufferBytes ||
       this.#budget.bytes <= this.#budget.bytesMax;
-    return hasSpace ? undefined : NO_SPACE;
+    if (hasSpace) return undefined;
+    const { bytesMax, isLowered } = this.#budget;
+    if (isLowered === true && this.#heldBytes - this.#completeBytes > bytesMax) return TOO_LARGE;
+    return [1013, `Too many large requests are in progress; try again later${orRaiseMemory(this.#budget)}`];
   }
 
   /** Moves the charged bytes to the request budget once the client has authenticated. */

@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
+import { type ByteBudget, requestRejection } from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
-import type { ByteBudget } from "../../common/tcp/message_stream.ts";
 import { type BodyFormat, isMsgpack, mediaType } from "./response_encoding.ts";
 import type { BodyReader, HttpRequest } from "./http_message.ts";
 
@@ -18,19 +18,23 @@ export class BodySpace {
     this.#budget = budget;
   }
 
-  /** Throws NodeError queue_full. */
+  /** Throws NodeError queue_full or body_too_large. */
   take(request: HttpRequest, bytes: number): void {
-    if (this.#budget.bytes + bytes > this.#budget.bytesMax) {
-      throw new NodeError(
-        "queue_full",
-        "Cannot accept the body: too many large requests are in progress; try again later",
-        {
-          limit: { name: "request_bodies_bytes", value: this.#budget.bytesMax },
-        },
-      );
-    }
+    const held = (this.#held.get(request) ?? 0) + bytes;
+    if (this.#budget.bytes + bytes > this.#budget.bytesMax) throw requestRejection(this.#budget, held);
     this.#budget.bytes += bytes;
-    this.#held.set(request, (this.#held.get(request) ?? 0) + bytes);
+    this.#held.set(request, held);
+  }
+
+  /**
+   * Under `--memory`, rejects a body whose declared length does not fit now. Few bodies fit in a small
+   * budget, and each partly read body would be left for the garbage collector.
+   */
+  expect(bytes: number): void {
+    const budget = this.#budget;
+    if (budget.isLowered === true && budget.bytes + bytes > budget.bytesMax) {
+      throw requestRejection(budget, bytes);
+    }
   }
 
   /** Frees the request's share of the budget after the request has been served. */
@@ -159,6 +163,7 @@ export async function readAll<T>(
   use: (bytes: Uint8Array) => T | Promise<T>,
 ): Promise<T> {
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
+  space.expect(body.length ?? 0);
   // Grow the buffer as data arrives, so that a client cannot consume memory merely by declaring a large
   // length.
   let bytes = new Uint8Array(0);

@@ -1,3 +1,4 @@
+import { orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { NodeError, stackOf } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -110,7 +111,10 @@ export class HttpServer implements HttpConnectionDeps {
   #rejectOneTooMany(stream: ByteStream): ServedConnection | undefined {
     this.metrics.connectionsRejected++;
     const limit = { name: "connections", value: this.limits.connectionCountMax };
-    const message = "Cannot accept the connection: the node has too many connections";
+    const isLowered = this.metrics.memory.requests.isLowered === true &&
+      limit.value < LIMITS.connectionCountMax;
+    const message = "Cannot accept the connection: the node has too many connections; " +
+      `close idle ones${orRaiseMemory({ isLowered })}`;
     return this.#rejected(stream, new NodeError("too_many_connections", message, { limit }));
   }
 

@@ -1,22 +1,34 @@
+import {
+  type BufferLimits,
+  type ByteBudget,
+  byteBudget,
+  orRaiseMemory,
+} from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { ByteBudget } from "../../common/tcp/message_stream.ts";
 import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
 /** The memory budgets for a node's clients, shared across all protocols and connections. */
 export class ClientMemory {
   /** Unauthenticated clients have a separate budget, so that they cannot starve authenticated ones. */
-  readonly unauthenticated: ByteBudget = { bytes: 0, bytesMax: LIMITS.strangersBytesMax };
+  readonly unauthenticated: ByteBudget;
   /**
    * The budget for requests. A request is charged from its first byte until its response is sent. The decoded
    * request stays in memory for that whole time.
    */
-  readonly requests: ByteBudget = { bytes: 0, bytesMax: LIMITS.requestBodiesBytesMax };
+  readonly requests: ByteBudget;
   /** The budget for SQL and values that connections retain between requests. See `Kept`. */
-  readonly kept: ByteBudget = { bytes: 0, bytesMax: LIMITS.keptBytesMax };
-  readonly responses = new PendingResponses();
+  readonly kept: ByteBudget;
+  readonly responses: PendingResponses;
   readonly calls = new WritingCalls();
+
+  constructor(limits: BufferLimits = LIMITS) {
+    this.unauthenticated = byteBudget(limits, "strangersBytesMax");
+    this.requests = byteBudget(limits, "requestBodiesBytesMax");
+    this.kept = byteBudget(limits, "keptBytesMax");
+    this.responses = new PendingResponses(limits);
+  }
 }
 
 /** Tracks the memory that one connection retains between requests, for example for prepared statements. */
@@ -34,7 +46,8 @@ export class Kept {
     if (this.#budget.bytes + bytes > bytesMax) {
       throw new NodeError(
         "queue_full",
-        "Cannot store the statement or its values: the prepared statements of all connections together use too much memory; close some",
+        "Cannot store the statement or its values: the prepared statements of all connections together use too much memory; " +
+          `close some${orRaiseMemory(this.#budget)}`,
         { limit: { name: "keptBytesMax", value: bytesMax } },
       );
     }

@@ -1,3 +1,4 @@
+import { type BufferLimits, type ByteBudget, orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 
@@ -5,12 +6,19 @@ import { LIMITS } from "../../../core/base/limits.ts";
 const SHORT_RESPONSE_BYTES = 64 * 1024;
 
 /** Tracks the responses that are buffered in memory because clients have not read them yet. */
-export class PendingResponses {
+export class PendingResponses implements ByteBudget {
   bytes = 0;
+  readonly bytesMax: number;
+  readonly isLowered: boolean;
+
+  constructor({ responsesBytesMax }: Pick<BufferLimits, "responsesBytesMax"> = LIMITS) {
+    this.bytesMax = responsesBytesMax;
+    this.isLowered = responsesBytesMax < LIMITS.responsesBytesMax;
+  }
 
   /** Returns an error if buffered responses use so much memory that the node cannot serve another request. */
   refusal(): NodeError | undefined {
-    return this.#rejectionOf(0, LIMITS.responsesBytesMax);
+    return this.#rejectionOf(0, this.bytesMax);
   }
 
   /**
@@ -19,17 +27,26 @@ export class PendingResponses {
    * results may use only half of the budget, so that a slow client cannot block small queries or writes.
    */
   queryRejection(bytes: number): NodeError | undefined {
-    return bytes <= SHORT_RESPONSE_BYTES ? undefined : this.#rejectionOf(bytes, LIMITS.responsesBytesMax / 2);
+    if (bytes <= SHORT_RESPONSE_BYTES) return undefined;
+    const bytesMax = Math.floor(this.bytesMax / 2);
+    if (bytes <= bytesMax || !this.isLowered) return this.#rejectionOf(bytes, bytesMax);
+    // A retry would fail even on an idle node.
+    return new NodeError(
+      "result_too_large",
+      `Cannot return a result of ${bytes} bytes: the node's memory budget allows ${bytesMax}; ` +
+        "select fewer rows or columns, or raise --memory",
+      { limit: { name: "result_bytes", value: bytesMax } },
+    );
   }
 
   #rejectionOf(bytes: number, bytesMax: number): NodeError | undefined {
     if (this.bytes + bytes <= bytesMax) return undefined;
     return new NodeError(
       "queue_full",
-      "Cannot serve the request: too many responses are waiting for slow clients",
-      {
-        limit: { name: "responses_bytes", value: bytesMax },
-      },
+      `Cannot serve the request: too many responses are waiting for slow clients; try again later${
+        orRaiseMemory(this)
+      }`,
+      { limit: { name: "responses_bytes", value: bytesMax } },
     );
   }
 }

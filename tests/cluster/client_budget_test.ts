@@ -1,0 +1,58 @@
+import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
+import { packet, PacketClient } from "../mysql/packet_client.ts";
+import { eventually, type JsonResponse, ProcessCluster } from "./process_cluster.ts";
+
+const MIB = 1024 * 1024;
+/** This budget allows 8 MiB of requests and 16 MiB of large results. */
+const BUDGET = ["--memory", "512MiB"];
+
+function assertRejected({ body: { error } }: JsonResponse, code: string): void {
+  equal(error?.code, code);
+  match(error.message, /raise --memory/);
+}
+
+Deno.test("under --memory, a request or result that does not fit gets an error that names the option", async () => {
+  await using cluster = await ProcessCluster.serving("mysql", 1, BUDGET);
+  const node = cluster.nodes[0]!;
+  await node.execute("CREATE TABLE t (a)");
+  const large = "x".repeat(9 * MIB);
+  assertRejected(await node.execute("INSERT INTO t VALUES (?)", [large]), "body_too_large");
+
+  const mysql = await PacketClient.connect(node.protocolPort);
+  await mysql.logIn("anyone");
+  const command = new Uint8Array(9 * MIB).fill(0x20);
+  command[0] = Command.query;
+  await mysql.send(packet(command, 0));
+  match(new TextDecoder().decode((await mysql.next())?.payload), /split it, or raise --memory/);
+  mysql.close();
+
+  // Two clients stop reading a result that is larger than the socket buffers.
+  const sql = `SELECT hex(zeroblob(${3.5 * MIB}))`;
+  const body = JSON.stringify({ sql });
+  const head = `POST /v1/databases/main/query HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}`;
+  const stall = async (): Promise<Deno.Conn> => {
+    const socket = await Deno.connect({ hostname: "127.0.0.1", port: node.httpPort });
+    await socket.write(new TextEncoder().encode(`${head}\r\n\r\n${body}`));
+    await socket.read(new Uint8Array(1));
+    return socket;
+  };
+  const slow = [await stall(), await stall()];
+  assertRejected(await node.query(sql), "queue_full");
+  equal((await node.execute("INSERT INTO t VALUES (1)")).status, 200);
+  for (const socket of slow) socket.close();
+  await eventually("the result fits", async () => (await node.query(sql)).status === 200);
+});
+
+Deno.test("a leader counts forwarded requests against its --memory", async () => {
+  await using cluster = await ProcessCluster.start(1, BUDGET);
+  const follower = cluster.addNode();
+  follower.extra.splice(follower.extra.indexOf("--memory"), 2);
+  follower.start();
+  await cluster.ready();
+  await follower.execute("CREATE TABLE t (a)");
+  const insert = (bytes: number) => follower.execute("INSERT INTO t VALUES (length(?))", ["x".repeat(bytes)]);
+  assertRejected(await insert(9 * MIB), "body_too_large");
+  // The second request fits only if the first one released its bytes.
+  deepStrictEqual([(await insert(5 * MIB)).status, (await insert(5 * MIB)).status], [200, 200]);
+});

@@ -55,7 +55,8 @@ export class RemovalCheck {
       onFatal(
         new NodeRemovedError(
           `Node ${nodeId} was removed from the cluster at or before index ${index}, according to node ${member}; ` +
-            "exiting. To bring the machine back, start it with an empty data directory and --join",
+            "exiting. To bring the machine back, start it with an empty data directory and --join, " +
+            "and with a new certificate name if it uses --raft-tls",
         ),
       );
     } catch (error) {

@@ -12,6 +12,11 @@ export function processMemory(processId: number): { readonly resident: number; r
   return { resident: bytesOf("Pss"), anonymous: bytesOf("Pss_Anon") };
 }
 
+/** Returns the resident file-backed memory of one process, including shared pages. Linux only. */
+export function fileBackedBytes(processId: number): number {
+  return 1024 * Number(/^RssFile:\s+(\d+) kB/m.exec(textOf(`/proc/${processId}/status`))?.[1] ?? 0);
+}
+
 /** Returns the CPU seconds used so far by a process and its descendants. Linux only. */
 export function processSeconds(processId: number): number {
   const TICKS_PER_SECOND = 100;

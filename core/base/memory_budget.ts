@@ -3,22 +3,24 @@ import { assert } from "./assert.ts";
 
 const MIB = 1024 * 1024;
 
-/** The main process without load: the Deno runtime, whose code the executors share, and the JavaScript heap. */
-const RUNTIME_BYTES = 112 * MIB;
+/** The Deno runtime, whose code all processes share, and the main process's JavaScript heap with its garbage. */
+const RUNTIME_BYTES = 144 * MIB;
 /** The private memory of an executor process that has no open database. */
 const EXECUTOR_BYTES = 32 * MIB;
 /** With fewer SQL executors, one slow statement would delay all others. */
 const EXECUTOR_COUNT_MIN = 2;
-/** A larger budget adds an executor only if each then has this much memory for its running statement. */
+/** A larger budget adds an executor only if each then has more than this for its running statement. */
 const STATEMENT_BYTES_WANTED = 192 * MIB;
+/** With this much, no limit of a statement is below its default. */
+const STATEMENT_BYTES_MAX = 1536 * MIB;
 
 /** The smallest budget. It leaves each of two executors about 30 MiB for its running statement. */
-export const MEMORY_BYTES_MIN = 384 * MIB;
+export const MEMORY_BYTES_MIN = 448 * MIB;
 
 /** All sizes are in bytes. Together, the shares do not exceed `totalBytes`. */
 export interface MemoryShares {
   readonly totalBytes: number;
-  /** The main process without load. */
+  /** The main process, apart from the shares below. */
   readonly runtimeBytes: number;
   /** Raft log caches, messages between nodes, and the executor that copies checkpoints. It never rejects work. */
   readonly replicationBytes: number;
@@ -41,7 +43,13 @@ export function divideMemory(totalBytes: number, executorCountWanted: number): M
   const clientBufferBytes = wholeMib(totalBytes / 8);
   const openDatabaseBytes = wholeMib(totalBytes / 8);
   const sqlBytes = totalBytes - RUNTIME_BYTES - replicationBytes - clientBufferBytes - openDatabaseBytes;
-  const affordable = Math.floor(sqlBytes / (EXECUTOR_BYTES + STATEMENT_BYTES_WANTED));
+  // This share never shrinks as the budget grows, so raising the budget cannot make a statement fail.
+  const statementBytes = wholeMib(Math.min(
+    sqlBytes / EXECUTOR_COUNT_MIN - EXECUTOR_BYTES,
+    STATEMENT_BYTES_WANTED + sqlBytes / 16,
+    STATEMENT_BYTES_MAX,
+  ));
+  const affordable = Math.floor(sqlBytes / (EXECUTOR_BYTES + statementBytes));
   const executorCount = Math.max(EXECUTOR_COUNT_MIN, Math.min(affordable, executorCountWanted));
   return {
     totalBytes,
@@ -51,7 +59,7 @@ export function divideMemory(totalBytes: number, executorCountWanted: number): M
     openDatabaseBytes,
     executorCount,
     executorBytes: EXECUTOR_BYTES,
-    statementBytes: wholeMib(sqlBytes / executorCount - EXECUTOR_BYTES),
+    statementBytes,
   };
 }
 

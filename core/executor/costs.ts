@@ -30,11 +30,21 @@ const DECAY = 0.05;
 /** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
   readonly #milliseconds = new RecentMap<string, Milliseconds>(STATEMENTS_MAX);
+  readonly #areExecutorsScarce: boolean;
+
+  /**
+   * @param areExecutorsScarce set under a memory budget, where long statements may have to wait for each other.
+   * Only slow statements then count as long, and those between short and slow are scheduled as unknown.
+   */
+  constructor(areExecutorsScarce = false) {
+    this.#areExecutorsScarce = areExecutorsScarce;
+  }
 
   laneOf(sql: string, shortMsMax = SHORT_MS_MAX): ReadLane {
     const milliseconds = this.#milliseconds.get(sql);
     if (milliseconds === undefined) return "unknown";
-    return milliseconds <= shortMsMax ? "short" : "long";
+    if (milliseconds <= shortMsMax) return "short";
+    return this.#areExecutorsScarce && milliseconds < SLOW_MS_MIN ? "unknown" : "long";
   }
 
   /**

@@ -26,6 +26,7 @@ import type {
   WriteResults,
 } from "./messages.ts";
 import { runDiffJob } from "./diff_job.ts";
+import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
 import { isRequestError, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
@@ -55,6 +56,10 @@ export interface ExecutorCoreOptions {
   /** Returns the id of the job to stop, or 0 for none. It is polled while a statement runs. */
   readonly jobToStop: (nowMs: Milliseconds) => number;
   readonly limits?: Partial<SessionLimits>;
+  /** See `OpenReadersOptions`. */
+  readonly sessionCountMax?: number | undefined;
+  /** Set if the node has a memory budget. */
+  readonly keeper?: MemoryKeeper | undefined;
   /** Set when the executor shares its thread with other work. */
   readonly shared?: SharedThread;
   /** Result formats in addition to the API's formats. */
@@ -183,6 +188,13 @@ export class ExecutorCore {
     this.#groups.clear();
   }
 
+  /** Releases memory above the budget, or asks to be replaced if that fails. No statement may be running. */
+  trimMemory(): void {
+    const { keeper, clock, post } = this.#options;
+    const closeSessions = (): void => this.#groups.forEach(({ readers }) => readers.closeSessions());
+    if (keeper?.trim(clock.nowMs(), closeSessions)) post({ kind: "oversized" });
+  }
+
   handle(message: MessageToExecutor): void | Promise<void> {
     const group = this.#groups.get(message.groupId) ?? this.#openGroup(message.groupId);
     this.#groups.set(message.groupId, group);
@@ -227,6 +239,7 @@ export class ExecutorCore {
       this.#held.add(job.jobId, cpuMs, outcome, foundSql);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
+      if (this.#waiting.length > 0) this.trimMemory();
     }
     this.#held.send();
   }

@@ -46,6 +46,11 @@ export class FilePool {
     return this.#slots.get(kind);
   }
 
+  /** Whether the executor belongs to this pool and does not copy checkpoints, which every node does regularly. */
+  isOccasional(slot: ExecutorSlot): boolean {
+    return slot !== this.#slots.get("checkpoint") && this.#slots.values().some((each) => each === slot);
+  }
+
   run<Size extends FileSize>(message: FileMessage): Promise<Size> {
     const { kind, jobId } = message;
     const { name, mayWrite, runMsMax } = EXECUTORS[kind];

@@ -326,6 +326,11 @@ export interface CpuUsed {
   readonly cpuMs: Milliseconds;
 }
 
+/** Reports that the executor holds more memory than its budget allows, and cannot release it. */
+interface ExecutorOversized {
+  readonly kind: "oversized";
+}
+
 export interface ExecutorReady {
   readonly kind: "ready";
 }
@@ -348,6 +353,7 @@ export type MessageFromExecutor =
     | CorruptPageReport
     | ModuleLoading
     | CpuUsed
+    | ExecutorOversized
     | ExecutorReady
     | ExecutorFatal
   );

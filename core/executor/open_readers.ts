@@ -26,6 +26,8 @@ export interface OpenReadersOptions extends ProcedureOptions {
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   readonly segments: SegmentReader;
+  /** Maximum number of SQLite instances. If omitted, every followed database can have one. */
+  readonly sessionCountMax?: number | undefined;
   /** Called for each corrupt page before the query that read it fails. */
   readonly onCorruption: (databaseId: DatabaseId, corruption: PageCorruption) => void;
 }
@@ -42,6 +44,8 @@ interface OpenReader {
 export class OpenReaders {
   readonly #options: OpenReadersOptions;
   readonly #readers = new Map<DatabaseId, OpenReader>();
+  /** The readers that have a session, least recently used first. It is kept only if sessions are limited. */
+  readonly #recent = new Set<OpenReader>();
 
   constructor(options: OpenReadersOptions) {
     this.#options = options;
@@ -57,6 +61,7 @@ export class OpenReaders {
   session(databaseId: DatabaseId): ReaderSession | undefined {
     const reader = this.#readers.get(databaseId);
     if (reader?.session?.isDead) reader.session = undefined;
+    if (reader !== undefined && this.#recent.delete(reader)) this.#recent.add(reader);
     return reader?.session;
   }
 
@@ -70,7 +75,23 @@ export class OpenReaders {
     source.at = Infinity;
     const module = await this.#options.engineFor(storesUtf16(source));
     const session = await ReaderSession.open({ ...this.#options, module, source });
+    const { sessionCountMax } = this.#options;
+    if (sessionCountMax !== undefined) {
+      this.#recent.delete(reader);
+      this.closeSessions(sessionCountMax - 1);
+      this.#recent.add(reader);
+    }
     return reader.session = session;
+  }
+
+  /** Closes the least recently used sessions. Their databases stay followed, and reopen on the next query. */
+  closeSessions(keptCount = 0): void {
+    for (const reader of this.#recent) {
+      if (this.#recent.size <= keptCount) return;
+      this.#recent.delete(reader);
+      reader.session?.close();
+      reader.session = undefined;
+    }
   }
 
   /** Calls `use` with the database's pages as of an index. */
@@ -118,6 +139,7 @@ export class OpenReaders {
   close(databaseId: DatabaseId): void {
     const reader = this.#readers.get(databaseId);
     this.#readers.delete(databaseId);
+    if (reader !== undefined) this.#recent.delete(reader);
     reader?.session?.close();
     reader?.source.close();
   }

@@ -2,8 +2,9 @@ import type { CrcState } from "../archive/ltx/crc64.ts";
 import type { LtxHeader } from "../archive/ltx/header.ts";
 import type { PackedPages } from "../archive/ltx/packed_pages.ts";
 import { fromErrorRecord, NodeError } from "../base/errors.ts";
-import type { GroupId, PageNumber } from "../base/ids.ts";
+import type { GroupId, Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
+import type { MemoryShares } from "../base/memory_budget.ts";
 import type { Clock, EndOfTurn, EventSink } from "../base/ports.ts";
 import { fromBytes } from "../codec/frames.ts";
 import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
@@ -39,6 +40,7 @@ import type { ActiveStatement } from "./active_statement.ts";
 import { type InlineWorkOptions, LocalExecutor, type LocalExecutorOptions } from "./local_executor.ts";
 import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
+import { executorBudget } from "./executor_memory.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import type { Quarantine } from "./quarantine.ts";
@@ -52,6 +54,8 @@ export interface PoolOptions {
    * running slow statements.
    */
   readonly executorCount: number;
+  /** The shares of `--memory`, which limit the number of executors and their writer sessions. */
+  readonly memory?: MemoryShares | undefined;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly events: EventSink;
@@ -79,6 +83,8 @@ const IDLE_MS_MAX = 30_000;
  * have used a lot of memory, which is released only when the process exits.
  */
 const IDLE_SLOW_MS_MAX = 5_000;
+/** Under a memory budget, the idle timeout for the executors that handle branches, uploads and restores. */
+const IDLE_FILES_MS_MAX = 1_000;
 
 /**
  * If no executor has ever started successfully, the node exits after this many failed starts. Such failures
@@ -140,20 +146,26 @@ export class SqlPool {
   constructor(options: PoolOptions) {
     this.#options = options;
     const makeSlot = (name: string, mayWrite: boolean): ExecutorSlot => this.#makeSlot(name, mayWrite);
-    this.#executors = new ExecutorSlots(options.executorCount, (name) => makeSlot(name, false));
+    const { executorCount, memory } = options;
+    this.#executors = new ExecutorSlots(
+      executorCount,
+      (name) => makeSlot(name, false),
+      memory?.executorCount,
+    );
     this.#files = new FilePool({ clock: options.clock, makeSlot });
     // One executor is reserved for writes.
-    this.#shares = new ExecutorShares(options.executorCount - 1);
+    this.#shares = new ExecutorShares(executorCount - 1);
     if (options.inlineWork !== undefined) {
       const onResults = (results: WriteResults): void => this.#writers.onWriteResults(local.slot, results);
       const local: LocalExecutor = new LocalExecutor({ ...options, ...options.inlineWork, onResults });
       this.#local = local;
     }
-    const deps = { ...options, newJobId: () => this.#newJobId(), local: this.#local };
+    const sessionCountMax = memory === undefined ? Infinity : executorBudget(memory).sessionCountMax;
+    const deps = { ...options, sessionCountMax, newJobId: () => this.#newJobId(), local: this.#local };
     // Readers and writers keep separate cost estimates, because the same SQL may take very different times as
     // a query and as a write.
-    this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts());
-    this.#writers = new WriterPool(deps, this.#executors, new QueryCosts());
+    this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts(memory !== undefined));
+    this.#writers = new WriterPool(deps, this.#executors, new QueryCosts(memory !== undefined));
     this.code = new CodeDelivery(this.#executors, options.findCode);
   }
 
@@ -381,13 +393,31 @@ export class SqlPool {
     this.#shares.rejectLate(now);
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", true);
-      else if (slot.idleMs(now) > (slot.mayBeLarge ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX)) this.#retire(slot);
+      else if (slot.idleMs(now) > this.#idleMsMax(slot)) this.#retire(slot);
     }
     this.#dispatch();
   }
 
+  #idleMsMax(slot: ExecutorSlot): Milliseconds {
+    const isOutsideBudget = this.#options.memory !== undefined && this.#files.isOccasional(slot);
+    return isOutsideBudget ? IDLE_FILES_MS_MAX : slot.mayBeLarge ? IDLE_SLOW_MS_MAX : IDLE_MS_MAX;
+  }
+
+  /** Ends the executors that exceed their budget and have finished their work. Others start on demand. */
+  #replaceOversized(): void {
+    for (const slot of this.#slots) {
+      if (!slot.isOversized || slot.isBusy || slot.isInTransaction) continue;
+      this.#retire(slot);
+      if (slot.isLost) continue;
+      // The pool keeps its last slot for short statements.
+      this.#executors.replace(slot);
+      this.#end(slot);
+    }
+  }
+
   #dispatch(): void {
     if (this.#stopped) return;
+    if (this.#options.memory !== undefined) this.#replaceOversized();
     this.#writers.dispatch();
     this.#readers.dispatch();
   }
@@ -491,6 +521,9 @@ export class SqlPool {
       case "cpu_used":
         this.#executors.onCpuUsed(slot, message.cpuMs);
         return this.#dispatch();
+      case "oversized":
+        slot.isOversized = true;
+        return this.#dispatch();
       case "page_damaged":
         this.#options.onCorruptPage?.(message);
         return;
@@ -502,6 +535,10 @@ export class SqlPool {
   /** Terminates an unneeded executor, unless the pool must keep it. */
   #retire(slot: ExecutorSlot): void {
     if (!this.#files.leave(slot, "was no longer needed") && !this.#executors.remove(slot)) return;
+    this.#end(slot);
+  }
+
+  #end(slot: ExecutorSlot): void {
     slot.isLost = true;
     slot.terminate();
     this.#writers.onExecutorLost(slot);

@@ -151,6 +151,8 @@ export class ReaderPool {
       const read = slot.finishJob(jobId);
       if (read?.kind !== "query") continue;
       if (isCancelled) read.settle(cancelled());
+      // The query may have become known as slow. If executors are scarce, it must not hold the last one.
+      else if (this.#slots.isFull && this.#costs.isSlow(read.job.sql)) again.push({ ...read, lane: "long" });
       else again.push(read);
     }
     this.#waiting.putBack(again);
@@ -159,7 +161,10 @@ export class ReaderPool {
   /** Rejects waiting queries whose deadline has passed. */
   rejectLate(nowMs: Milliseconds): void {
     for (const read of this.#waiting.takeWhere(({ deadlineMs }) => deadlineMs <= nowMs)) {
-      read.settle(new NodeError("timeout", "Query timed out while waiting for an executor; try again"));
+      const fix = this.#slots.isFull
+        ? "--memory allows no further one, so raise it or try again"
+        : "try again";
+      read.settle(new NodeError("timeout", `Query timed out while waiting for an executor; ${fix}`));
     }
   }
 

@@ -70,6 +70,8 @@ export class ExecutorSlot {
   isSlow = false;
   /** Whether the executor has run a slow statement, and so may be holding a lot of memory. */
   mayBeLarge = false;
+  /** Whether the executor exceeds its memory budget. It only finishes its jobs and transactions, and then exits. */
+  isOversized = false;
   /** The databases whose writer session is in this executor, and the subset with an open transaction. */
   readonly writers = new Set<Database>();
   readonly transactions = new Set<Database>();
@@ -295,6 +297,8 @@ export class ExecutorSlots {
   readonly #makeSlot: (name: string) => ExecutorSlot;
   /** The number of executors for short statements. */
   readonly #count: number;
+  /** Maximum number of executors of all kinds, which only a memory budget limits. */
+  readonly #countMax: number;
   readonly #slots: ExecutorSlot[] = [];
   #lastNumber = 0;
   /**
@@ -303,10 +307,16 @@ export class ExecutorSlots {
    */
   isStartPaused = false;
 
-  constructor(count: number, makeSlot: (name: string) => ExecutorSlot) {
+  constructor(count: number, makeSlot: (name: string) => ExecutorSlot, countMax = Infinity) {
     this.#count = count;
+    this.#countMax = countMax;
     this.#makeSlot = makeSlot;
     this.#slots.push(this.#make());
+  }
+
+  /** Whether the memory budget allows no further executor. */
+  get isFull(): boolean {
+    return this.#slots.length >= this.#countMax;
   }
 
   get all(): readonly ExecutorSlot[] {
@@ -351,7 +361,9 @@ export class ExecutorSlots {
   forLong(): ExecutorSlot[] {
     const isFree = (slot: ExecutorSlot): boolean =>
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
-    return [...this.#slots.filter(isFree), ...this.forAny()];
+    // If no further executor can start, the last one for short statements must stay available for them.
+    const isLast = this.#slots.filter((slot) => slot.isSlow && slot.isBusy).length + 1 >= this.#countMax;
+    return [...this.#slots.filter(isFree), ...(isLast ? [] : this.forAny())];
   }
 
   /**
@@ -386,9 +398,10 @@ export class ExecutorSlots {
     if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.lowerPriority(slot);
   }
 
-  /** Lowers an executor's priority, unless `EXTRA_MAX` executors already run at low priority. */
+  /** Lowers an executor's priority, unless too many executors already run at low priority. */
   lowerPriority(slot: ExecutorSlot): void {
-    if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < EXTRA_MAX) slot.lowerPriority();
+    const slowMax = Math.min(EXTRA_MAX, this.#countMax - 1);
+    if (!slot.isSlow && this.#slots.filter(({ isSlow }) => isSlow).length < slowMax) slot.lowerPriority();
   }
 
   /** @returns the replacement, which has not been started */
@@ -414,7 +427,7 @@ export class ExecutorSlots {
 
   #mayStart(): boolean {
     const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || isStalled(slot)).length;
-    return this.#slots.length < this.#count + Math.min(extra, EXTRA_MAX);
+    return this.#slots.length < Math.min(this.#count + Math.min(extra, EXTRA_MAX), this.#countMax);
   }
 
   #isAnotherComing(): boolean {
@@ -422,7 +435,7 @@ export class ExecutorSlots {
   }
 
   #isIdle(slot: ExecutorSlot): boolean {
-    return !slot.isBusy && this.#isUp(slot);
+    return !slot.isBusy && !slot.isOversized && this.#isUp(slot);
   }
 
   /**

@@ -16,6 +16,8 @@ export interface WriterPoolDeps {
   readonly quarantine: Quarantine;
   /** Runs inline statements on the main thread. */
   readonly local?: LocalExecutor | undefined;
+  /** Maximum number of writer sessions per executor, not counting those with an open transaction. */
+  readonly sessionCountMax: number;
 }
 
 type Results = WriteResults | TransactionResults;
@@ -186,6 +188,9 @@ export class WriterPool {
       const surplus = local.surplusWriter;
       if (surplus !== undefined) this.#closeSession(surplus);
       local.opens();
+    } else if (slot.writers.size - slot.transactions.size >= this.#deps.sessionCountMax) {
+      const oldest = slot.writers.values().find((writer) => !slot.transactions.has(writer));
+      if (oldest !== undefined) this.#closeSession(oldest);
     }
     const cursor = new FeedCursor(database, "tip");
     const session = { slot, cursor, schemaCookie: isLocal ? schemaCookie : undefined, onLost: undefined };

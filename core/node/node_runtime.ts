@@ -118,6 +118,7 @@ export class NodeRuntime implements TransportHandler {
       start: startExecutor,
       ...(inlineWork === undefined ? {} : { inlineWork: { ...inlineWork, diskOf, random } }),
       executorCount: readerCount + 1,
+      memory: this.options.memory,
       clock,
       endOfTurn,
       events,

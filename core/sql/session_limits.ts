@@ -1,6 +1,6 @@
 import { LIMITS } from "../base/limits.ts";
 
-/** The limits of one session. Only tests override the defaults. */
+/** The limits of one session. `--memory`, inline statements and tests lower the defaults. */
 export interface SessionLimits {
   readonly transactionBytesMax: number;
   /** The maximum size of a Raft log entry. A larger transaction is split across several entries. */
@@ -50,3 +50,18 @@ export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   cacheKib: 8 * 1024,
   progressOperations: 200,
 };
+
+/** The default values of the limits that `--memory` lowers, by the names that errors use. */
+const LOWERED_BY_BUDGET: Readonly<Record<string, number>> = {
+  engine_heap_bytes: LIMITS.engineHeapBytesMax,
+  temporary_bytes: LIMITS.temporaryBytesMax,
+  transaction_bytes: LIMITS.transactionBytesMax,
+  result_bytes: LIMITS.resultBytesMax,
+};
+
+/** Whether an exceeded limit is below its default. A client receives such an error only under `--memory`. */
+export function isLoweredByBudget(
+  { name, value }: { readonly name: string; readonly value: number },
+): boolean {
+  return value < (LOWERED_BY_BUDGET[name] ?? 0);
+}

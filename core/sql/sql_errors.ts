@@ -1,6 +1,7 @@
 import { type ErrorDetails, NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { ResultCode, SqliteError } from "./engine.ts";
+import { isLoweredByBudget } from "./session_limits.ts";
 
 /** https://sqlite.org/rescode.html#corrupt_index */
 export const CORRUPT_INDEX = 779;
@@ -103,9 +104,11 @@ function interrupted(context: FailureContext): NodeError {
 }
 
 function exceeded(limit: { name: string; value: number }, details: ErrorDetails): NodeError {
+  const isBudget = isLoweredByBudget(limit);
   if (limit.name === "transaction_bytes") {
     const message =
-      `Cannot run the statement: its transaction changes more than ${limit.value} bytes of pages; split it into smaller ones. ` +
+      `Cannot run the statement: its transaction changes more than ${limit.value} bytes of pages; split it into smaller ones` +
+      `${isBudget ? ", or raise the node's --memory" : ""}. ` +
       "VACUUM and CREATE INDEX cannot be split: stop all writers, run walraft backup, run the statement on that file " +
       "with sqlite3, then run walraft restore --replace. Free pages are reused without VACUUM, which only shrinks the file";
     return new NodeError("transaction_too_large", message, { ...details, limit });
@@ -115,7 +118,10 @@ function exceeded(limit: { name: string; value: number }, details: ErrorDetails)
       `Cannot run the statement: the database is full (its quota is ${limit.value} bytes); delete data or raise the quota`;
     return new NodeError("database_full", message, { ...details, limit });
   }
-  const message = `Cannot run the statement: it needs more than ${limit.value} bytes (limit ${limit.name})`;
+  const message = `Cannot run the statement: it needs more than ${limit.value} bytes (limit ${limit.name})` +
+    (isBudget
+      ? "; process fewer rows at a time, add an index that avoids the sort, or raise the node's --memory"
+      : "");
   return new NodeError("sql_error", message, { ...details, limit });
 }
 

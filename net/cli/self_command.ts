@@ -3,11 +3,15 @@ import { IS_COMPILED } from "../../core/host/compiled.ts";
 
 /**
  * The program's Deno permissions. The program must be able to access any file or address in its options,
- * start copies of itself, and lower the priority of long-running statements. `--allow-run=deno` is not
- * enough, because under npx, `deno` is a link to the real binary. The tasks in `deno.json` use the same
- * permissions.
+ * start copies of itself, lower the priority of long-running statements, and read its container's memory
+ * limit. `--allow-run=deno` is not enough, because under npx, `deno` is a link to the real binary. The tasks
+ * in `deno.json` use the same permissions.
  */
-export const PERMISSIONS = ["-RWNE", "--allow-run", "--allow-sys=setPriority,statfs,networkInterfaces"];
+export const PERMISSIONS = [
+  "-RWNE",
+  "--allow-run",
+  "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
+];
 
 /**
  * Without this flag, load causes V8's young generation to grow to 32 MiB in every process of a node. The

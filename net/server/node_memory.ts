@@ -1,6 +1,8 @@
-/** Sizes a node's pools and caches from its options. */
-import { divideMemory, type MemoryShares } from "../../core/base/memory_budget.ts";
+/** Sizes a node's pools and caches from its options and from the container's memory limit. */
+import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../core/base/memory_budget.ts";
+import { cacheBytesMax } from "../../core/executor/executor_memory.ts";
 import { EXTRA_MAX } from "../../core/executor/slots.ts";
+import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
 import type { NodeTuning } from "./serve_options.ts";
 
 /**
@@ -10,12 +12,31 @@ import type { NodeTuning } from "./serve_options.ts";
 const READERS_DEFAULT_MAX = 16;
 const READERS_DEFAULT = Math.min(Math.max(2, navigator.hardwareConcurrency - 1), READERS_DEFAULT_MAX);
 
-export function readerCountOf({ readers }: Pick<NodeTuning, "readers">): number {
-  return readers ?? READERS_DEFAULT;
-}
-
 /** Returns the shares of `--memory`, or undefined if the option is not set. */
 export function memorySharesOf(options: Pick<NodeTuning, "memory" | "readers">): MemoryShares | undefined {
-  const { memory } = options;
-  return memory === undefined ? undefined : divideMemory(memory, readerCountOf(options) + 1 + EXTRA_MAX);
+  const { memory, readers = READERS_DEFAULT } = options;
+  return memory === undefined ? undefined : divideMemory(memory, readers + 1 + EXTRA_MAX);
+}
+
+/**
+ * Returns the number of readers and the page cache size. `--memory` caps both. Without it, a container's limit
+ * lowers only their defaults, which can make work slower but rejects none.
+ */
+export function poolSizes(
+  options: Pick<NodeTuning, "memory" | "readers" | "cacheBytes">,
+  containerBytes: number | undefined,
+): { readonly readerCount: number; readonly cacheBytes: number } {
+  const { memory, readers, cacheBytes } = options;
+  const readerCount = readers ?? READERS_DEFAULT;
+  const bytes = memory ?? containerBytes;
+  if (bytes === undefined) return { readerCount, cacheBytes };
+  const shares = divideMemory(Math.max(bytes, MEMORY_BYTES_MIN), readerCount + 1 + EXTRA_MAX);
+  const smallCache = Math.min(cacheBytes, cacheBytesMax(shares));
+  if (memory !== undefined) {
+    return { readerCount: Math.min(readerCount, shares.executorCount - 1), cacheBytes: smallCache };
+  }
+  return {
+    readerCount: readers ?? Math.min(readerCount, shares.executorCount),
+    cacheBytes: cacheBytes === DEFAULT_SESSION_LIMITS.cacheKib * 1024 ? smallCache : cacheBytes,
+  };
 }

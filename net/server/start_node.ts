@@ -12,6 +12,7 @@ import { DataDirLock } from "../../core/host/data_dir_lock.ts";
 import { DenoDisk } from "../../core/host/deno_disk.ts";
 import { executorProcesses } from "../../core/host/executor/executor_process.ts";
 import { countFreeFiles } from "../../core/host/open_files.ts";
+import { containerMemoryBytes } from "../../core/host/process_memory.ts";
 import { programVersion } from "../../core/host/program_version.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
@@ -21,12 +22,13 @@ import { openNode, type OpenNodeOptions } from "../../core/node/open_node.ts";
 import type { AddressName } from "../../core/raft/membership.ts";
 import { type EngineName, UTF16_ENGINE } from "../../core/sql/engine.ts";
 import type { InlineWorkOptions } from "../../core/executor/local_executor.ts";
+import { executorBudget } from "../../core/executor/executor_memory.ts";
 import { executorCountMax } from "../../core/executor/pool.ts";
 import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
 import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
-import { memorySharesOf, readerCountOf } from "./node_memory.ts";
+import { memorySharesOf, poolSizes } from "./node_memory.ts";
 import { openArchive } from "./open_archive.ts";
 import {
   OLDER_DIRECTORY_MARK,
@@ -324,12 +326,14 @@ async function nodeOptions(
 ): Promise<OpenNodeOptions> {
   const random = new SystemRandom();
   const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
-  const cacheKib = Math.floor(options.cacheBytes / 1024);
+  const memory = memorySharesOf(options);
+  const budget = memory && executorBudget(memory);
+  const { readerCount, cacheBytes } = poolSizes(options, containerMemoryBytes());
+  const cacheKib = Math.floor(cacheBytes / 1024);
   const disk = new DenoDisk(options.dataDirectory);
   await recognizeFirstRelease(disk, events);
   const speaksDqlite = options.listeners.some(({ protocol }) => protocol === "dqlite");
   const engine = (): EngineName => options.engine ?? usualEngine(disk, speaksDqlite);
-  const readerCount = readerCountOf(options);
   return {
     disk,
     clock,
@@ -349,7 +353,8 @@ async function nodeOptions(
       program: entry,
       countMax: executorCountMax(readerCount + 1),
       dataDirectory: options.dataDirectory,
-      limits: { cacheKib },
+      limits: { ...budget?.limits, cacheKib },
+      budget,
       engine,
       engineFiles: engineFiles(),
       scriptFile: scriptFile(),
@@ -357,7 +362,7 @@ async function nodeOptions(
     }),
     inlineWork: inlineWork(engine, cacheKib),
     readerCount,
-    memory: memorySharesOf(options),
+    memory,
     electionTimeoutMs: options.electionTimeoutMs,
     heartbeatMs: options.heartbeatMs,
     leaseMs: options.leaseMs,

@@ -28,7 +28,9 @@ Deno.test("under --memory, a request or result that does not fit gets an error t
   mysql.close();
 
   // Two clients stop reading a result that is larger than the socket buffers.
-  const sql = `SELECT hex(zeroblob(${3.5 * MIB}))`;
+  const sql = `WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 27) SELECT hex(zeroblob(${
+    MIB / 8
+  })) FROM c`;
   const body = JSON.stringify({ sql });
   const head = `POST /v1/databases/main/query HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}`;
   const stall = async (): Promise<Deno.Conn> => {

@@ -18,6 +18,7 @@ import { SqlPool } from "../../core/executor/pool.ts";
 import type { ExecutorLost, Running, WriteWork } from "../../core/executor/job.ts";
 import { SlowStatements } from "../../core/executor/slow_statements.ts";
 import { Quarantine } from "../../core/executor/quarantine.ts";
+import type { MemoryShares } from "../../core/base/memory_budget.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 export class ScriptedExecutor {
@@ -122,11 +123,12 @@ export class PoolFixture {
    * Additional executors start when work is queued. They receive no work until they report that they are
    * ready.
    */
-  constructor(executorCount = 3) {
+  constructor(executorCount = 3, memory?: MemoryShares) {
     this.#append(encodeCreate({ name: "main", staged: false, pageSize: 512, wallMs: 0 }));
     this.store.publish(1);
     this.pool = new SqlPool({
       executorCount,
+      memory,
       endOfTurn: (callback) => callback(),
       clock: this.clock,
       events: { event: () => {} },

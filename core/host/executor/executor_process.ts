@@ -6,12 +6,14 @@ import type { Readable, Writable } from "node:stream";
 import { setImmediate } from "node:timers";
 import { fileURLToPath } from "node:url";
 import type { EngineName } from "../../sql/engine.ts";
+import type { ExecutorBudget } from "../../executor/executor_memory.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "../../executor/messages.ts";
 import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { Executor, StartExecutor } from "../../executor/slots.ts";
 import { ExecutorFile } from "./executor_file.ts";
 import type { LogFormat, LogLevel } from "../console_events.ts";
 import { IS_COMPILED } from "../compiled.ts";
+import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
 
 /** An executor's startup settings, passed as a JSON argument to the `executor` command. */
@@ -28,6 +30,8 @@ export interface ExecutorSettings {
   /** Path of the JavaScript engine that runs procedures. */
   readonly scriptFile: string;
   readonly limits: Partial<SessionLimits>;
+  /** Set if the node has a memory budget. */
+  readonly budget?: ExecutorBudget | undefined;
   /** The node's log settings. Executors use the same settings and share its standard error. */
   readonly log: readonly [LogLevel, LogFormat];
 }
@@ -70,6 +74,7 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
   // Allocate two records per executor. An executor keeps its record until it exits, which can be seconds
   // after its replacement started.
   const file = new ExecutorFile(dataDirectory, 2 * countMax);
+  const collect = settings.budget && bufferCollector();
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;
@@ -89,10 +94,11 @@ export function executorProcesses({ program, countMax, ...settings }: ExecutorOp
         nodeProcessId: Deno.pid,
         mayWrite: options.mayWrite,
       };
-      const command = [...selfCommand(program, permissions), "executor", JSON.stringify(given)];
-      const [starter = "", ...words] = [...FIRST_TO_END, ...command];
+      const command = [...selfCommand(program, permissions, given.budget), "executor", JSON.stringify(given)];
+      const [starter = "", ...words] = [...FIRST_TO_END, ...(given.budget ? RETURNS_MEMORY : []), ...command];
       const child = spawn(starter, words, { stdio: ["pipe", "pipe", "inherit"] });
       child.on("error", (error) => fail(error.message));
+      if (collect !== undefined) child.stdout?.on("data", collect);
       if (child.pid !== undefined) return connect(child, file, record, options);
     } catch (error) {
       setImmediate(fail, error instanceof Error ? error.message : String(error));
@@ -176,6 +182,14 @@ const FIRST_TO_END: readonly string[] = Deno.build.os === "linux"
   ? ["/bin/sh", "-c", '{ echo 500 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$0" "$@"']
   : [];
 
+/**
+ * A command prefix that makes glibc return large freed blocks to the operating system immediately. By default,
+ * it keeps much of the peak size of the temporary files.
+ */
+const RETURNS_MEMORY: readonly string[] = Deno.build.os === "linux"
+  ? ["/bin/sh", "-c", 'MALLOC_MMAP_THRESHOLD_=65536 MALLOC_ARENA_MAX=1 exec "$0" "$@"']
+  : [];
+
 /** The nice value for low-priority work. The maximum, 19, would starve the process on a busy machine. */
 const LOW_PRIORITY = 10;
 
@@ -196,12 +210,19 @@ function allow(what: "read" | "write", ...paths: string[]): string {
 }
 
 /** Returns the command that runs this program with the given permissions. A compiled binary ignores them. */
-function selfCommand(program: string, permissions: readonly string[]): string[] {
+function selfCommand(
+  program: string,
+  permissions: readonly string[],
+  budget: ExecutorBudget | undefined,
+): string[] {
   // `spawn` rewrites the arguments after `Deno.execPath()` as if they were meant for Node.js, unless they start
   // with a Deno subcommand. A different spelling of the path prevents this.
   if (IS_COMPILED) return [`/.${Deno.execPath()}`];
   const path = fileURLToPath(program);
-  const flags = ["--v8-flags=--max-semi-space-size=2", "--no-prompt", "--cached-only"];
+  const heap = budget === undefined
+    ? ""
+    : `,--max-old-space-size=${Math.ceil(budget.heapBytesMax / 2 ** 20)}`;
+  const flags = [`--v8-flags=--max-semi-space-size=2${heap}`, "--no-prompt", "--cached-only"];
   // A bundle has no dependencies.
   if (path.endsWith(".js")) flags.push("--no-config", "--no-lock", "--no-npm", "--no-remote");
   // Make the executor use the same package versions as the node. By default, Deno would look for newer ones.

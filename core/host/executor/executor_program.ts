@@ -8,10 +8,12 @@ import type { MessageFromExecutor, MessageToExecutor } from "../../executor/mess
 import { scriptsOf } from "../../sql/procedures/script_file.ts";
 import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/executor_core.ts";
+import { MemoryKeeper } from "../../executor/executor_memory.ts";
 import type { CpuCounters } from "../../executor/statement_cpu.ts";
 import { IS_COMPILED, revokeExecutorPermissions } from "../compiled.ts";
 import { ConsoleEvents } from "../console_events.ts";
 import { DenoDisk } from "../deno_disk.ts";
+import { processMemory } from "../process_memory.ts";
 import { SystemClock } from "../system_clock.ts";
 import { SystemRandom } from "../system_random.ts";
 import { StopWord } from "./executor_file.ts";
@@ -42,6 +44,7 @@ export async function runExecutor(
   void engineFor(false);
   const disk = new DenoDisk(given.dataDirectory);
   const events = new ConsoleEvents(...given.log);
+  const { budget } = given;
   const core = new ExecutorCore({
     engineFor,
     diskOf: () => disk,
@@ -50,9 +53,12 @@ export async function runExecutor(
     cpu: cpuCounters(sleptMs),
     jobToStop: stopWord.look,
     limits: given.limits,
+    sessionCountMax: budget?.sessionCountMax,
+    keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax),
     scripts: scriptsOf(
       given.scriptFile,
       (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
+      budget?.scripts,
     ),
     ...protocols,
     post,
@@ -69,6 +75,7 @@ export async function runExecutor(
       // Discard buffered messages if the node has exited.
       if (stopWord.isLeft) return;
       await core.handle(message);
+      core.trimMemory();
     }
   }
 }

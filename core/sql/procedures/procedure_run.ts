@@ -24,6 +24,7 @@ export interface ProcedureRunDeps {
   readonly clock: Clock;
   readonly writers: ResultWriters;
   readonly onPrinted?: ScriptEngine["onPrinted"];
+  readonly isLowered?: ScriptEngine["isLowered"];
 }
 
 /** Runs one of a procedure's statements in the open transaction. */
@@ -103,8 +104,9 @@ export class ProcedureRun implements ScriptHost {
   #failed(message: string, thrown: Thrown): NodeError {
     const [, missing] =
       MISSING.exec(message.replace(/^(ReferenceError|Unhandled promise rejection): /, "")) ?? [];
+    const isOverBudget = this.#deps.isLowered && message.endsWith("out of memory");
     const hint = missing === undefined
-      ? ""
+      ? (isOverBudget ? "; process less data per call, or raise the node's --memory" : "")
       : ": procedures cannot wait for I/O or timers; add a job and do this in a worker";
     const details = this.#details(thrown);
     const text = `${this.#script.title} failed: ${message}${hint}${placeIn(details)}`;

@@ -78,7 +78,13 @@ export class Procedures {
     this.#code = code;
     this.#counts = counts;
     this.#modules = new LoadedModules(
-      { session, clock, writers: new ResultWriters(), onPrinted: engine?.onPrinted },
+      {
+        session,
+        clock,
+        writers: new ResultWriters(),
+        onPrinted: engine?.onPrinted,
+        isLowered: engine?.isLowered,
+      },
       engine,
       code,
       onLoading,

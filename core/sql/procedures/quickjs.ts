@@ -19,6 +19,7 @@ import {
   type ScriptEngine,
   ScriptError,
   type ScriptHost,
+  type ScriptLimits,
   type ScriptMemory,
   ScriptStopped,
 } from "./script_engine.ts";
@@ -86,13 +87,13 @@ const BUILD = {
  *
  * @param compile returns the result of `compileQuickJs`; called once
  */
-export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"] {
+export function quickJs(compile: () => WebAssembly.Module, limits?: ScriptLimits): ScriptEngine["open"] {
   let wasmModule: WebAssembly.Module | undefined;
   /** The open WebAssembly memories, least recently used first. */
   const open = new Set<Memory>();
   return async () => {
     wasmModule ??= compile();
-    const maximum = LIMITS.procedureMemoryBytesMax / PAGE_BYTES;
+    const maximum = (limits?.memoryBytesMax ?? LIMITS.procedureMemoryBytesMax) / PAGE_BYTES;
     const wasmMemory = new WebAssembly.Memory({ initial: FIRST_PAGES, maximum });
     const instance = new QuickJsInstance(wasmModule, wasmMemory);
     const instantiateWasm = (imports: WebAssembly.Imports, done: (made: WebAssembly.Instance) => void) => {
@@ -103,7 +104,7 @@ export function quickJs(compile: () => WebAssembly.Module): ScriptEngine["open"]
     const variant = newVariant(BUILD, { wasmMemory, emscriptenModule: { instantiateWasm } });
     const memory = new Memory(await newQuickJSWASMModuleFromVariant(variant), instance, open);
     for (const oldest of open) {
-      if (open.size <= LIMITS.procedureMemoriesMax) break;
+      if (open.size <= (limits?.memoryCountMax ?? LIMITS.procedureMemoriesMax)) break;
       oldest.close();
     }
     return memory;

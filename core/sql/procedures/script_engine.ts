@@ -6,6 +6,8 @@ export const SCRIPT_FILE_NAME = "module.js";
 export interface ScriptEngine {
   /** Receives each call's printed output, for the server log. */
   readonly onPrinted?: ((procedure: string, printed: string) => void) | undefined;
+  /** Whether `--memory` has lowered the size limit of each memory. */
+  readonly isLowered?: boolean | undefined;
   /**
    * Opens a WebAssembly memory for one database's scripts. The scripts can access nothing outside that memory
    * except their `ScriptHost`.
@@ -71,4 +73,10 @@ export class ScriptStopped extends Error {
   constructor(message: string, readonly scriptStack: string) {
     super(message);
   }
+}
+
+/** The limits for the procedure runtimes of one executor. */
+export interface ScriptLimits {
+  readonly memoryBytesMax: number;
+  readonly memoryCountMax: number;
 }

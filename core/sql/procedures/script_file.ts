@@ -3,8 +3,9 @@ import { fileURLToPath } from "node:url";
 // Keep this unused import. `import.meta.resolve` can resolve a package only if the package is imported
 // somewhere.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
+import { LIMITS } from "../../base/limits.ts";
 import { compileQuickJs } from "./quickjs_instance.ts";
-import type { ScriptEngine, ScriptMemory } from "./script_engine.ts";
+import type { ScriptEngine, ScriptLimits, ScriptMemory } from "./script_engine.ts";
 
 /** The file name in the bundled build. */
 const ASSET_NAME = "quickjs.wasm";
@@ -23,13 +24,15 @@ export function scriptFile(): string {
 export function scriptsOf(
   file: string = scriptFile(),
   onPrinted?: ScriptEngine["onPrinted"],
+  limits?: ScriptLimits,
 ): ScriptEngine {
   let open: (() => Promise<ScriptMemory>) | undefined;
   return {
     onPrinted,
+    isLowered: limits !== undefined && limits.memoryBytesMax < LIMITS.procedureMemoryBytesMax,
     async open() {
       const { quickJs } = await import("./quickjs.ts");
-      open ??= quickJs(() => compileQuickJs(readFileSync(file)));
+      open ??= quickJs(() => compileQuickJs(readFileSync(file)), limits);
       return await open();
     },
   };

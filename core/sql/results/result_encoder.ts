@@ -2,6 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { ResultColumn, ResultWriter } from "./result_writer.ts";
 import { type EngineStatement, StorageClass } from "../engine.ts";
 import type { ResultFormat } from "../values.ts";
+import { isLoweredByBudget } from "../session_limits.ts";
 
 export interface ResultLimits {
   readonly rowsMax: number;
@@ -66,7 +67,8 @@ function writeColumn(writer: ResultWriter, statement: EngineStatement, column: n
 function tooLarge(what: string, name: string, value: number): NodeError {
   return new NodeError(
     "result_too_large",
-    `Cannot return more than ${value} ${what} (limit ${name}); add a LIMIT, or fetch the result in parts`,
+    `Cannot return more than ${value} ${what} (limit ${name}); add a LIMIT, or fetch the result in parts` +
+      (isLoweredByBudget({ name, value }) ? ", or raise the node's --memory" : ""),
     { limit: { name, value } },
   );
 }

@@ -110,7 +110,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
         "run",
         "-RWNE",
         "--allow-run",
-        "--allow-sys=setPriority,statfs,networkInterfaces",
+        "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
         "--v8-flags=--max-semi-space-size=2",
         "--no-prompt",
         "--no-config",

@@ -16,6 +16,7 @@ export function containerfile({ flags, node, archive }: ServiceOptions): string 
     "--volume walraft:/data",
     ...files.map(({ source, value }) => `--volume ${shellQuote(`${source}:${value}:ro`)}`),
     ...(ports?.map((port) => `--publish ${port}:${port}`) ?? ["--network host"]),
+    ...(node.memory === undefined ? [] : [`--memory ${node.memory}`]),
     ...store.words,
   ];
   const header = [

@@ -228,7 +228,7 @@ function containers(
   { clients, raft }: Ports,
   secrets: readonly Secret[],
 ): string {
-  const { flags, image, archive } = options;
+  const { flags, image, archive, node } = options;
   const scheme = flags.some(({ name }) => name === "tls-cert") ? "HTTPS" : "HTTP";
   const probe = (path: string) => `httpGet: { path: ${path}, port: http, scheme: ${scheme} }`;
   const keys = archive === undefined
@@ -267,13 +267,20 @@ ${
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+${resources(node.memory)}
           volumeMounts:
             - { name: data, mountPath: /data }${
     secrets.map(({ name, mountPath }) =>
       `\n            - { name: ${name}, mountPath: ${mountPath}, readOnly: true }`
     ).join("")
   }`;
+}
+
+/** With `--memory`, the pod reserves its budget and is limited to it. */
+function resources(bytes: number | undefined): string {
+  if (bytes === undefined) return "            requests: { cpu: 500m, memory: 512Mi }";
+  const memory = `${Math.ceil(bytes / 2 ** 20)}Mi`;
+  return `            requests: { cpu: 500m, memory: ${memory} }\n            limits: { memory: ${memory} }`;
 }
 
 function volume({ name, files }: Secret): string {

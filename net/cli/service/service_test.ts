@@ -215,3 +215,28 @@ Deno.test("systemd accepts the unit", async (test) => {
     },
   });
 });
+
+Deno.test("service sets a memory limit that equals --memory, and none without the option", async () => {
+  const forms: readonly (readonly [string[], RegExp])[] = [
+    [GIVEN, /^MemoryMax=1073741824$/m],
+    [["--container"], /docker run .* --memory 1073741824 /],
+    [
+      [
+        "--kubernetes",
+        "--insecure",
+        "http",
+        "--cluster-secret-file",
+        SECRET_FILE,
+        "--token-file",
+        SECRET_FILE,
+      ],
+      /limits: \{ memory: 1024Mi \}/,
+    ],
+  ];
+  for (const [words, limit] of forms) {
+    const { unit, error } = await print([...words, "--memory", "1GiB"]);
+    match(unit, limit, error);
+    match(unit, /--memory=1GiB/);
+    ok(!/MemoryMax|--memory|limits:/.test((await print(words)).unit));
+  }
+});

@@ -52,7 +52,11 @@ RestartPreventExitStatus=2
 Environment=WALRAFT_REMOVED_EXIT_CODE=0
 # A statement that runs out of memory kills only its executor; the node keeps running.
 OOMPolicy=continue
-# The node stops its own executors after their statements finish.
+${
+    node.memory === undefined
+      ? ""
+      : `MemoryMax=${node.memory}\n`
+  }# The node stops its own executors after their statements finish.
 KillMode=mixed
 TimeoutStopSec=30
 LimitNOFILE=65536

@@ -1,0 +1,109 @@
+/** Turns the shares of a memory budget into limits for executors, and keeps an executor within them. */
+import type { Milliseconds } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { MemoryShares } from "../base/memory_budget.ts";
+import type { ScriptLimits } from "../sql/procedures/script_engine.ts";
+import type { SessionLimits } from "../sql/session_limits.ts";
+
+const MIB = 1024 * 1024;
+/** A SQLite instance with an empty page cache. */
+const SESSION_BYTES = 1.5 * MIB;
+/** A QuickJS runtime with a typical module. */
+const SCRIPT_BYTES = 8 * MIB;
+
+/** The limits of one executor under `--memory`. They are plain data, so that they can be sent to its process. */
+export interface ExecutorBudget {
+  /** Maximum number of reader sessions. The same limit applies separately to writer sessions. */
+  readonly sessionCountMax: number;
+  readonly limits: Partial<SessionLimits>;
+  readonly scripts: ScriptLimits;
+  /** Maximum size of the JavaScript heap. */
+  readonly heapBytesMax: number;
+  /** The memory that the process may keep between statements, in addition to what it used at startup. */
+  readonly keptBytesMax: number;
+}
+
+export function executorBudget(shares: MemoryShares): ExecutorBudget {
+  const { statementBytes, executorBytes } = shares;
+  const openBytes = openBytesPerProcess(shares);
+  // These fractions add up to more than 1, because a statement rarely reaches all of its limits together.
+  const part = (fraction: number, min: number, max: number): number =>
+    clamp(statementBytes * fraction / MIB, min / MIB, max / MIB) * MIB;
+  return {
+    sessionCountMax: clamp(openBytes / 2 / SESSION_BYTES, 2, 64),
+    limits: {
+      heapBytesMax: part(1 / 3, 12 * MIB, LIMITS.engineHeapBytesMax),
+      temporaryBytesMax: part(2 / 3, 16 * MIB, LIMITS.temporaryBytesMax),
+      // Changed pages and results are each copied twice on their way out of the executor.
+      transactionBytesMax: part(1 / 4, 8 * MIB, LIMITS.transactionBytesMax),
+      resultBytesMax: part(1 / 8, 4 * MIB, LIMITS.resultBytesMax),
+      walBytesMax: clamp(openBytes / 32, MIB / 2, LIMITS.walBytesMax),
+    },
+    scripts: {
+      memoryBytesMax: part(1 / 2, 24 * MIB, LIMITS.procedureMemoryBytesMax),
+      memoryCountMax: clamp(openBytes / SCRIPT_BYTES, 2, LIMITS.procedureMemoriesMax),
+    },
+    heapBytesMax: executorBytes + statementBytes,
+    keptBytesMax: executorBytes + openBytes,
+  };
+}
+
+/** Returns the largest page cache per connection for which the open databases fit in their share. */
+export function cacheBytesMax(shares: MemoryShares): number {
+  return Math.floor(openBytesPerProcess(shares) / 16);
+}
+
+/** The main process also opens databases, for inline statements. */
+function openBytesPerProcess({ openDatabaseBytes, executorCount }: MemoryShares): number {
+  return Math.floor(openDatabaseBytes / (executorCount + 1));
+}
+
+function clamp(value: number, min: number, max: number): number {
+  return Math.max(min, Math.min(Math.floor(value), max));
+}
+
+/** The memory of the process that hosts an executor. */
+export interface ProcessMemory {
+  /** Returns the growth in resident memory since startup. */
+  grownBytes(): number;
+  collectGarbage(): void;
+}
+
+/** A measurement takes about 35 µs, and a process cannot grow by more than a few MiB in this time. */
+const MEASURE_EVERY_MS = 2;
+/** A cleanup must get below this fraction of the limit. Otherwise, the next one would be due almost immediately. */
+const CLEAN_FRACTION = 0.85;
+
+/**
+ * Returns memory to the operating system between statements. WebAssembly memories never shrink, and V8 is in
+ * no hurry to collect the closed ones or the temporary files of a finished sort.
+ */
+export class MemoryKeeper {
+  readonly #memory: ProcessMemory;
+  readonly #keptBytesMax: number;
+  #measuredMs: Milliseconds = -Infinity;
+  #hasGivenUp = false;
+
+  constructor(memory: ProcessMemory, keptBytesMax: number) {
+    this.#memory = memory;
+    this.#keptBytesMax = keptBytesMax;
+  }
+
+  /**
+   * Collects garbage if the process is too large, and calls `closeSessions` if that is not enough.
+   * @returns true, at most once, if the process is still too large and must be replaced
+   */
+  trim(nowMs: Milliseconds, closeSessions: () => void): boolean {
+    if (nowMs - this.#measuredMs < MEASURE_EVERY_MS) return false;
+    this.#measuredMs = nowMs;
+    if (this.#hasGivenUp || this.#memory.grownBytes() <= this.#keptBytesMax || this.#collect()) return false;
+    closeSessions();
+    return this.#hasGivenUp = !this.#collect();
+  }
+
+  /** @returns whether the process is now small enough */
+  #collect(): boolean {
+    this.#memory.collectGarbage();
+    return this.#memory.grownBytes() <= this.#keptBytesMax * CLEAN_FRACTION;
+  }
+}

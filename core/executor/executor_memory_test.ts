@@ -1,0 +1,104 @@
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { PoolFixture } from "../../tests/support/pool_fixture.ts";
+import { divideMemory } from "../base/memory_budget.ts";
+import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../sql/session_limits.ts";
+import { executorBudget, MemoryKeeper } from "./executor_memory.ts";
+
+const MIB = 1024 * 1024;
+const SHARES = divideMemory(512 * MIB, 19);
+
+/** Returns a pool with a budget for two executors, of which the first is ready and warmed up. */
+function smallPool(): PoolFixture {
+  const bench = new PoolFixture(2, SHARES);
+  bench.reader(0).answer({ kind: "ready" });
+  bench.clock.advance(1_000);
+  return bench;
+}
+
+Deno.test("executorBudget() lowers the limits for a small budget, and never raises them for a large one", () => {
+  const small = executorBudget(SHARES).limits;
+  const large = executorBudget(divideMemory(2 ** 40, 19)).limits;
+  for (const name of Object.keys(small) as (keyof SessionLimits)[]) {
+    ok(small[name]! < DEFAULT_SESSION_LIMITS[name], name);
+    strictEqual(large[name], DEFAULT_SESSION_LIMITS[name], name);
+  }
+});
+
+Deno.test("MemoryKeeper collects garbage, then closes sessions, and only then asks for a replacement", () => {
+  const trim = (held: { garbage: number; sessions: number; stuck: number }): unknown[] => {
+    const steps: unknown[] = [];
+    const keeper = new MemoryKeeper({
+      grownBytes: () => held.garbage + held.sessions + held.stuck,
+      collectGarbage: () => void (held.garbage = 0, steps.push("collect")),
+    }, 100);
+    const close = (): void => void (held.sessions = 0, steps.push("close"));
+    for (const nowMs of [0, 10]) if (keeper.trim(nowMs, close)) steps.push("replace");
+    return steps;
+  };
+  deepStrictEqual(trim({ garbage: 50, sessions: 50, stuck: 0 }), []);
+  deepStrictEqual(trim({ garbage: 51, sessions: 50, stuck: 0 }), ["collect"]);
+  deepStrictEqual(trim({ garbage: 0, sessions: 101, stuck: 0 }), ["collect", "close", "collect"]);
+  deepStrictEqual(trim({ garbage: 0, sessions: 0, stuck: 101 }), ["collect", "close", "collect", "replace"]);
+});
+
+Deno.test("under a budget, slow queries wait for each other and leave an executor for faster ones", async () => {
+  const bench = smallPool();
+  for (const [sql, cpuMs] of [["medium", 20], ["slow", 500]] as const) {
+    const measured = bench.read(sql);
+    bench.reader(0).cpuMs = cpuMs;
+    bench.reader(0).finish();
+    await measured;
+  }
+  bench.reader(1).answer({ kind: "ready" });
+  const [first, second] = [bench.read("slow"), bench.read("slow")];
+  const late = rejects(bench.read("slow", { deadlineMs: 1_100 }), { code: "timeout", message: /--memory/ });
+  const medium = bench.read("medium");
+  bench.clock.advance(200);
+  await late;
+  deepStrictEqual([bench.executors.length, bench.sqlOf(1)], [2, [["slow"]]]);
+  bench.reader(0).finish();
+  strictEqual(await medium, "medium");
+  bench.reader(1).finish();
+  bench.reader(1).finish();
+  deepStrictEqual([await first, await second, bench.executors.length], ["slow", "slow", 2]);
+});
+
+Deno.test("an oversized executor finishes its transaction and is then replaced, without failing any work", async () => {
+  const bench = smallPool();
+  const old = bench.reader(0);
+  bench.step(11, { kind: "begin" });
+  old.finishStep();
+  old.answer({ kind: "oversized" });
+  const waiting = bench.read("waiting");
+  deepStrictEqual([old.isTerminated, old.reads], [false, []]);
+  bench.step(11, { kind: "commit" });
+  old.finishStep({ isOpen: false });
+  ok(old.isTerminated);
+  bench.reader(1).answer({ kind: "ready" });
+  bench.reader(1).finish();
+  deepStrictEqual([await waiting, bench.lost, bench.pool.replacedExecutorCount], ["waiting", [], 0]);
+});
+
+Deno.test("the only executor is replaced too when it is oversized", async () => {
+  const bench = smallPool();
+  const old = bench.reader(0);
+  old.answer({ kind: "oversized" });
+  const next = bench.read("next");
+  ok(old.isTerminated && bench.reader(0) !== old);
+  bench.reader(0).finish();
+  strictEqual(await next, "next");
+});
+
+Deno.test("under a budget, an executor closes its oldest writer session unless that has a transaction", () => {
+  const bench = smallPool();
+  const executor = bench.reader(0);
+  bench.step(10, { kind: "begin" });
+  executor.finishStep();
+  // Unknown writes avoid an executor with a transaction, but unknown calls count as short.
+  for (let i = 0; i <= executorBudget(SHARES).sessionCountMax; i++) {
+    bench.write(11 + i, "CALL f()");
+    executor.finishWrite();
+  }
+  const closed = executor.messages.flatMap((message) => message.kind === "close" ? [message.databaseId] : []);
+  deepStrictEqual(closed, [11]);
+});

@@ -1,0 +1,37 @@
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { ProcessCluster } from "./process_cluster.ts";
+
+/** Selects `count` rows of 100,000 bytes. */
+const rows = (count: number): string =>
+  `WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${count}) SELECT zeroblob(100000) AS v, i FROM c`;
+
+Deno.test("under --memory, a statement that does not fit gets an error that names the option, and others still run", async () => {
+  await using cluster = await ProcessCluster.start(1, ["--memory", "512MiB"]);
+  const node = await cluster.leader();
+  await node.execute("CREATE TABLE small (v)");
+  const failures = [
+    await node.query("SELECT length(randomblob(50000000))"),
+    await node.query(`SELECT count(v) FROM (${rows(700)} ORDER BY -i LIMIT -1 OFFSET 1)`),
+    await node.query(rows(200)),
+    await node.execute(`CREATE TABLE t AS ${rows(300)}`),
+  ].map(({ body }) => body.error);
+  deepStrictEqual(
+    failures.map((error) => error?.limit?.name),
+    ["engine_heap_bytes", "temporary_bytes", "result_bytes", "transaction_bytes"],
+  );
+  for (const { message } of failures) match(message, /raise the node's --memory/);
+  // There are more databases than sessions, so each session is closed and reopened.
+  const names = Array.from({ length: 12 }, (_, i) => `d${i}`);
+  const run = (name: string, call: string, sql: string) =>
+    node.request("POST", `/v1/databases/${name}/${call}`, { sql });
+  for (const name of names) await run(name, "execute", `CREATE TABLE t AS SELECT '${name}' AS v`);
+  for (const count of [2, 3]) {
+    for (const name of names) {
+      strictEqual((await run(name, "execute", "INSERT INTO t SELECT min(v) FROM t")).status, 200);
+      deepStrictEqual((await run(name, "query", "SELECT min(v), count(*) FROM t")).body.rows, [[
+        name,
+        count,
+      ]]);
+    }
+  }
+});

@@ -26,15 +26,27 @@ export const LIMITS = {
   requestHeadMsMax: 10_000,
   /** Maximum pause while receiving an HTTP request body, so that a stalled client cannot hold a connection. */
   requestBodyMsMax: 60_000,
-  /** Maximum total size of the requests in flight on a node. Without it, every connection could buffer a maximum-size body. */
+  /**
+   * Maximum total size of the requests in flight on a node. Without it, every connection could buffer a
+   * maximum-size body. `--memory` can lower it.
+   */
   requestBodiesBytesMax: 256 * MIB,
-  /** Maximum total size of buffered messages from unauthenticated clients. It allows 1,000 concurrent logins. */
+  /**
+   * Maximum total size of buffered messages from unauthenticated clients. It allows 1,000 concurrent logins.
+   * `--memory` can lower it.
+   */
   strangersBytesMax: 64 * MIB,
   /** Size of a connection's receive buffer. A message that fits is accepted even when the node-wide memory limits are reached. */
   connectionBufferBytes: 16 * KIB,
-  /** Maximum memory that all connections together can hold in prepared statements and in parameter values sent before execution. */
+  /**
+   * Maximum memory that all connections together can hold in prepared statements and in parameter values sent
+   * before execution. `--memory` can lower it.
+   */
   keptBytesMax: 256 * MIB,
-  /** Maximum total size of the responses that clients have not yet read. Above it, the node rejects new requests. */
+  /**
+   * Maximum total size of the responses that clients have not yet read. Above it, the node rejects new
+   * requests. `--memory` can lower it.
+   */
   responsesBytesMax: 512 * MIB,
   /** Maximum time that a client can go without reading any of its response, so that a stalled client cannot hold memory. */
   responseWriteMsMax: 30_000,
@@ -42,7 +54,10 @@ export const LIMITS = {
   databaseUploadBytesMax: 1024 * 1024 * MIB,
   /** Time after which an idle HTTP connection is closed. */
   connectionIdleMsMax: 75_000,
-  /** Maximum number of HTTP connections per node, if the open file limit allows this many. An idle connection uses about 40 KiB. */
+  /**
+   * Maximum number of HTTP connections per node, if the open file limit allows this many. An idle connection
+   * uses about 40 KiB. `--memory` can lower it.
+   */
   connectionCountMax: 4_096,
   /**
    * File descriptors that client connections cannot use, reserved for the Raft log, databases and peers. If
@@ -127,11 +142,17 @@ export const LIMITS = {
    * this is the only backpressure on their clients.
    */
   queuedWritesMax: 65_536,
-  /** Maximum total size of the pending queued writes across all databases, which are held in memory. */
+  /**
+   * Maximum total size of the pending queued writes across all databases, which are held in memory.
+   * `--memory` can lower it.
+   */
   queuedWritesBytesMax: 256 * MIB,
   /** Maximum number of errors from queued writes that the leader retains. Each takes a few hundred bytes. */
   queuedFailuresMax: 10_000,
-  /** Maximum memory for retained errors from queued writes. It holds 10,000 typical errors, or 500 of the longest. */
+  /**
+   * Maximum memory for retained errors from queued writes. It holds 10,000 typical errors, or 500 of the
+   * longest. `--memory` can lower it.
+   */
   queuedFailuresBytesMax: 16 * MIB,
   /**
    * Maximum length in characters of an error message, of each string in its details, and of each value in the
@@ -162,7 +183,10 @@ export const LIMITS = {
   appendBytesMax: 1 * MIB,
   /** Maximum number of unacknowledged Raft append messages per follower, so that a slow follower is not flooded. */
   appendsInFlightMax: 64,
-  /** Maximum size of the unacknowledged Raft log entries per follower, so that a slow follower is not flooded. */
+  /**
+   * Maximum size of the unacknowledged Raft log entries per follower, so that a slow follower is not flooded.
+   * `--memory` can lower it.
+   */
   appendBytesInFlightMax: 16 * MIB,
   /** Maximum size of a frame between nodes. It must hold the largest log entry or forwarded write, plus headers. */
   peerFrameBytesMax: 24 * MIB,
@@ -231,7 +255,7 @@ export const LIMITS = {
   logFillAheadBytes: 1 * MIB,
   /**
    * Size of the in-memory cache of recent Raft log entries. It covers what can be in flight to a follower.
-   * Older entries are read from disk.
+   * Older entries are read from disk. `--memory` can lower it.
    */
   logCacheBytesMax: 16 * MIB,
   /** Maximum number of Raft log segment files that one thread keeps open for reading. It covers a log of typical size. */
@@ -370,9 +394,15 @@ export const LIMITS = {
   archivePauseMsMin: 200,
   /** Timeout for an object store response, in addition to the transfer time allowed for a slow link. The AWS tools wait 60 s. */
   archiveAnswerMsMax: 30_000,
-  /** Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly waits for the object store. */
+  /**
+   * Maximum number of databases uploaded to the archive concurrently. Each upload uses a few MiB and mostly
+   * waits for the object store. `--memory` can lower it.
+   */
   archiveUploadsMax: 16,
-  /** Maximum number of concurrent downloads from the archive per node. Each needs disk space for its database and 32 MiB of memory. */
+  /**
+   * Maximum number of concurrent downloads from the archive per node. Each needs disk space for its database
+   * and 32 MiB of memory. `--memory` can lower it.
+   */
   archiveFetchesMax: 8,
   /**
    * Maximum number of databases whose latest archive position the leader caches, at a few hundred bytes each.

@@ -28,6 +28,25 @@ export function processSeconds(processId: number): number {
   }, 0);
 }
 
+/**
+ * Returns the CPU time and wakeups (voluntary context switches) of each running thread of a process and its
+ * descendants. Unlike `processSeconds`, it is precise enough for an idle process. Linux only.
+ */
+export function threadUsage(
+  processId: number,
+): Map<string, { readonly cpuMs: number; readonly wakeups: number }> {
+  const threads = family(processId).flatMap((id) =>
+    Array.from(Deno.readDirSync(`/proc/${id}/task`), ({ name }) => `/proc/${id}/task/${name}`)
+  );
+  return new Map(threads.flatMap((path) => {
+    const [nanoseconds] = textOf(`${path}/schedstat`).split(" ");
+    const wakeups = /^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${path}/status`))?.[1];
+    return wakeups === undefined
+      ? []
+      : [[path, { cpuMs: Number(nanoseconds) / 1e6, wakeups: Number(wakeups) }]];
+  }));
+}
+
 /** Returns the IDs of a process's running children. Linux only. */
 export function childProcessIds(processId: number): number[] {
   // Linux lists children per thread, and Deno spawns them from the main thread.

@@ -58,8 +58,11 @@ export interface Clock {
   nowMs(): Milliseconds;
   /** Returns Unix time, for display and for SQL's `datetime('now')`. Never use it for timeouts. */
   wallMs(): Milliseconds;
-  /** Runs the callback once, after at least `delayMs`. Returns a function that cancels the timer. */
-  after(delayMs: Milliseconds, callback: () => void): () => void;
+  /**
+   * Runs the callback once, after at least `delayMs`. Returns a function that cancels the timer.
+   * @param slackMs how much longer the clock may wait, so that the callback shares another timer's wakeup
+   */
+  after(delayMs: Milliseconds, callback: () => void, slackMs?: Milliseconds): () => void;
 }
 
 /**

@@ -12,3 +12,20 @@ Deno.test("SystemClock advances, fires timers and cancels them", async () => {
   assert.ok(clock.nowMs() > before);
   assert.ok(clock.wallMs() > Date.UTC(2024, 0));
 });
+
+Deno.test("a timer with slack fires once with another timer, but never before its delay", async () => {
+  const clock = new SystemClock();
+  const HOUR_MS = 3_600_000;
+  const fired: string[] = [];
+  const cancelEarly = clock.after(HOUR_MS, () => fired.push("early"), HOUR_MS);
+  clock.after(0, () => fired.push("canceled"), HOUR_MS)();
+  const cancelDue = clock.after(1, () => fired.push("due"), HOUR_MS);
+  for (let i = 0; i < 2; i++) await new Promise<void>((resolve) => void clock.after(5, resolve));
+  cancelEarly();
+  cancelDue();
+  assert.deepEqual(fired, ["due"]);
+});
+
+Deno.test("a timer with slack fires without another timer", async () => {
+  await new Promise<void>((resolve) => void new SystemClock().after(1, resolve, 1));
+});

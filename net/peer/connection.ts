@@ -18,6 +18,11 @@ import type { EncodedFrame } from "./wire/frame.ts";
  * A frame that exceeds the limit gets a write of its own.
  */
 const WRITE_BYTES_MAX = 256 * 1024;
+/**
+ * The fraction of its interval by which a routine liveness check may be late. At the default heartbeat
+ * interval, this is enough for the check to share a wakeup with the node's tick.
+ */
+const CHECK_SLACK = 0.12;
 
 /** Why a connection ended. */
 export type CloseReason =
@@ -181,10 +186,11 @@ export class Connection {
 
   #scheduleCheck(): void {
     const { clock, timing } = this.#options;
-    this.#cancelCheck = clock.after(
-      this.#isDoubted ? timing.doubtMs : timing.pingMs,
-      () => this.#checkLiveness(),
-    );
+    const check = (): void => this.#checkLiveness();
+    const slackMs = timing.pingMs * CHECK_SLACK;
+    this.#cancelCheck = this.#isDoubted
+      ? clock.after(timing.doubtMs, check)
+      : clock.after(timing.pingMs, check, slackMs);
   }
 
   #checkLiveness(): void {

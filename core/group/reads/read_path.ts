@@ -42,7 +42,16 @@ export class ReadPath {
 
   constructor(deps: ReadPathDeps) {
     this.#deps = deps;
-    this.age = new DataAge(deps.clock, (deadlineMs) => this.catchUp(deadlineMs));
+    this.age = new DataAge(deps.clock, (deadlineMs) => this.#probe(deadlineMs));
+  }
+
+  /**
+   * Catches up for `DataAge`. A routine probe sets no timer, because it normally completes before the next
+   * tick, which starts the timer otherwise. A node that is not ready needs the timer's prompt retries.
+   */
+  async #probe(deadlineMs: Milliseconds): Promise<unknown> {
+    if (!this.age.isReady) this.#deps.watch();
+    return this.#published(await this.#deps.gate.confirm(deadlineMs), deadlineMs);
   }
 
   get waitingCount(): number {

@@ -35,12 +35,14 @@ export interface AcceptorOptions extends TlsDemands {
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
   readonly onAcceptFailed: (error: unknown) => void;
-  /** Called each time the deadlines are checked. */
+  /** Called each time the deadlines are checked. If set, the checks continue while there are no connections. */
   readonly onTick?: (nowMs: Milliseconds) => void;
 }
 
-/** The interval between deadline checks. A deadline can fire up to two intervals late. */
+/** The maximum interval between deadline checks. A deadline can fire up to two intervals late. */
 const TICK_MS = 250;
+/** A check may run this much earlier, so that it shares a wakeup with the node's tick. */
+const TICK_SLACK_MS = 100;
 /** The retry delay after `accept` fails, usually because file descriptors have run out. */
 const ACCEPT_RETRY_MS = 100;
 
@@ -50,7 +52,7 @@ export class Acceptor {
   readonly #connections = new Set<ServedConnection>();
   readonly #places: Places;
   readonly #accepting: Promise<void>;
-  #cancelTick: () => void = () => {};
+  #cancelTick: (() => void) | undefined;
   #endPause: () => void = () => {};
   #isStopping = false;
   #onEmpty: (() => void) | undefined;
@@ -59,7 +61,7 @@ export class Acceptor {
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#places = new Places(options.connectionCountMax);
-    this.#tick();
+    this.#scheduleTick();
     this.#accepting = this.#acceptAll();
   }
 
@@ -91,7 +93,7 @@ export class Acceptor {
     await this.#accepting;
     await Promise.race([this.#untilEmpty(), deadline]);
     cancel();
-    this.#cancelTick();
+    this.#cancelTick?.();
   }
 
   async #acceptAll(): Promise<void> {
@@ -128,6 +130,7 @@ export class Acceptor {
     const connection = this.#place(socket);
     if (connection === undefined) return socket.close();
     this.#connections.add(connection);
+    this.#scheduleTick();
     void connection.run().then(() => {
       this.#connections.delete(connection);
       this.#places.leave(connection);
@@ -151,7 +154,14 @@ export class Acceptor {
     const nowMs = clock.nowMs();
     onTick?.(nowMs);
     for (const connection of this.#connections) connection.expire(nowMs);
-    this.#cancelTick = clock.after(TICK_MS, () => this.#tick());
+    this.#cancelTick = undefined;
+    this.#scheduleTick();
+  }
+
+  #scheduleTick(): void {
+    const { clock, onTick } = this.#options;
+    if (this.#connections.size === 0 && onTick === undefined) return;
+    this.#cancelTick ??= clock.after(TICK_MS - TICK_SLACK_MS, () => this.#tick(), TICK_SLACK_MS);
   }
 
   #untilEmpty(): Promise<void> {

@@ -56,7 +56,7 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #address: Deno.NetAddr;
   readonly #acceptor: Acceptor;
   #rejecting = 0;
-  date = "";
+  #date = { second: NaN, text: "" };
 
   /**
    * Starts listening immediately.
@@ -81,10 +81,14 @@ export class HttpServer implements HttpConnectionDeps {
       refuse: (stream) => this.#rejectOneTooMany(stream),
       rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
-      onTick: () => {
-        this.date = new Date(this.clock.wallMs()).toUTCString();
-      },
     });
+  }
+
+  /** The value of the date header, which is formatted at most once per second. */
+  get date(): string {
+    const second = Math.floor(this.clock.wallMs() / 1_000);
+    if (second !== this.#date.second) this.#date = { second, text: new Date(second * 1_000).toUTCString() };
+    return this.#date.text;
   }
 
   get hostname(): string {

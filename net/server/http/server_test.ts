@@ -55,14 +55,15 @@ async function expectClosed(client: RawClient): Promise<void> {
 }
 
 Deno.test("a connection serves several requests and closes when asked", () =>
-  withServer(async ({ connect, metrics }) => {
+  withServer(async ({ connect, metrics, clock }) => {
     const client = await connect();
     for (let i = 0; i < 3; i++) {
       await client.send(GET);
       const response = await client.response();
       assert.equal(response.status, 200);
       assert.equal(response.body, "ok\n");
-      assert.equal(response.headers.get("date"), "Fri, 02 Jan 2026 03:04:05 GMT");
+      assert.equal(response.headers.get("date"), `Fri, 02 Jan 2026 03:04:0${5 + i} GMT`);
+      clock.advance(1_000);
       assert.equal(response.headers.has("connection"), false);
     }
     assert.equal(metrics.connections, 1);

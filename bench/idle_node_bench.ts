@@ -3,7 +3,7 @@
  * three-node cluster. All versions run concurrently, so that background load affects them equally. A Deno
  * process with only an empty timer at the heartbeat interval shows the runtime's own cost. Linux only.
  *
- *   deno run -A bench/idle_node_bench.ts [--settle 50] [--seconds 30] [--before PATH]
+ *   deno run -A bench/idle_node_bench.ts [--settle 120] [--seconds 40] [--before PATH]
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -70,8 +70,8 @@ if (import.meta.main) {
   const { values } = parseArgs({
     args: Deno.args,
     options: {
-      settle: { type: "string", default: "50" },
-      seconds: { type: "string", default: "30" },
+      settle: { type: "string", default: "120" },
+      seconds: { type: "string", default: "40" },
       before: { type: "string" },
     },
   });

@@ -32,7 +32,8 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
   return {
     sessionCountMax: clamp(openBytes / 2 / SESSION_BYTES, 2, 64),
     limits: {
-      heapBytesMax: part(1 / 3, 12 * MIB, LIMITS.engineHeapBytesMax),
+      // A temporary b-tree fills its own page cache of about 16 MiB before it spills to a temporary file.
+      heapBytesMax: part(1 / 3, 24 * MIB, LIMITS.engineHeapBytesMax),
       temporaryBytesMax: part(2 / 3, 16 * MIB, LIMITS.temporaryBytesMax),
       // Changed pages and results are each copied twice on their way out of the executor.
       transactionBytesMax: part(1 / 4, 8 * MIB, LIMITS.transactionBytesMax),

@@ -20,6 +20,10 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
     ["engine_heap_bytes", "temporary_bytes", "result_bytes", "transaction_bytes"],
   );
   for (const { message } of failures) match(message, /raise the node's --memory/);
+  // The temporary b-tree of this query outgrows its page cache, and must spill rather than exhaust the heap.
+  const numbers = "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 15000)";
+  const sorted = "SELECT hex(randomblob(490)) AS v FROM c ORDER BY v LIMIT -1 OFFSET 1";
+  deepStrictEqual((await node.query(`${numbers} SELECT count(v) FROM (${sorted})`)).body.rows, [[14_999]]);
   // There are more databases than sessions, so each session is closed and reopened.
   const names = Array.from({ length: 12 }, (_, i) => `d${i}`);
   const run = (name: string, call: string, sql: string) =>

@@ -362,7 +362,8 @@ export class ExecutorSlots {
     const isFree = (slot: ExecutorSlot): boolean =>
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
     // If no further executor can start, the last one for short statements must stay available for them.
-    const isLast = this.#slots.filter((slot) => slot.isSlow && slot.isBusy).length + 1 >= this.#countMax;
+    const slow = this.#slots.filter((slot) => (slot.isSlow && slot.isBusy) || isFree(slot));
+    const isLast = slow.length + 1 >= this.#countMax;
     return [...this.#slots.filter(isFree), ...(isLast ? [] : this.forAny())];
   }
 

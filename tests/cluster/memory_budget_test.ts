@@ -21,9 +21,12 @@ Deno.test("under --memory, a statement that does not fit gets an error that name
   );
   for (const { message } of failures) match(message, /raise the node's --memory/);
   // The temporary b-tree of this query outgrows its page cache, and must spill rather than exhaust the heap.
-  const numbers = "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 15000)";
-  const sorted = "SELECT hex(randomblob(490)) AS v FROM c ORDER BY v LIMIT -1 OFFSET 1";
-  deepStrictEqual((await node.query(`${numbers} SELECT count(v) FROM (${sorted})`)).body.rows, [[14_999]]);
+  const numbers = "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 5000)";
+  for (let i = 0; i < 4; i++) {
+    await node.execute(`${numbers} INSERT INTO small SELECT hex(randomblob(490)) FROM c`);
+  }
+  const sorted = await node.query("SELECT count(v) FROM (SELECT v FROM small ORDER BY v LIMIT -1 OFFSET 1)");
+  deepStrictEqual(sorted.body.rows, [[19_999]]);
   // There are more databases than sessions, so each session is closed and reopened.
   const names = Array.from({ length: 12 }, (_, i) => `d${i}`);
   const run = (name: string, call: string, sql: string) =>

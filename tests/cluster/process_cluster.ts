@@ -141,7 +141,12 @@ export class NodeProcess {
 
   /** Starts the node with `--join`, regardless of how it was first started. Its data directory must be empty. */
   restartAsJoiner(member: NodeProcess): void {
-    this.#firstStart = ["--join", `127.0.0.1:${member.raftPort}`];
+    this.startJoining([`127.0.0.1:${member.raftPort}`]);
+  }
+
+  /** Starts the node with these `--join` addresses, now and on every restart. */
+  startJoining(addresses: readonly string[]): void {
+    this.#firstStart = ["--join", ...addresses];
     this.start();
   }
 

@@ -70,6 +70,7 @@ const TRANSACTION: Members<Transaction> = {
   isOpen: "property",
   shownIndex: "property",
   isReadOnly: "property",
+  isProvisional: "property",
   run: READS,
   commit: CHANGES,
   rollback: READS,

@@ -202,6 +202,12 @@ export interface TransactionOptions {
    * statements and commits until `rollback`. An older leader ignores this option, so check `isOpen`.
    */
   readonly keepsLock?: boolean | undefined;
+  /**
+   * Lets a write return a nonzero row count and its row ID before the data that it saw is confirmed, so that
+   * the transaction need not wait for the previous commit. Such a result is provisional until `commit` or
+   * `rollback(timeoutMs)` succeeds. An older leader ignores this option.
+   */
+  readonly isPipelined?: boolean | undefined;
   /** Aborts the wait for the write lock with `cancelled`. */
   readonly signal?: CancelSignal | undefined;
 }
@@ -251,14 +257,20 @@ export interface Transaction {
    * write permission.
    */
   readonly isReadOnly?: boolean | undefined;
+  /** Whether a returned result is still unconfirmed. See `TransactionOptions.isPipelined`. */
+  readonly isProvisional?: boolean | undefined;
   /**
    * Resolves once a majority has committed the transaction. It fails with the same errors as a write, such as
    * `commit_unknown` and `not_leader`. If a deferred foreign key is violated, the transaction stays open, as
    * in SQLite.
    */
   commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }>;
-  /** Rolls back. It does nothing if the transaction has already ended. */
-  rollback(): Promise<void>;
+  /**
+   * Rolls back, unless the transaction has already ended.
+   * @param timeoutMs if given, also waits until any provisional results are confirmed, and fails if they
+   * cannot be. Without this argument, the call never fails.
+   */
+  rollback(timeoutMs?: Milliseconds): Promise<void>;
 }
 
 /** A running or waiting statement or transaction. */

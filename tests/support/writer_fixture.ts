@@ -43,7 +43,7 @@ export class WriterFixture {
   #running = Promise.withResolvers<WriteResults | TransactionResults>();
   readonly writer = new DatabaseWriter(new Database(1, "main", 512, true), {
     quotas: { of: () => ({}), countWrite: () => {}, requireWithinQuota: () => {} },
-    clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs },
+    clock: { nowMs: () => this.nowMs, wallMs: () => this.nowMs, after: () => () => {} },
     endOfTurn: (callback) => callback(),
     slow: new SlowStatements({ clock: { nowMs: () => this.nowMs }, events: { event: () => {} } }),
     quarantine: { admit: () => false, exonerate: () => {} },

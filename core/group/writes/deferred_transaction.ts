@@ -73,6 +73,10 @@ export class DeferredTransaction implements Transaction {
     return this.#options.access === "read";
   }
 
+  get isProvisional(): boolean {
+    return this.#writer?.isProvisional === true;
+  }
+
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     if (this.#writer !== undefined) return await this.#writer.run(statement, options);
     this.#requireIdle();
@@ -92,9 +96,9 @@ export class DeferredTransaction implements Transaction {
     return { index: this.#pointInTime?.index ?? 0 };
   }
 
-  async rollback(): Promise<void> {
+  async rollback(timeoutMs?: Milliseconds): Promise<void> {
     this.#end();
-    await this.#writer?.rollback();
+    await this.#writer?.rollback(timeoutMs);
   }
 
   #end(): void {
@@ -191,7 +195,7 @@ export class DeferredTransaction implements Transaction {
     // Wait until all of the database's logged writes are published. This transaction has written nothing, so
     // a failed wait must not be reported as `commit_unknown`.
     try {
-      await writes.barrier(deadlineMs);
+      if (!writes.isPublished(this.#name)) await writes.barrier(deadlineMs);
     } catch (error) {
       throw asNotLogged(error);
     }

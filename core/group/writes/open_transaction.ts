@@ -13,7 +13,8 @@ import { ExecutorLost } from "../../executor/job.ts";
 import type { ClientState, EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionRunOptions } from "../../service/sql.ts";
 import type { EntryAt } from "./commit_queue.ts";
-import { asNotLogged, describePending, engineLost, type PendingTransaction } from "./pending_write.ts";
+import { describePending, engineLost, type PendingTransaction } from "./pending_write.ts";
+import { StartingState } from "./starting_state.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 interface RunningStep {
@@ -27,9 +28,9 @@ interface RunningStep {
  * An interactive transaction, from the time it acquires the write lock until it ends. It runs one step at a
  * time, and the database's writer gets no other work in the meantime.
  *
- * The transaction may start on uncommitted log entries. Its first response therefore waits until those
- * entries are committed and this node's leadership is confirmed. Later responses need not wait, because they
- * reflect only those entries and the transaction's own changes.
+ * The transaction may start on uncommitted log entries, so its responses wait until its `StartingState` is
+ * confirmed. There are two exceptions. A provisional result (see `TransactionOptions.isPipelined`) does not
+ * wait. A commit that adds an entry waits only for that entry, whose commit implies the confirmation.
  */
 export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
@@ -56,9 +57,11 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #sql = "BEGIN";
   /** The error for all further calls, set once the transaction is rolling back or has ended. */
   #end: NodeError | undefined;
-  /** The tip of the log when the transaction began. */
-  #began: EntryAt | undefined;
-  #beganIndex: LogIndex | undefined;
+  #start: StartingState | undefined;
+  /** Whether a statement has returned its result without waiting for the starting state. */
+  #hasReturnedEarly = false;
+  /** The index of the last entry that this transaction committed. */
+  #committedIndex: LogIndex | undefined;
   #entered: EntryAt | undefined;
   readonly #over = Promise.withResolvers<void>();
 
@@ -71,6 +74,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   get isOpen(): boolean {
     return this.#phase === "open" && this.#end === undefined;
+  }
+
+  get isProvisional(): boolean {
+    return this.#hasReturnedEarly && this.#committedIndex === undefined && this.#start?.isConfirmed !== true;
   }
 
   begin(): void {
@@ -98,7 +105,12 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       } finally {
         signal?.removeEventListener("abort", stop);
       }
-      await this.#seen(deadlineMs);
+      const seen = this.#seen(deadlineMs);
+      if (this.#pending.isPipelined === true && mayBeProvisional(statement, await outcome)) {
+        this.#hasReturnedEarly = true;
+        // A failed confirmation rolls the transaction back, so the next call reports it.
+        seen.catch(() => {});
+      } else await seen;
       const value = valueOf(await outcome);
       if (isOnProbation) quarantine.exonerate(work);
       return value;
@@ -116,9 +128,15 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     });
   }
 
-  rollback(): Promise<void> {
+  async rollback(timeoutMs?: Milliseconds): Promise<void> {
+    const startMs = this.#writer.deps.clock.nowMs();
+    // Release the write lock first, so that other writers do not wait for the confirmation.
     this.#rollBack(notOpen("it was rolled back"));
-    return this.#over.promise;
+    await this.#over.promise;
+    if (timeoutMs === undefined || !this.isProvisional) return;
+    await this.#seen(startMs + timeoutMs).catch((error) => {
+      throw unconfirmed(error);
+    });
   }
 
   /** Begins the next SQLite transaction. The write lock is still held from the previous one (see `keepsLock`). */
@@ -132,7 +150,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   /** Resolves once a majority has committed the entry. */
   async #replicated(entered: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
-      return this.#beganIndex = await this.#writer.deps.log.committed(entered, deadlineMs);
+      return this.#committedIndex = await this.#writer.deps.log.committed(entered, deadlineMs);
     } catch (error) {
       // Release the write lock even if `keepsLock` is set. Otherwise, later statements would read changes
       // that may never commit.
@@ -199,19 +217,16 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   /**
-   * Resolves once the state at the transaction's start is confirmed. If it cannot be confirmed, no result may
-   * be returned.
+   * Resolves once the state that the transaction sees is confirmed. If it cannot be confirmed, the
+   * transaction is rolled back.
    */
   async #seen(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
-      return this.#beganIndex ??= await this.#writer.deps.log.confirmed(
-        assertDefined(this.#began, "the tip"),
-        deadlineMs,
-      );
+      return this.#committedIndex ??
+        await assertDefined(this.#start, "the starting state").confirm(deadlineMs);
     } catch (error) {
-      const failure = asNotLogged(error);
-      this.#rollBack(failure);
-      throw failure;
+      this.#rollBack(toNodeError(error));
+      throw error;
     }
   }
 
@@ -245,7 +260,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #onBegun(outcome: Outcome<EncodedFields>): void {
     try {
       valueOf(outcome);
-      this.#began = this.#writer.deps.log.tip();
+      this.#start = new StartingState(this.#writer.deps);
     } catch (error) {
       const failure = toNodeError(error);
       this.#pending.reject(failure);
@@ -370,6 +385,15 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 }
 
+/**
+ * Whether a result only reports the transaction's own changes. Rows, errors and a zero row count describe the
+ * database, and a client may act on them without ending the transaction.
+ */
+function mayBeProvisional({ sql }: Statement, result: Outcome<EncodedFields>): boolean {
+  if (!result.ok || result.value.outcome?.rowCount !== 0) return false;
+  return result.value.outcome.changes > 0 || /^\s*(?:SAVEPOINT|RELEASE)\b/i.test(sql);
+}
+
 function valueOf(outcome: Outcome<EncodedFields>): EncodedFields {
   if (outcome.ok) return outcome.value;
   throw fromErrorRecord(outcome.error);
@@ -389,6 +413,13 @@ function notOpen(why: string): NodeError {
     "sql_error",
     `Cannot continue: no transaction is open, because ${why}; begin a new one`,
   );
+}
+
+/** Returns the error for a rollback that could not confirm the transaction's provisional results. */
+export function unconfirmed(cause: NodeError): NodeError {
+  const message = "The transaction was rolled back, but the row counts and row IDs that it returned " +
+    "could not be confirmed and may be wrong; run it again if you need them";
+  return new NodeError(cause.mayHaveCommitted ? "timeout" : cause.code, message, {}, { cause });
 }
 
 function sessionLost(): NodeError {

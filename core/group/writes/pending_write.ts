@@ -45,7 +45,7 @@ export interface PendingWrite extends Turn<WriteCommitted> {
 export interface PendingTransaction
   extends
     Turn<Transaction>,
-    Pick<TransactionOptions, "client" | "activityId" | "tokenId" | "noWait" | "keepsLock"> {
+    Pick<TransactionOptions, "client" | "activityId" | "tokenId" | "noWait" | "keepsLock" | "isPipelined"> {
   readonly request?: never;
   readonly holder?: never;
 }

@@ -26,7 +26,7 @@ export interface WriterDeps {
   };
   readonly slow: SlowStatements;
   readonly quarantine: Pick<Quarantine, "admit" | "exonerate">;
-  readonly clock: Pick<Clock, "nowMs" | "wallMs">;
+  readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly commits: Pick<CommitQueue, "add">;
   readonly versions: Pick<MemberVersions, "keyTable">;

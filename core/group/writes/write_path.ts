@@ -175,12 +175,12 @@ export class WritePath {
         this.catalog.keep(database);
         return committed;
       },
-      rollback: async () => {
-        await transaction.rollback();
-        // Keep the database while a commit is in progress. Even a commit that changed no page must wait for
-        // confirmation.
-        if (!isCommitting) await this.catalog.dropUnused(database, deadline());
-      },
+      rollback: (timeoutMs) =>
+        transaction.rollback(timeoutMs).finally(async () => {
+          // Keep the database while a commit is in progress. Even a commit that changed no page must wait for
+          // confirmation.
+          if (!isCommitting) await this.catalog.dropUnused(database, deadline());
+        }),
     });
   }
 
@@ -281,6 +281,14 @@ export class WritePath {
   async barrier(deadlineMs: Milliseconds): Promise<LogIndex> {
     this.#log.requireLeadership();
     return await this.#log.committed(this.#log.tip(), deadlineMs);
+  }
+
+  /** Whether the log's tip has the same state of the named database as the published index. */
+  isPublished(name: string): boolean {
+    if (this.#log.appendProposed() !== undefined) return false;
+    const { store } = this.#deps;
+    const database = store.find(name);
+    return database !== undefined && database === store.findAtTip(name) && database.tip <= database.published;
   }
 
   /** Like `barrier`, but also confirms that this node is still the leader. */

@@ -77,7 +77,9 @@ export type TransactionCall =
     readonly key?: number;
   }
   | { readonly step: "run"; readonly id: number } & SentStatement
-  | { readonly step: "commit" | "rollback"; readonly id: number }
+  | { readonly step: "commit"; readonly id: number }
+  /** `confirms` is sent only after a response with `isProvisional`. See `Transaction.rollback`. */
+  | { readonly step: "rollback"; readonly id: number; readonly confirms?: true }
   /** Stops the running statement or the begin step. */
   | { readonly step: "stop"; readonly id: number | undefined; readonly key: number };
 
@@ -99,6 +101,8 @@ export interface TransactionResponse {
   readonly id: number;
   /** Whether the transaction is still open, which is possible even after an error. */
   readonly isOpen: boolean;
+  /** See `Transaction.isProvisional`. Set only if the caller asked for a pipelined transaction. */
+  readonly isProvisional?: true;
   readonly error?: ErrorRecord;
   readonly fields?: EncodedFields;
   /** After the commit, the commit's log index. Before the commit, `Transaction.shownIndex`. */

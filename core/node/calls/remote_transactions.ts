@@ -4,6 +4,7 @@ import { isWithinFairShare } from "../../base/fair_share.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CancelSignal, Clock } from "../../base/ports.ts";
+import { unconfirmed } from "../../group/writes/open_transaction.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
@@ -98,7 +99,7 @@ export class HeldTransactions {
       case "commit":
         return await transaction.commit(timeoutMs);
       case "rollback":
-        await transaction.rollback();
+        await transaction.rollback(call.confirms === true ? timeoutMs : undefined);
         return {};
       case "stop":
         held.stop = new AbortController();
@@ -171,8 +172,9 @@ export class HeldTransactions {
   }
 
   #responseFor(id: number, transaction?: Transaction): TransactionResponse {
-    const { isOpen = false, shownIndex: index } = transaction ?? {};
-    return { holder: this.#nodeId, id, isOpen, index };
+    const { isOpen = false, isProvisional, shownIndex: index } = transaction ?? {};
+    const response = { holder: this.#nodeId, id, isOpen, index };
+    return isProvisional === true ? { ...response, isProvisional } : response;
   }
 }
 
@@ -222,6 +224,10 @@ export class RemoteTransaction implements Transaction {
     return this.#beginning.options.isReadOnly === true;
   }
 
+  get isProvisional(): boolean {
+    return this.#last?.isProvisional === true;
+  }
+
   async run(
     statement: Statement,
     { timeoutMs, signal, ...options }: TransactionRunOptions,
@@ -258,10 +264,13 @@ export class RemoteTransaction implements Transaction {
     return { index: shown };
   }
 
-  async rollback(): Promise<void> {
+  async rollback(timeoutMs?: Milliseconds): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    await this.#giveUp();
+    if (timeoutMs === undefined || !this.isProvisional) return await this.#giveUp();
+    await this.#ask((id) => ({ step: "rollback", id, confirms: true }), timeoutMs).catch((error) => {
+      throw unconfirmed(error);
+    });
   }
 
   /** @param first the first statement. Older leaders ignore it and return no result for it. */

@@ -36,6 +36,8 @@ export class TransactionStream {
   #baton: string | undefined;
   #failure: WalraftError | undefined;
   #isLost = false;
+  /** Whether a statement has returned a nonzero row count, which the leader may not have confirmed yet. */
+  #hasChanges = false;
 
   constructor(options: StreamOptions) {
     this.#options = options;
@@ -66,6 +68,7 @@ export class TransactionStream {
       steps.push({ stmt: { sql: "ROLLBACK TO batch" }, condition: { type: "and", conds } });
     }
     const { step_results: results, step_errors: errors } = await this.#send(steps, false);
+    this.#hasChanges ||= results.some((result) => result !== null && result.affected_row_count > 0);
     const failed = errors.findIndex((error) => error !== null);
     if (failed < 0) return results.slice(before.length, before.length + statements.length) as HranaResult[];
     const index = failed - before.length;
@@ -85,10 +88,20 @@ export class TransactionStream {
     throw error;
   }
 
-  /** Rolls back the transaction. Never rejects, because an abandoned transaction times out anyway. */
+  /**
+   * Rolls back the transaction. Never rejects, because an abandoned transaction times out anyway. The caller
+   * may have decided to roll back because of a row count. If the leader does not confirm the row counts, the
+   * transaction is therefore considered lost.
+   */
   async rollback(): Promise<void> {
     if (this.#baton === undefined) return;
-    await this.#request([], true, ROLLBACK_MS_MAX, undefined).catch(() => {});
+    const confirms = this.#hasChanges && this.#failure === undefined;
+    const requests = confirms ? [{ type: "batch", batch: { steps: [{ stmt: { sql: "ROLLBACK" } }] } }] : [];
+    const isConfirmed = await this.#request(requests, true, ROLLBACK_MS_MAX, undefined).then(
+      ([result]) => result?.response?.result?.step_errors[0] === null,
+      () => false,
+    );
+    this.#isLost ||= confirms && !isConfirmed;
   }
 
   /** @param isLast whether this request commits and closes the stream */

@@ -355,7 +355,8 @@ export class Session {
     this.#state = NONE;
     const { activityId, mayBeMissing } = this.#options;
     const { timeoutMs } = RESPONSE;
-    const options = { access, timeoutMs, client: this.#client, activityId, mayBeMissing, signal };
+    const client = this.#client;
+    const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
     this.#hasWriter = access === "write";
     const transaction = access === "write" || this.isolation === "serializable"
@@ -418,7 +419,7 @@ export class Session {
     const state = this.#state;
     if (state.kind === "none") throw rejection("cannot rollback - no transaction is active");
     this.#state = NONE;
-    if (state.kind === "open") await state.transaction.rollback();
+    if (state.kind === "open") await state.transaction.rollback(RESPONSE.timeoutMs);
   }
 }
 

@@ -57,6 +57,10 @@ export class UncheckedTransaction implements Transaction {
     return this.#options.access === "read";
   }
 
+  get isProvisional(): boolean {
+    return this.#current?.isProvisional === true;
+  }
+
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
     if (options.needsWriter === true && !this.#hasWriter) {
       // A read-only transaction rejects the statement with the usual error.
@@ -77,9 +81,9 @@ export class UncheckedTransaction implements Transaction {
     return await this.#current?.commit(timeoutMs) ?? { index: 0 };
   }
 
-  async rollback(): Promise<void> {
+  async rollback(timeoutMs?: Milliseconds): Promise<void> {
     this.#isOver = true;
-    await this.#current?.rollback();
+    await this.#current?.rollback(timeoutMs);
   }
 
   /** Replaces the current transaction. If the new one cannot begin, the snapshot remains usable. */

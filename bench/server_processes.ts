@@ -19,10 +19,10 @@ export class ServerProcesses {
   }
 
   /** Returns false if the program is not installed. */
-  start(program: string, flags: readonly string[]): boolean {
+  start(program: string, flags: readonly string[], env: Record<string, string> = {}): boolean {
     try {
       const streams = { stdin: "null", stdout: "null", stderr: "null" } as const;
-      this.#children.push(new Deno.Command(program, { args: [...flags], ...streams }).spawn());
+      this.#children.push(new Deno.Command(program, { args: [...flags], env, ...streams }).spawn());
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) return false;

@@ -148,6 +148,7 @@ for (
   const [script, ...args] of [
     ["http_bench.ts", "0.1"],
     ["mysql_bench.ts", "0.1"],
+    ["sysbench_bench.ts", "--smoke", "--seconds", "1"],
     ["jobs_bench.ts", "16"],
     ["idle_node_bench.ts", "--settle", "0.1", "--seconds", "0.5"],
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],

@@ -1,0 +1,170 @@
+/**
+ * Runs unmodified sysbench with 16 threads against three walraft nodes and, if it is installed, a three-node
+ * Galera cluster. All threads connect to one node, which for walraft is the leader.
+ *
+ *     deno run -A bench/sysbench_bench.ts [--seconds 10] [--test oltp_read_only|oltp_read_write]
+ *         [--walraft-only] [--first-port PORT] [--smoke]
+ */
+import { parseArgs } from "node:util";
+import { ProcessCluster } from "../tests/cluster/process_cluster.ts";
+import { PacketClient } from "../tests/mysql/packet_client.ts";
+import { freePorts } from "../tests/support/free_ports.ts";
+import { isGaleraInstalled, startGalera } from "./galera_cluster.ts";
+import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
+import { isOnPath, ServerProcesses } from "./server_processes.ts";
+import { cpuMs } from "./usage.ts";
+
+const THREADS = 16;
+const ROWS = 100_000;
+/** Transactions to run before each measurement. V8 optimizes code by call count, not by elapsed time. */
+const WARMUP_TRANSACTIONS = { oltp_read_only: 3_000, oltp_read_write: 1_000 };
+/** Ends a warmup early on a slow system, so that a full run stays within two minutes. */
+const WARMUP_SECONDS_MAX = 20;
+const SMOKE_DIVISOR = 100;
+
+type Test = keyof typeof WARMUP_TRANSACTIONS;
+const TESTS = Object.keys(WARMUP_TRANSACTIONS) as Test[];
+
+interface SysbenchOptions extends ScenarioOptions {
+  readonly tests: readonly Test[];
+  readonly isWalraftOnly: boolean;
+  /** Returns the first of `count` consecutive free ports. */
+  readonly takePorts: (count: number) => number;
+}
+
+interface Measurement {
+  readonly perSecond: number;
+  readonly retriesPerCommit: number;
+  /** CPU time of all nodes per transaction. NaN without /proc. */
+  readonly cpuUs: number;
+}
+
+export function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
+  return compare({ ...options, tests: TESTS, isWalraftOnly: false, takePorts: freePorts });
+}
+
+async function compare(options: SysbenchOptions): Promise<ScenarioRow[]> {
+  if (!await isOnPath("sysbench")) {
+    const measured = "not measured; install sysbench";
+    return options.tests.map((test) => ({ ...headOf(test), measured, isMet: null }));
+  }
+  const ours = await measureWalraft(options);
+  const hasPeer = !options.isWalraftOnly && await isGaleraInstalled();
+  const theirs = hasPeer ? await measureGalera(options) : [];
+  const notice = options.isWalraftOnly ? "" : "; to compare, install mariadb-server-core and galera-4";
+  return options.tests.map((test, at) => {
+    const [own, peer] = [ours[at]!, theirs[at]];
+    const measured = textOf(test, own) + (peer === undefined ? notice : `; Galera: ${textOf(test, peer)}`);
+    const ratio = peer === undefined ? NaN : ratioOf(test, own, peer);
+    const verdict = Number.isFinite(ratio) ? { ratio, isMet: ratio >= 1 } : { isMet: null };
+    return { ...headOf(test), measured, ...verdict };
+  });
+}
+
+function headOf(test: Test): Pick<ScenarioRow, "workload" | "target"> {
+  const target = test === "oltp_read_only" ? "at most twice Galera's CPU time" : "a third of Galera's rate";
+  return { workload: `sysbench ${test}, ${THREADS} threads`, target };
+}
+
+function ratioOf(test: Test, own: Measurement, peer: Measurement): number {
+  return test === "oltp_read_only" ? 2 * peer.cpuUs / own.cpuUs : 3 * own.perSecond / peer.perSecond;
+}
+
+function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement): string {
+  const rate = `${perSecond.toFixed(0)}/s`;
+  const cpu = Number.isNaN(cpuUs) ? "CPU time unavailable" : `${cpuUs.toFixed(0)} µs CPU per transaction`;
+  return test === "oltp_read_only"
+    ? `${cpu}, ${rate}`
+    : `${rate}, ${retriesPerCommit.toFixed(2)} retries per commit, ${cpu}`;
+}
+
+async function measureWalraft(options: SysbenchOptions): Promise<Measurement[]> {
+  await using cluster = await ProcessCluster.empty(["--exit-with-parent"]);
+  for (let i = 0; i < 3; i++) {
+    const node = cluster.addNode();
+    node.httpPort = options.takePorts(3);
+    node.raftPort = node.httpPort + 1;
+    node.extra.push("--listen", `mysql=127.0.0.1:${node.httpPort + 2}`);
+    node.start();
+  }
+  await cluster.ready();
+  const { httpPort } = await cluster.leader();
+  return await measure(httpPort + 2, cluster.nodes.map((node) => node.processId), options);
+}
+
+async function measureGalera(options: SysbenchOptions): Promise<Measurement[]> {
+  await using servers = await ServerProcesses.open("galera");
+  return await measure(await startGalera(servers, options.takePorts), servers.processIds, options);
+}
+
+async function measure(
+  port: number,
+  processIds: readonly number[],
+  { tests, seconds, smoke }: SysbenchOptions,
+): Promise<Measurement[]> {
+  const client = await PacketClient.connect(port);
+  await client.logIn("root", "", "mysql_native_password");
+  await client.run("CREATE DATABASE sbtest");
+  client.close();
+  const divisor = smoke ? SMOKE_DIVISOR : 1;
+  const server = ["--db-driver=mysql", "--mysql-host=127.0.0.1", `--mysql-port=${port}`, "--mysql-user=root"];
+  const common = [...server, `--table-size=${ROWS / divisor}`];
+  await sysbench([...common, "oltp_read_write", "prepare"]);
+  const measurements: Measurement[] = [];
+  for (const test of tests) {
+    const load = [...common, `--threads=${THREADS}`, test, "run"];
+    await sysbench([
+      `--events=${WARMUP_TRANSACTIONS[test] / divisor}`,
+      `--time=${WARMUP_SECONDS_MAX}`,
+      ...load,
+    ]);
+    const beforeMs = cpuMs(processIds) ?? NaN;
+    const report = await sysbench([`--time=${Math.ceil(seconds)}`, ...load]);
+    const usedMs = (cpuMs(processIds) ?? NaN) - beforeMs;
+    const commits = numberIn(report, /transactions:\s+(\d+)/);
+    measurements.push({
+      perSecond: numberIn(report, /transactions:\s+\d+\s+\(([\d.]+) per sec/),
+      retriesPerCommit: numberIn(report, /ignored errors:\s+(\d+)/) / commits,
+      cpuUs: usedMs > 0 ? usedMs * 1_000 / commits : NaN,
+    });
+  }
+  return measurements;
+}
+
+async function sysbench(args: string[]): Promise<string> {
+  const { success, stdout, stderr } = await new Deno.Command("sysbench", { args }).output();
+  const output = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
+  if (!success) throw new Error(`sysbench ${args.join(" ")} failed:\n${output}`);
+  return output;
+}
+
+function numberIn(report: string, pattern: RegExp): number {
+  const found = pattern.exec(report)?.[1];
+  if (found === undefined) throw new Error(`Cannot find ${pattern} in sysbench's report:\n${report}`);
+  return Number(found);
+}
+
+if (import.meta.main) {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: {
+      seconds: { type: "string", default: "10" },
+      test: { type: "string" },
+      "walraft-only": { type: "boolean", default: false },
+      "first-port": { type: "string" },
+      smoke: { type: "boolean", default: false },
+    },
+  });
+  const tests = TESTS.filter((test) => test === (values.test ?? test));
+  if (tests.length === 0) throw new Error(`Unknown test ${values.test}; specify ${TESTS.join(" or ")}`);
+  let nextPort = Number(values["first-port"]);
+  printScenario(
+    await compare({
+      seconds: Number(values.seconds),
+      smoke: values.smoke,
+      tests,
+      isWalraftOnly: values["walraft-only"],
+      takePorts: values["first-port"] === undefined ? freePorts : (count) => (nextPort += count) - count,
+    }),
+  );
+}

@@ -93,7 +93,7 @@ export function settlePageCount(page: Uint8Array, pageCount: number): void {
 
 /**
  * Changes the header to describe a plain file in rollback journal mode. The change counter is set to the
- * view's log index, so SQLite discards its page cache if and only if that index changes. The
+ * view's log index, so SQLite revalidates its page cache if and only if that index changes. The
  * version-valid-for field gets the same value, so that SQLite trusts the header's page count.
  */
 export function presentAsView(page: Uint8Array, index: number, pageCount: number): void {

@@ -7,6 +7,7 @@ import type { DatabaseFile, FeedUpdate } from "./feed.ts";
 import { type CorruptPlace, type PageCorruption, PageCorruptionError } from "./page_corruption.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { PageSumReader } from "./page_sums.ts";
+import { RecentChanges } from "./recent_changes.ts";
 
 /**
  * Reads the pages of one database at one index, from the log or else from the `.db` file. It consumes the
@@ -17,6 +18,7 @@ export class LogPageSource {
   readonly #segments: SegmentReader;
   #database: DatabaseFile;
   readonly #pages = new PageIndex();
+  readonly #recent = new RecentChanges();
   readonly #onCorruption: (corruption: PageCorruption) => void;
   #file: DiskFile | undefined;
   #sums: PageSumReader | undefined;
@@ -49,8 +51,15 @@ export class LogPageSource {
       this.#closeFile();
       this.#database = file;
       this.#pages.checkpointed(file.index, file.pageCount);
+      this.#recent.checkpointed(file.index, file.pageCount);
     }
     this.#pages.add(versions, keepFrom);
+    this.#recent.add(versions);
+  }
+
+  /** See `RecentChanges.between`. */
+  changedBetween(one: LogIndex, other: LogIndex): PageNumber[] | undefined {
+    return this.#recent.between(one, other);
   }
 
   /**

@@ -102,6 +102,12 @@ export type EngineFileKind = "database" | "wal" | "journal" | "temporary";
 export const READ_REJECTED = -1;
 
 /**
+ * The header bytes that SQLite rereads before each transaction, starting with the change counter. If they have
+ * changed, SQLite empties its page cache.
+ */
+export const FILE_VERSION = { offset: 24, bytes: 16 } as const;
+
+/**
  * An open file. If a method throws, SQLite gets an I/O error and the exception is stored in
  * `EngineConnection.failure`.
  */
@@ -123,6 +129,12 @@ export interface EngineFile {
    * once per commit, in every journal mode, and never for a rollback.
    */
   committed(): void;
+  /**
+   * Called on the database file when SQLite finds that the change counter has moved. Returns the only cached
+   * pages that are outdated. If the method is missing or returns undefined, the whole cache is discarded. An
+   * engine may also discard it without calling this method.
+   */
+  outdatedPages?(): readonly number[] | undefined;
   close(): void;
 }
 

@@ -37,6 +37,11 @@ export function sqliteVersionIn(source: PageSource): number | undefined {
 export interface ViewSource extends PageSource {
   /** The Raft log index at which `pageCount` and `readPage` read the database. */
   at: LogIndex;
+  /**
+   * Returns the pages that may differ between two indexes. If the method is missing or returns undefined, any
+   * page may differ.
+   */
+  changedBetween?(one: LogIndex, other: LogIndex): PageNumber[] | undefined;
 }
 
 /** Reads pages from a plain `.db` file. The pages are the same at every index. */

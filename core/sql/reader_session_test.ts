@@ -90,6 +90,7 @@ Deno.test("a view of a database without pages is an empty database", async () =>
   database.execute("CREATE TABLE t(a)");
   assert.deepEqual(queryJson(reader, "SELECT count(*) FROM sqlite_schema", [], 1).rows, [[1]]);
   assert.deepEqual(queryJson(reader, "SELECT count(*) FROM sqlite_schema", [], 0).rows, [[0]]);
+  assert.deepEqual(queryJson(reader, "SELECT count(*) FROM sqlite_schema", [], 1).rows, [[1]]);
 });
 
 Deno.test("every page size works, including long values in overflow pages", async () => {

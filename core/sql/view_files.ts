@@ -1,9 +1,18 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { presentAsView, schemaCookieOf } from "../pages/database_header.ts";
-import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REJECTED } from "./engine.ts";
+import {
+  type EngineFile,
+  type EngineFileKind,
+  type EngineFileSystem,
+  FILE_VERSION,
+  READ_REJECTED,
+} from "./engine.ts";
 import type { ViewSource } from "./page_source.ts";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
+
+/** In a header filled with this byte, the freelist would be as large as the whole database. */
+const IMPOSSIBLE_VERSION_BYTE = 0xfe;
 
 /** A reader's file system, which exposes one read-only database as of one Raft log index. */
 export class ViewFiles implements EngineFileSystem {
@@ -64,6 +73,11 @@ class ViewDatabaseFile implements EngineFile {
   #hasFirstPage = false;
   #pageCount = 0;
   #viewIndex: LogIndex = -1;
+  /**
+   * The view that the pages in SQLite's cache belong to. After SQLite has removed outdated pages, it reads
+   * page 1 before any other, so that read marks the change of views. Undefined if no cached page is valid.
+   */
+  #cachedIndex: LogIndex | undefined;
   shouldStop: () => boolean = () => false;
 
   constructor(source: ViewSource) {
@@ -82,12 +96,18 @@ class ViewDatabaseFile implements EngineFile {
     this.#viewIndex = index;
     this.#hasFirstPage = false;
     this.#pageCount = this.#source.pageCount();
+    if (this.#pageCount === 0) this.#cachedIndex = undefined;
   }
 
   read(into: Uint8Array, offset: number): number {
     if (this.shouldStop()) return READ_REJECTED;
     const pageNumber = Math.floor(offset / this.#pageSize) + 1;
     if (pageNumber > this.#pageCount) return 0;
+    if (offset === FILE_VERSION.offset && this.#cachedIndex === undefined) {
+      // On an empty view, SQLite caches a blank page 1 but remembers the previous view's change counter. It
+      // would keep that page on returning to the previous view, so report a header that no view has.
+      return into.fill(IMPOSSIBLE_VERSION_BYTE).length;
+    }
     const start = offset % this.#pageSize;
     const isWhole = start === 0 && into.length === this.#pageSize;
     if (pageNumber > 1 && isWhole) {
@@ -97,7 +117,16 @@ class ViewDatabaseFile implements EngineFile {
     const length = Math.min(into.length, this.#pageSize - start);
     const page = pageNumber === 1 ? this.#readFirstPage() : this.#readScratch(pageNumber);
     into.set(isWhole ? page : page.subarray(start, start + length));
+    if (pageNumber === 1 && isWhole) this.#cachedIndex = this.#viewIndex;
     return length;
+  }
+
+  outdatedPages(): readonly number[] | undefined {
+    if (this.#cachedIndex === undefined) return undefined;
+    const pages = this.#source.changedBetween?.(this.#cachedIndex, this.#viewIndex);
+    // Page 1 always differs, because its header holds the view's index.
+    pages?.push(1);
+    return pages;
   }
 
   schemaCookie(): number {

@@ -142,6 +142,8 @@ export interface SqliteVfs {
   xFileControl(file: number, operation: number, argument: number): number;
   xSectorSize(file: number): number;
   xDeviceCharacteristics(file: number): number;
+  /** Called when SQLite truncates a page cache. Returns the only pages to remove, or undefined for all. */
+  takeOutdatedPages(): readonly number[] | undefined;
 }
 
 /** String arguments are pointers, or 0 if absent. */

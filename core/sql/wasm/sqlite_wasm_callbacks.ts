@@ -1,4 +1,5 @@
 import type { Signature } from "./int64_adapter.ts";
+import type { TruncateCache } from "./selective_page_cache.ts";
 import type {
   AuthorizerCallback,
   CompareCallback,
@@ -36,6 +37,7 @@ export const CALLBACKS = {
   preupdate: "iiiiiII:",
   runFunction: "iii:",
   collate: "iiiii:i",
+  truncateCache: "ii:",
 } as const satisfies Record<string, Signature>;
 
 type CallbackName = keyof typeof CALLBACKS;
@@ -74,6 +76,7 @@ export class SqliteWasmCallbacks {
   authorize: AuthorizerCallback = () => 0;
   progress: () => number = () => 0;
   rowHook: RowHook = () => {};
+  truncateCache!: TruncateCache;
   /** The SQL functions. Each function is registered with its array index as its SQLite user data. */
   readonly sqlFunctions: SqlFunction[] = [];
   /** The collations, indexed like `sqlFunctions`. */
@@ -121,7 +124,9 @@ export class SqliteWasmCallbacks {
       this.sqlFunctions[placeOf(context)]!.run(context, count, values);
     const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
       this.collations[place]!(aLength, a, bLength, b);
-    return { ...typed, authorize, progress, preupdate, runFunction, collate } as Record<
+    const truncateCache = (cache: number, first: number): void =>
+      this.truncateCache(cache, first, this.#vfs.takeOutdatedPages());
+    return { ...typed, authorize, progress, preupdate, runFunction, collate, truncateCache } as Record<
       CallbackName,
       (...values: number[]) => number | void
     >;

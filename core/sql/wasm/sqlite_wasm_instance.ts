@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { type EngineHost, type EngineModule, ResultCode } from "../engine.ts";
 import { compileInt64Adapter } from "./int64_adapter.ts";
 import { moveStack, STACK_BYTES } from "./own_stack.ts";
+import { installSelectivePageCache } from "./selective_page_cache.ts";
 import {
   type AuthorizerCallback,
   type CompareCallback,
@@ -95,6 +96,8 @@ class SqliteWasmInstance implements SqliteInstance {
     // the heap limit.
     let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
     assert(code === ResultCode.ok, () => `Cannot disable memory accounting: SQLite returned ${code}`);
+    const truncateCache = this.#address("truncateCache");
+    this.#callbacks.truncateCache = installSelectivePageCache(this.#c, this.#memory, truncateCache);
     code = this.#c.sqlite3_initialize();
     assert(code === ResultCode.ok, () => `Cannot initialize: SQLite returned ${code}`);
   }

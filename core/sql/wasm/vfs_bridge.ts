@@ -2,6 +2,7 @@ import {
   type EngineFile,
   type EngineFileKind,
   type EngineHost,
+  FILE_VERSION,
   READ_REJECTED,
   ResultCode,
 } from "../engine.ts";
@@ -39,6 +40,12 @@ export class VfsBridge implements SqliteVfs {
   readonly #host: EngineHost;
   readonly #module: SqliteModule;
   readonly #files = new Map<number, EngineFile>();
+  /**
+   * The file whose change counter SQLite has just read. If the counter moved, SQLite's next step is to empty
+   * that file's page cache. In either case it then asks for the file's size, which resets this field, so the
+   * field never applies to another connection's cache.
+   */
+  #checkedFile: EngineFile | undefined;
 
   constructor(module: SqliteModule, host: EngineHost) {
     this.#module = module;
@@ -134,13 +141,27 @@ export class VfsBridge implements SqliteVfs {
     const heap = this.#module.HEAPU8;
     try {
       const into = heap.subarray(data, data + bytes);
-      const read = this.#file(file).read(into, (offsetLow >>> 0) + offsetHigh * TWO_POWER_32);
+      const offset = (offsetLow >>> 0) + offsetHigh * TWO_POWER_32;
+      const opened = this.#file(file);
+      const read = opened.read(into, offset);
+      this.#checkedFile = offset === FILE_VERSION.offset && read === FILE_VERSION.bytes ? opened : undefined;
       if (read === bytes) return ResultCode.ok;
       if (read === READ_REJECTED) return IO_ERROR_READ;
       into.fill(0, read);
       return IO_ERROR_SHORT_READ;
     } catch (error) {
       return this.#fail(error, IO_ERROR_READ);
+    }
+  }
+
+  takeOutdatedPages(): readonly number[] | undefined {
+    const file = this.#checkedFile;
+    this.#checkedFile = undefined;
+    try {
+      return file?.outdatedPages?.();
+    } catch (error) {
+      this.#fail(error, ResultCode.ioError);
+      return undefined;
     }
   }
 
@@ -168,6 +189,7 @@ export class VfsBridge implements SqliteVfs {
   }
 
   xFileSize(file: number, sizeOut: number): number {
+    this.#checkedFile = undefined;
     try {
       this.#writeInteger(sizeOut, this.#file(file).size());
       return ResultCode.ok;

@@ -129,6 +129,15 @@ export const LIMITS = {
    * wait in the meantime, so it is shorter than the idle limit.
    */
   transactionRereadMsMax: 5_000,
+  /**
+   * How long a transaction that follows a conflict can block other writers before its first write. They are
+   * delayed by less than MySQL's shortest lock wait timeout, 1 s.
+   */
+  reservationMsDefault: 500,
+  /** The value that `reservationMsDefault` doubles up to if retries keep failing. It is below MySQL's default lock wait timeout. */
+  reservationMsMax: 4_000,
+  /** How long a write waits behind queued reservations of the write lock before it overtakes them. */
+  reservationOvertakeMs: 250,
   /** Maximum number of foreign key violations that are tracked while a batch runs with foreign keys off. This many use about 10 MiB. */
   foreignKeyViolationsMax: 100_000,
   /** Maximum number of writes in one group commit. Further writes wait for the next one. */

@@ -208,6 +208,12 @@ export interface TransactionOptions {
    * `rollback(timeoutMs)` succeeds. An older leader ignores this option.
    */
   readonly isPipelined?: boolean | undefined;
+  /**
+   * For the access mode `deferred`, reserves the write lock at the first query, so that the first write does
+   * not conflict. The reservation blocks other writers for at most this long. If it is denied or revoked, the
+   * transaction continues without it. An older leader ignores this option.
+   */
+  readonly reserveMs?: Milliseconds | undefined;
   /** Aborts the wait for the write lock with `cancelled`. */
   readonly signal?: CancelSignal | undefined;
 }

@@ -28,6 +28,7 @@ async function begin(
   machine: Machine,
   database: string,
   access: TransactionAccess,
+  reserveMs?: Milliseconds,
 ): Promise<OpenTransaction> {
   const life = machine.life;
   const countRemote = (): void => {
@@ -40,7 +41,7 @@ async function begin(
   countRemote();
   const transaction = await clients.ask(
     machine,
-    (node) => node.beginTransaction(database, { access, timeoutMs: TIMEOUT_MS }),
+    (node) => node.beginTransaction(database, { access, reserveMs, timeoutMs: TIMEOUT_MS }),
   );
   countRemote();
   const ask = <T>(request: (transaction: Transaction) => Promise<T>): Promise<T> =>
@@ -147,7 +148,7 @@ export async function readThenWrite(
   const { history, random, pause } = site;
   const writes = random.chance(0.8);
   const { ask, rowsOf } = writes
-    ? await begin(site, leader, database, "deferred")
+    ? await begin(site, leader, database, "deferred", random.pick([undefined, 100, 1_000]))
     : await begin(site, other, database, "read");
   const remainder = random.pick([0, 1] as const);
   const sql = `SELECT item FROM list ${writes ? `WHERE item % 2 = ${remainder} ` : ""}ORDER BY id`;

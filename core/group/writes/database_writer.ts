@@ -8,7 +8,15 @@ import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { MountedWriter } from "./mounted_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
-import { countOf, describePending, isWrite, type Pending, type PendingWrite } from "./pending_write.ts";
+import {
+  countOf,
+  describePending,
+  isReservation,
+  isWrite,
+  type Pending,
+  type PendingWrite,
+} from "./pending_write.ts";
+import { Reservation } from "./reservation.ts";
 import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 
 /** Maximum number of open writer sessions. Each is a SQLite instance of about 1.5 MB plus its page cache. */
@@ -70,6 +78,8 @@ export class DatabaseWriter implements HeldWriter {
   readonly deps: WriterDeps;
   readonly #queue: WaitingWrites;
   #lockHolder: WriteLockHolder | undefined;
+  /** When the write lock last changed hands. */
+  #lockedMs: Milliseconds = 0;
   /** The reason why the writer was closed. */
   #end: NodeError | undefined;
   #isPumpDue = false;
@@ -104,12 +114,23 @@ export class DatabaseWriter implements HeldWriter {
     assert(this.#end === undefined, `Writer of ${this.database.name} is closed`);
     const rejection = this.#lockHolder?.rejection?.();
     if (rejection !== undefined) throw rejection;
-    if ("noWait" in pending && pending.noWait === true && this.#hasTransaction) {
+    const holder = this.#lockHolder;
+    if (holder instanceof Reservation && "replaces" in pending && pending.replaces === holder) {
+      holder.lose();
+      return this.leave([pending]);
+    }
+    const noWait = "noWait" in pending && pending.noWait === true;
+    if (noWait && this.#hasTransaction) {
       const message =
         `Cannot lock ${this.database.name} without waiting: another transaction has the write lock`;
       throw new NodeError("timeout", message);
     }
     this.#queue.add(pending);
+    if (noWait) this.#queue.overtakeReservations();
+    if (holder instanceof Reservation) {
+      if (noWait) holder.release();
+      else holder.expire(this.deps.clock.nowMs(), false);
+    }
     this.#pumpSoon();
   }
 
@@ -118,7 +139,8 @@ export class DatabaseWriter implements HeldWriter {
    * the lock for a long time.
    */
   get #hasTransaction(): boolean {
-    return this.#lockHolder instanceof OpenTransaction || !Iterator.from(this.#queue).every(isWrite);
+    return this.#lockHolder instanceof OpenTransaction ||
+      Iterator.from(this.#queue).some((each) => !isWrite(each) && !isReservation(each));
   }
 
   /** Describes the writes, transactions and mounts that hold or wait for the write lock. */
@@ -141,6 +163,10 @@ export class DatabaseWriter implements HeldWriter {
     this.#queue.reject(waiting, error);
   }
 
+  remove(waiting: Pending): void {
+    this.#queue.remove(waiting);
+  }
+
   #pumpSoon(): void {
     if (this.#isPumpDue || this.#lockHolder !== undefined) return;
     this.#isPumpDue = true;
@@ -158,7 +184,8 @@ export class DatabaseWriter implements HeldWriter {
     const { log, clock } = this.deps;
     const isFree = this.#end === undefined && this.#lockHolder === undefined;
     if (!isFree || this.#queue.length === 0 || !log.hasSpace || this.database.origin !== undefined) return;
-    this.expire(clock.nowMs());
+    this.#lockedMs = clock.nowMs();
+    this.expire(this.#lockedMs);
     const lockHolder = this.#lockHolder = nextLockHolder(this.#queue, this);
     const rejection = lockHolder?.rejection?.();
     if (rejection !== undefined) this.#queue.rejectAll(rejection);
@@ -240,10 +267,11 @@ export class DatabaseWriter implements HeldWriter {
   expire(nowMs: Milliseconds): void {
     this.#lockHolder?.expire(nowMs, this.#queue.length === 0);
     this.#queue.expire(nowMs);
+    this.#queue.limitReservations(nowMs, this.#lockHolder === undefined ? 0 : nowMs - this.#lockedMs);
   }
 }
 
-/** Dequeues the next lock holder: one transaction, one mount, or all writes that can run as a batch. */
+/** Dequeues the next lock holder: one transaction, reservation or mount, or all writes that can run as a batch. */
 function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
@@ -252,6 +280,7 @@ function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHold
   const countMax = writer.deps.log.isFull ? 1 : LIMITS.writesPerBatchMax;
   if (isWrite(first)) return new Batch(queue.takeBatch(countMax), writer);
   queue.takeFirst();
+  if (isReservation(first)) return first.reservation;
   return first.holder === undefined ? new OpenTransaction(first, writer) : new MountedWriter(first, writer);
 }
 
@@ -337,11 +366,38 @@ class WaitingWrites implements Iterable<Pending> {
 
   /** Rejects a queued request. Does nothing if the request has already left the queue. */
   reject(pending: Pending, error: NodeError): void {
+    if (this.remove(pending)) pending.reject(error);
+  }
+
+  /** @returns false if the request has already left the queue */
+  remove(pending: Pending): boolean {
     const at = this.#waiting.indexOf(pending);
-    if (at < 0) return;
+    if (at < 0) return false;
     this.#waiting.splice(at, 1);
     this.#bytes -= sizeOf(pending);
-    pending.reject(error);
+    return true;
+  }
+
+  /**
+   * Keeps queued reservations from causing a deadlock or a timeout. A reservation is denied if one holder keeps
+   * the lock for too long, because that holder's client may be waiting for the reservation's query. Other
+   * requests overtake the reservations once one of them has waited long enough.
+   * @param heldMs how long the current holder has had the lock
+   */
+  limitReservations(nowMs: Milliseconds, heldMs: Milliseconds): void {
+    if (!this.#waiting.some(isReservation)) return;
+    for (const each of this.#waiting.filter(isReservation)) {
+      if (heldMs >= each.holdMs && this.remove(each)) each.resolve(false);
+    }
+    const isOverdue = (each: Pending): boolean =>
+      !isReservation(each) && nowMs - each.queuedMs >= LIMITS.reservationOvertakeMs;
+    if (this.#waiting.some(isOverdue)) this.overtakeReservations();
+  }
+
+  /** Moves the reservations to the end of the queue. */
+  overtakeReservations(): void {
+    const others = this.#waiting.filter((each) => !isReservation(each));
+    this.#waiting = [...others, ...this.#waiting.filter(isReservation)];
   }
 
   /** Rejects the requests that have timed out. */

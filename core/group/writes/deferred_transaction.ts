@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { CancelSignal, Clock } from "../../base/ports.ts";
 import { digestOf } from "../../codec/page_digest.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { PoolQuery } from "../../executor/job.ts";
@@ -10,6 +10,7 @@ import type { Database, View } from "../../pages/database.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import { explainingMissingData, type ReadPath } from "../reads/read_path.ts";
 import { asNotLogged } from "./pending_write.ts";
+import type { Reservation } from "./reservation.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { WritePath } from "./write_path.ts";
 
@@ -21,6 +22,9 @@ export interface DeferredTransactionDeps {
 }
 
 type DeferredOptions = Omit<TransactionOptions, "timeoutMs" | "signal">;
+
+/** A reservation waits in a moving queue for at most this many times as long as it may block other writers. */
+const RESERVATION_WAIT_FACTOR = 10;
 
 /** The database state that a transaction reads. */
 interface PointInTime {
@@ -40,6 +44,8 @@ interface PointInTime {
  * Its first write waits for the write lock. If the database has changed by then, the earlier queries are
  * rerun on the new state. If all results are unchanged, the transaction might as well have started now, so it
  * continues as a write transaction.
+ *
+ * With `reserveMs`, it reserves the write lock before it opens its view, and does block other writers briefly.
  */
 export class DeferredTransaction implements Transaction {
   readonly #name: string;
@@ -51,6 +57,7 @@ export class DeferredTransaction implements Transaction {
   #view: View | undefined;
   #isViewWanted = true;
   #cancelLimit = (): void => {};
+  #reservation: Reservation | undefined;
   #writer: Transaction | undefined;
   #isBusy = false;
   #isOver = false;
@@ -121,7 +128,7 @@ export class DeferredTransaction implements Transaction {
   ): Promise<EncodedFields> {
     const { pool, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs);
+    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs, signal);
     const view = this.#view;
     if (view === undefined) throw viewExpired();
     const query: SeenQuery = { sql, parameters, format, rowShape, isDescribed, wallMs };
@@ -132,9 +139,11 @@ export class DeferredTransaction implements Transaction {
     return outcome;
   }
 
-  async #pin(deadlineMs: Milliseconds): Promise<PointInTime> {
+  async #pin(deadlineMs: Milliseconds, signal: CancelSignal | undefined): Promise<PointInTime> {
     const { reads, clock } = this.#deps;
     await reads.reach("linearizable", undefined, undefined, deadlineMs);
+    const { reserveMs } = this.#options;
+    if (reserveMs !== undefined && !this.isReadOnly) await this.#reserve(reserveMs, deadlineMs, signal);
     await reads.copied(this.#name, deadlineMs);
     const { database, index } = this.#view = reads.openView(
       this.#name,
@@ -145,6 +154,36 @@ export class DeferredTransaction implements Transaction {
     return { database, index, wallMs: clock.wallMs() };
   }
 
+  /** Tries to reserve the write lock, and waits until the previous holder's changes are visible to views. */
+  async #reserve(
+    reserveMs: Milliseconds,
+    deadlineMs: Milliseconds,
+    signal: CancelSignal | undefined,
+  ): Promise<void> {
+    if (this.#isOver || signal?.aborted === true) return;
+    const { writes, clock } = this.#deps;
+    const { activityId, tokenId } = this.#options;
+    const holdMs = Math.min(reserveMs, LIMITS.reservationMsMax);
+    const nowMs = clock.nowMs();
+    // Leave at least half of the time for the query.
+    const untilMs = nowMs + Math.min(holdMs * RESERVATION_WAIT_FACTOR, (deadlineMs - nowMs) / 2);
+    this.#reservation?.release();
+    const options = { holdMs, deadlineMs: untilMs, activityId, tokenId };
+    const reservation = this.#reservation = writes.reserve(this.#name, options);
+    if (reservation === undefined) return;
+    const release = (): void => reservation.release();
+    signal?.addEventListener("abort", release);
+    try {
+      if (!await reservation.isGranted || writes.isPublished(this.#name)) return;
+      await writes.barrier(clock.nowMs() + holdMs);
+    } catch (error) {
+      release();
+      if (!(error instanceof NodeError)) throw error;
+    } finally {
+      signal?.removeEventListener("abort", release);
+    }
+  }
+
   #becomeFree(): void {
     this.#isBusy = false;
     if (!this.#isViewWanted) this.#letViewGo();
@@ -153,6 +192,7 @@ export class DeferredTransaction implements Transaction {
   /** Closes the view now, or as soon as the running query ends. */
   #letViewGo(): void {
     this.#isViewWanted = false;
+    this.#reservation?.release();
     if (this.#isBusy) return;
     this.#cancelLimit();
     this.#view?.close();
@@ -171,7 +211,7 @@ export class DeferredTransaction implements Transaction {
     this.#isBusy = true;
     try {
       const options = { ...this.#options, access: "write", signal, noWait } as const;
-      const writer = await writes.beginTransaction(this.#name, options, deadlineMs);
+      const writer = await writes.beginTransaction(this.#name, options, deadlineMs, this.#reservation);
       try {
         if (this.#pointInTime !== undefined) await this.#revalidateReads(this.#pointInTime, deadlineMs);
         if (this.#isOver) throw notOpen();

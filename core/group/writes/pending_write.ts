@@ -6,6 +6,7 @@ import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Committed } from "./commit_queue.ts";
+import type { WriteLockHolder } from "./write_lock_holder.ts";
 
 export interface WriteResult {
   readonly fields: EncodedFields;
@@ -48,6 +49,18 @@ export interface PendingTransaction
     Pick<TransactionOptions, "client" | "activityId" | "tokenId" | "noWait" | "keepsLock" | "isPipelined"> {
   readonly request?: never;
   readonly holder?: never;
+  /** If this reservation still holds the lock, the transaction takes the lock over without waiting. */
+  readonly replaces?: WriteLockHolder | undefined;
+}
+
+/** A reservation that is waiting for the write lock. */
+export interface PendingReservation
+  extends Turn<boolean>, Pick<TransactionOptions, "activityId" | "tokenId"> {
+  readonly request?: never;
+  readonly holder?: never;
+  readonly reservation: WriteLockHolder;
+  /** The longest time that the reservation blocks other requests, or waits for a single lock holder. */
+  readonly holdMs: Milliseconds;
 }
 
 /** An external SQLite instance that is waiting for the write lock so that it can commit its own pages. */
@@ -61,7 +74,11 @@ export interface PendingMount extends Turn<PageWriter> {
   readonly holdMs: Milliseconds;
 }
 
-export type Pending = PendingWrite | PendingTransaction | PendingMount;
+export type Pending = PendingWrite | PendingTransaction | PendingReservation | PendingMount;
+
+export function isReservation(waiting: Pending): waiting is PendingReservation {
+  return "reservation" in waiting;
+}
 
 export function isWrite(waiting: Pending): waiting is PendingWrite {
   return waiting.request !== undefined;

@@ -74,7 +74,7 @@ export interface HeldWriter {
   leave(again?: readonly Pending[], oneByOne?: boolean): void;
 }
 
-/** The holder of a database's write lock: a batch of writes, an interactive transaction or a mount. */
+/** The holder of a database's write lock: a batch of writes, an interactive transaction, a reservation or a mount. */
 export interface WriteLockHolder {
   /** The number of client requests that the holder serves. */
   readonly requestCount: number;

@@ -27,6 +27,7 @@ import type { ReadPath } from "../reads/read_path.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import { RollbackEntries, type RollbackEntriesDeps } from "./rollback_entries.ts";
+import { Reservation, type ReservationOptions } from "./reservation.ts";
 import { LeaderLog } from "./leader_log.ts";
 import type { PageWriter, PageWriterOptions } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteResponse } from "../../service/sql.ts";
@@ -225,16 +226,36 @@ export class WritePath {
     name: string,
     { access, signal, ...own }: Omit<TransactionOptions, "timeoutMs">,
     deadlineMs: Milliseconds,
+    replaces?: Reservation,
   ): Promise<Transaction> {
     if (this.#isStopped) throw stopping();
     if (signal?.aborted === true) throw gaveUp();
     if (access === "write") {
       const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
-      const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn });
+      const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, replaces });
       const transaction = await this.#turn(database, deadlineMs, pendingOf, signal);
       return this.catalog.isUnused(database) ? this.#asFirstWrite(transaction, database) : transaction;
     }
     return new DeferredTransaction(name, { access, ...own }, { ...this.#deps, writes: this });
+  }
+
+  /**
+   * Queues a reservation of the write lock. It creates no database and counts toward no quota.
+   * @returns undefined if a write could not wait for the lock now
+   */
+  reserve(name: string, options: ReservationOptions): Reservation | undefined {
+    try {
+      this.#log.requireLeadership();
+      const database = this.catalog.forWrite(name, false);
+      if (database === undefined || this.#isStopped) return undefined;
+      const writer = this.#writers.open(database);
+      const reservation = new Reservation(writer, options);
+      writer.add(reservation.pending);
+      return reservation;
+    } catch (error) {
+      if (error instanceof NodeError) return undefined;
+      throw error;
+    }
   }
 
   /** Resolves once an external SQLite holds the write lock and can commit its own pages. */

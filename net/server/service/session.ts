@@ -12,6 +12,7 @@ import type {
   TransactionRunOptions,
 } from "../../../core/service/sql.ts";
 import type { ClientState, EncodedFields, ResultFormat, SqlParameters } from "../../../core/sql/values.ts";
+import { ConflictHistory } from "./conflict_history.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
@@ -92,6 +93,12 @@ export class Session {
   readonly #options: SessionOptions;
   /** Whether the open transaction is known to hold the write lock. */
   #hasWriter = false;
+  readonly #conflicts = new ConflictHistory();
+  /**
+   * How far the latest transaction has come, if it began with a plain BEGIN and can still conflict. Undefined
+   * once `#conflicts` has its outcome.
+   */
+  #optimistic: "begun" | "reading" | undefined;
   #state: TransactionState = NONE;
   #client = FRESH;
   #isClosed = false;
@@ -355,8 +362,21 @@ export class Session {
     this.#state = NONE;
     const { activityId, mayBeMissing } = this.#options;
     const { timeoutMs } = RESPONSE;
+    if (this.#optimistic === "reading") this.#conflicts.record("only_read");
+    const mayConflict = access === "deferred" && this.isolation === "serializable";
+    this.#optimistic = mayConflict ? "begun" : undefined;
+    const reserveMs = mayConflict ? this.#conflicts.reserveMs : undefined;
     const client = this.#client;
-    const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
+    const options = {
+      access,
+      timeoutMs,
+      client,
+      activityId,
+      mayBeMissing,
+      reserveMs,
+      signal,
+      isPipelined: true,
+    };
     this.#observeIndex(0);
     this.#hasWriter = access === "write";
     const transaction = access === "write" || this.isolation === "serializable"
@@ -388,14 +408,24 @@ export class Session {
   ): Promise<EncodedFields> {
     if (this.#state.kind !== "open") throw transactionLost();
     const { transaction } = this.#state;
+    this.#optimistic &&= "reading";
     try {
       const fields = await transaction.run({ sql, parameters }, options);
       this.#hasWriter ||= options.needsWriter === true;
+      if (this.#hasWriter) this.#recordOutcome("wrote");
       return fields;
     } catch (error) {
+      if (error instanceof NodeError && error.code === "transaction_conflict") {
+        this.#recordOutcome("conflicted");
+      }
       if (!transaction.isOpen) this.#state = { kind: "lost" };
       throw error;
     }
+  }
+
+  #recordOutcome(outcome: "wrote" | "conflicted"): void {
+    if (this.#optimistic !== undefined) this.#conflicts.record(outcome);
+    this.#optimistic = undefined;
   }
 
   async #commit(): Promise<undefined> {

@@ -1,0 +1,42 @@
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+
+/**
+ * The most transactions in a row that reserve the write lock. The next one runs without a reservation, to
+ * find out whether the contention has ended.
+ */
+const RUN_MAX = 64;
+/**
+ * A conflict multiplies the length of the next run by this factor, and a write without a reservation divides
+ * it. Runs therefore grow only while most unreserved transactions conflict.
+ */
+const RUN_FACTOR = 4;
+
+/**
+ * Decides from one connection's recent transactions whether its next plain BEGIN reserves the write lock.
+ * Reservations run one at a time, so they pay off only for a retry or under sustained contention.
+ */
+export class ConflictHistory {
+  /** The number of conflicts since the last transaction that got the write lock. */
+  #conflicts = 0;
+  #runLength = 0;
+  /** The number of transactions left in the current run. */
+  #left = 0;
+
+  /** See `TransactionOptions.reserveMs`. It doubles with each failed retry, so that slow clients progress too. */
+  get reserveMs(): Milliseconds | undefined {
+    if (this.#left === 0) return undefined;
+    const doublings = Math.max(0, this.#conflicts - 1);
+    return Math.min(LIMITS.reservationMsDefault * 2 ** doublings, LIMITS.reservationMsMax);
+  }
+
+  /** Records how a transaction that began with a plain BEGIN turned out. */
+  record(outcome: "conflicted" | "wrote" | "only_read"): void {
+    this.#conflicts = outcome === "conflicted" ? this.#conflicts + 1 : 0;
+    if (outcome === "only_read") this.#left = this.#runLength = 0;
+    else if (outcome === "conflicted") {
+      this.#left = this.#runLength = Math.min(this.#runLength * RUN_FACTOR || 1, RUN_MAX);
+    } else if (this.#left > 0) this.#left--;
+    else this.#runLength = Math.floor(this.#runLength / RUN_FACTOR);
+  }
+}

@@ -20,6 +20,8 @@ export interface InlineQuery {
   readonly parameters: SqlParameters;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
+  /** The time that SQL date functions return. Defaults to the current time. */
+  readonly wallMs?: Milliseconds | undefined;
 }
 
 /** A query that any executor can run. */
@@ -27,8 +29,6 @@ export interface PoolQuery extends InlineQuery, Pick<ReadJob, "pages" | "diff"> 
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;
-  /** The time that SQL date functions return. Defaults to the current time. */
-  readonly wallMs?: Milliseconds | undefined;
   /** The deadline on the node's clock. It covers both waiting and running. */
   readonly deadlineMs: Milliseconds;
   readonly signal?: CancelSignal | undefined;

@@ -1,5 +1,5 @@
 import type { ErrorCode } from "../base/errors.ts";
-import type { GroupId, Milliseconds } from "../base/ids.ts";
+import type { GroupId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, EventSink, Random } from "../base/ports.ts";
 import { RecentMap } from "../base/recent_map.ts";
 import type { Database } from "../pages/database.ts";
@@ -120,8 +120,8 @@ export class LocalExecutor implements Executor {
     this.#core = undefined;
   }
 
-  /** Runs a query at the published index. Returns undefined if an executor must run it instead. */
-  read(database: Database, query: InlineQuery): EncodedFields | undefined {
+  /** Runs a query at the given index. Returns undefined if an executor must run it instead. */
+  read(database: Database, query: InlineQuery, viewIndex: LogIndex): EncodedFields | undefined {
     const key = keyOf(database.groupId, database.id, query.sql);
     const schemaCookie = this.#texts.get(key);
     if (schemaCookie === undefined) return undefined;
@@ -137,13 +137,12 @@ export class LocalExecutor implements Executor {
       return undefined;
     }
     this.#guard.begin(1);
-    const { sql, parameters, format, rowShape } = query;
+    const { sql, parameters, format, rowShape, wallMs } = query;
     // Use a deadline that is never reached. Without any deadline, the session would not poll the guard that
     // stops long statements.
     const deadlineMs = Number.MAX_VALUE;
-    const viewIndex = database.published;
     try {
-      const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie };
+      const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
       const { fields } = session.query(job);
       this.readCount++;
       return fields;

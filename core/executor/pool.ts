@@ -192,11 +192,18 @@ export class SqlPool {
     return this.#writers.isWaiting(database);
   }
 
-  /** Runs a query inline at the published index. Returns undefined if the caller must use `read` instead. */
-  readInline(database: Database, query: InlineQuery): EncodedFields | undefined {
+  /**
+   * Runs a query inline. Returns undefined if the caller must use `read` instead.
+   * @param viewIndex the published index, or the index of an open view that has not expired
+   */
+  readInline(
+    database: Database,
+    query: InlineQuery,
+    viewIndex = database.published,
+  ): EncodedFields | undefined {
     const { quarantine } = this.#options;
     const isOnProbation = !quarantine.isEmpty && quarantine.has(workOf(database, query));
-    return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query);
+    return this.#rejectsQueries || isOnProbation ? undefined : this.#local?.read(database, query, viewIndex);
   }
 
   /** Runs a query against an open view. The caller closes the view afterwards. */

@@ -133,8 +133,12 @@ export class DeferredTransaction implements Transaction {
     if (view === undefined) throw viewExpired();
     const query: SeenQuery = { sql, parameters, format, rowShape, isDescribed, wallMs };
     const { tokenId } = this.#options;
-    const outcome = await outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
-    if (isDescribed !== true) this.#seen.add(query, outcome);
+    view.requireRetained();
+    const mayRunInline = isDescribed !== true && signal?.aborted !== true;
+    const outcome = (mayRunInline ? pool.readInline(view.database, query, view.index) : undefined) ??
+      await outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
+    // A read-only transaction never revalidates its queries.
+    if (isDescribed !== true && !this.isReadOnly) this.#seen.add(query, outcome);
     if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
     return outcome;
   }

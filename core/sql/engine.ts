@@ -1,9 +1,10 @@
 /**
  * The interface between walraft and a SQLite build. Higher layers use SQLite only through these types, and
  * `wasm/` implements them for two builds. `tests/contracts/sql_engine_contract.ts` specifies the required
- * behavior. Each engine instance holds one connection, so a crashed instance affects only one database.
+ * behavior. An instance holds one connection at a time, so a crashed instance affects only one database.
  */
 import type { Clock, Random } from "../base/ports.ts";
+import type { InstancePool } from "./instance_pool.ts";
 import type { SqlValue } from "./values.ts";
 
 /** The available SQLite builds. core/sql/README.md compares them. */
@@ -153,6 +154,11 @@ export interface EngineHost {
   readonly random: Pick<Random, "bytes">;
   /** The maximum memory that SQLite may allocate. A statement that needs more fails with SQLITE_NOMEM. */
   readonly heapBytesMax: number;
+  /**
+   * Lets the connection take turns with others in the pool's instances. Results that point into engine memory
+   * are then valid only until the next call on any connection of the pool. A build may ignore the pool.
+   */
+  readonly pool?: InstancePool | undefined;
 }
 
 /** A SQLite build, compiled once per thread. */
@@ -162,7 +168,7 @@ export interface EngineModule {
   readonly knowsDeclaredTypes: boolean;
   /** Whether SQLite's compiler enforces `EngineLimit.expressionDepth`. */
   readonly limitsExpressionDepth: boolean;
-  /** Creates an instance, which takes 2 to 3 ms. Instances share no state. */
+  /** Takes 2 to 3 ms, unless the host's pool has an instance to reuse. Engines share no state. */
   createInstance(host: EngineHost): Promise<SqlEngine>;
 }
 
@@ -275,7 +281,11 @@ export interface EngineConnection {
    * used again.
    */
   readonly failure: unknown;
+  /** The memory that closing the connection would release. Reading this never calls SQLite. */
+  readonly memoryBytes: number;
   close(): void;
+  /** Ends the connection without calling SQLite. Its instance may be corrupt, and is never used again. */
+  abandon(): void;
 }
 
 /** The table column that a result column comes from, either directly or through a view. */

@@ -4,6 +4,7 @@ import type { Random } from "../base/ports.ts";
 import { type ResultFormats, ResultWriters } from "./results/result_formats.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { AddedFunctions, EngineModule } from "./engine.ts";
+import type { InstancePool } from "./instance_pool.ts";
 import type { ViewSource } from "./page_source.ts";
 import { bindParameters } from "./parameters.ts";
 import { type ResponseTarget, type ResultLimits, writeRows } from "./results/result_encoder.ts";
@@ -29,6 +30,8 @@ export interface ReaderSessionOptions extends ProcedureOptions {
   readonly limits?: Partial<SessionLimits>;
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
+  /** The instances that the session shares with others. Without a pool, it gets a private instance. */
+  readonly pool?: InstancePool | undefined;
 }
 
 export interface QueryJob {
@@ -57,7 +60,7 @@ export class ReaderSession {
   /** The cookie of the schema that SQLite has loaded. */
   #schemaCookie: number | undefined;
 
-  /** Creates a SQLite instance, which takes 2 to 3 ms. No pages are read yet. */
+  /** Opens a connection (see `EngineModule.createInstance` for the cost). No pages are read yet. */
   static async open(options: ReaderSessionOptions): Promise<ReaderSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
     const files = new ViewFiles(options.source, limits.temporaryBytesMax);
@@ -86,6 +89,11 @@ export class ReaderSession {
   /** Whether the session is unusable and must be replaced by a new one on the same source (promise 7). */
   get isDead(): boolean {
     return this.#session.isDead;
+  }
+
+  /** The memory that closing the session would release. It grows as the session is used. */
+  get memoryBytes(): number {
+    return this.#session.memoryBytes;
   }
 
   /** Must be called before running a CALL statement. */
@@ -137,10 +145,11 @@ export class ReaderSession {
    * Checks whether the statement can run inline (on the main thread). If so, returns the current schema
    * cookie; the decision holds only for that schema. Call this after each successful run. The cookie is
    * returned only once per statement.
+   * @param isKnown see `SqlSession.isUsedAgain`
    * @throws NodeError as `query` does
    */
-  findInline(sql: string): number | undefined {
-    if (!this.#session.isUsedAgain(sql)) return undefined;
+  findInline(sql: string, isKnown = false): number | undefined {
+    if (!this.#session.isUsedAgain(sql, isKnown)) return undefined;
     return this.#session.guard(() =>
       canRunInline(this.#session, sql) ? this.#files.schemaCookie() : undefined
     );

@@ -17,6 +17,7 @@ import {
   ResultCode,
   SqliteError,
 } from "./engine.ts";
+import type { InstancePool } from "./instance_pool.ts";
 import { canBeDeeperThan, expressionDepth } from "./policy/expression_depth.ts";
 import { bindParameters } from "./parameters.ts";
 import { settledPragma } from "./policy/pragma_policy.ts";
@@ -27,6 +28,8 @@ import { StatementPolicy } from "./policy/statement_policy.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
 import type { SqlParameters } from "./values.ts";
 
+/** An estimate of a session's JavaScript objects and page buffers, with a few cached statements. */
+const SESSION_OBJECT_BYTES = 32 * 1024;
 const COPIES_QUERY = /^CREATE TABLE (?:IF NOT EXISTS )?(?:main\.)?(?:`[^`]*`|\w+) AS /;
 
 export interface CancelFlag {
@@ -46,6 +49,8 @@ export interface SqlSessionOptions {
   readonly limits: SessionLimits;
   readonly fileSystem: EngineFileSystem & { readonly temporarySpace: TemporarySpace };
   readonly functions?: AddedFunctions | undefined;
+  /** See `EngineHost.pool`. */
+  readonly pool?: InstancePool | undefined;
 }
 
 /**
@@ -75,6 +80,7 @@ export class SqlSession {
       clock: { wallMs: () => session?.wallMs ?? clock.wallMs() },
       random,
       heapBytesMax: limits.heapBytesMax,
+      pool: options.pool,
     });
     return session = new SqlSession(options, engine.open(mode));
   }
@@ -115,6 +121,10 @@ export class SqlSession {
     return this.#isDead;
   }
 
+  get memoryBytes(): number {
+    return SESSION_OBJECT_BYTES + this.connection.memoryBytes;
+  }
+
   /**
    * Runs part of a request. SQLite errors are converted to `NodeError`, and any unexpected exception kills
    * the session.
@@ -134,6 +144,7 @@ export class SqlSession {
       if (failure === undefined && error instanceof NodeError) throw error;
       if (failure === undefined && error instanceof SqliteError) throw this.toNodeError(error);
       this.#isDead = true;
+      this.connection.abandon();
       throw engineFailed(failure ?? error);
     }
   }
@@ -275,10 +286,14 @@ export class SqlSession {
   /**
    * Counts a successful run of the statement, and returns true if this was its second run. The result is
    * therefore true at most once per statement and schema version.
+   *
+   * @param isKnown whether the statement has run in another database, which then counts as its first run
    */
-  isUsedAgain(sql: string): boolean {
+  isUsedAgain(sql: string, isKnown = false): boolean {
     const compiled = this.#cache.find(sql);
-    return compiled !== undefined && !compiled.facts.changesSchema && ++compiled.runs === 2;
+    if (compiled === undefined || compiled.facts.changesSchema) return false;
+    if (isKnown && compiled.runs === 0) compiled.runs++;
+    return ++compiled.runs === 2;
   }
 
   /** Discards cached statements, because their recorded `StatementFacts` may be stale after a schema change. */

@@ -1,6 +1,6 @@
 import { type AddedFunction, ResultCode, StorageClass } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
-import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
+import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
 import { toHalves, toInteger } from "./wasm_connection.ts";
 
 const TEXT = new TextEncoder();
@@ -12,7 +12,7 @@ const WORD_BYTES = 4;
  * becomes the statement's error.
  */
 export function addedFunction(
-  module: SqliteModule,
+  instance: ModuleSource,
   name: string,
   { isDeterministic, countsRows, run }: AddedFunction,
   shouldStop: () => boolean,
@@ -23,6 +23,7 @@ export function addedFunction(
     isDeterministic,
     isDirectOnly: true,
     run: (context, count, pointers) => {
+      const { module } = instance;
       try {
         const values: SqlValue[] = countsRows ? [rowsBefore(module, context)] : [];
         for (let at = 0; at < count; at++) {

@@ -1,6 +1,6 @@
 import { StorageClass } from "../engine.ts";
 import { findBytes } from "./find_bytes.ts";
-import type { SqlFunction, SqliteModule } from "./sqlite_module.ts";
+import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
 
 /**
  * The maximum number of comparisons for the naive search. Within this limit, the naive search is faster than
@@ -13,8 +13,9 @@ const COMPARISONS_MAX = 65_536;
  * position and cannot be interrupted. It could take a day to search a 30 MB value for 15 MB of zeros. Both
  * versions must return identical results, because indexes may store those results.
  */
-export function linearInstr(module: SqliteModule): SqlFunction {
+export function linearInstr(instance: ModuleSource): SqlFunction {
   const run = (context: number, _count: number, values: number): void => {
+    const { module } = instance;
     const text = module.HEAP32[values >> 2]!;
     const pattern = module.HEAP32[(values >> 2) + 1]!;
     const types = [module._sqlite3_value_type(text), module._sqlite3_value_type(pattern)];

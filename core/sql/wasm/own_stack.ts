@@ -65,7 +65,11 @@ export function moveStack(exports: WebAssembly.Exports, allocate: (bytes: number
   const bottom = allocate(STACK_BYTES);
   assert(bottom !== 0, "Cannot allocate SQLite's stack: out of memory");
   const top = bottom + STACK_BYTES;
-  (exports[STACK_POINTER] as WebAssembly.Global).value = top - top % STACK_ALIGNMENT;
+  stackPointerOf(exports).value = top - top % STACK_ALIGNMENT;
+}
+
+export function stackPointerOf(exports: WebAssembly.Exports): WebAssembly.Global {
+  return exports[STACK_POINTER] as WebAssembly.Global;
 }
 
 /** Decodes the unsigned LEB128 number at `position`, and returns the position after it. */

@@ -185,7 +185,15 @@ export function functionFlags({ isDeterministic, isDirectOnly }: SqlFunction): n
  * codes.
  */
 export interface SqliteInstance {
+  /**
+   * Reading this property loads the connection's state if it shares an instance. The result is valid only
+   * until another connection is used, so never store it.
+   */
   readonly module: SqliteModule;
+  /** See `EngineConnection.memoryBytes`. */
+  readonly memoryBytes: number;
+  /** Called after the last call into SQLite. An instance that is not intact must never be reused. */
+  end(isIntact: boolean): void;
   /** Sets the memory limit and initializes SQLite. Must be called first, exactly once. */
   initialize(): void;
   /** Registers the default VFS, which also supplies SQLite's randomness and time. */
@@ -201,6 +209,9 @@ export interface SqliteInstance {
   addCollation(db: number, name: string, compare: CompareCallback): number;
   checkpointTruncate(db: number): number;
 }
+
+/** Gives access to the module in which a connection currently runs. */
+export type ModuleSource = Pick<SqliteInstance, "module">;
 
 /** Compares two strings, given the length and address of each. */
 export type CompareCallback = (aLength: number, a: number, bLength: number, b: number) => number;

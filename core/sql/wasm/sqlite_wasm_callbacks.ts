@@ -1,3 +1,4 @@
+import type { EngineHost } from "../engine.ts";
 import type { Signature } from "./int64_adapter.ts";
 import type { TruncateCache } from "./selective_page_cache.ts";
 import type {
@@ -64,19 +65,14 @@ const FILE_METHODS: readonly CallbackName[] = [
   "xDeviceCharacteristics",
 ];
 
-/**
- * The JavaScript callbacks of one instance: its VFS, authorizer, progress handler and SQL functions. They are
- * set after the instance is created.
- */
-export class SqliteWasmCallbacks {
-  readonly #memory: SqliteWasmMemory;
-  #vfs!: SqliteVfs;
+/** The JavaScript side of one connection: its VFS, clock, authorizer, progress handler and SQL functions. */
+export class ConnectionCallbacks {
+  vfs!: SqliteVfs;
   /** The address of the `sqlite3_io_methods` struct. */
-  #fileMethods = 0;
+  fileMethods = 0;
   authorize: AuthorizerCallback = () => 0;
   progress: () => number = () => 0;
   rowHook: RowHook = () => {};
-  truncateCache!: TruncateCache;
   /** The SQL functions. Each function is registered with its array index as its SQLite user data. */
   readonly sqlFunctions: SqlFunction[] = [];
   /** The collations, indexed like `sqlFunctions`. */
@@ -84,8 +80,63 @@ export class SqliteWasmCallbacks {
   /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;
 
+  constructor(readonly clock: EngineHost["clock"]) {}
+
+  /**
+   * Writes the `sqlite3_vfs` and `sqlite3_io_methods` structs into the instance's memory. They are never
+   * freed.
+   *
+   * @param addressOf returns the C function pointer for a callback
+   * @returns the address of the `sqlite3_vfs`
+   */
+  layOut(
+    vfs: SqliteVfs,
+    memory: SqliteWasmMemory,
+    addressOf: (name: CallbackName) => number,
+    allocate: (bytes: number) => number,
+  ): number {
+    this.vfs = vfs;
+    const words = (values: readonly number[]): number => {
+      const address = allocate(values.length * WORD_BYTES);
+      memory.words.set(values, address / WORD_BYTES);
+      return address;
+    };
+    this.fileMethods = words([METHODS_VERSION, ...FILE_METHODS.map(addressOf)]);
+    const nameBytes = new TextEncoder().encode(`${vfs.name}\0`);
+    const name = allocate(nameBytes.length);
+    memory.bytes.set(nameBytes, name);
+    const [next, applicationData] = [0, 0];
+    const [open, load] = [["xOpen", "xDelete", "xAccess", "xFullPathname"] as const, [0, 0, 0, 0]];
+    const rest = ["xRandomness", "xSleep", "xCurrentTime", "xGetLastError", "xCurrentTimeInt64"] as const;
+    return words([
+      ...[VFS_VERSION, FILE_BYTES, vfs.mxPathname, next, name, applicationData],
+      ...open.map(addressOf),
+      ...load,
+      ...rest.map(addressOf),
+    ]);
+  }
+}
+
+/** The callbacks of a vacant instance. SQLite calls none of them while it initializes. */
+const NO_CONNECTION = new ConnectionCallbacks({ wallMs: () => 0 });
+
+/** The functions in one instance's function table. They forward to the connection that occupies the instance. */
+export class SqliteWasmCallbacks {
+  readonly #memory: SqliteWasmMemory;
+  current = NO_CONNECTION;
+  truncateCache!: TruncateCache;
+
   constructor(memory: SqliteWasmMemory) {
     this.#memory = memory;
+  }
+
+  get #vfs(): SqliteVfs {
+    return this.current.vfs;
+  }
+
+  /** Drops the reference to the connection, so that it can be collected. */
+  forget(): void {
+    this.current = NO_CONNECTION;
   }
 
   /** @param placeOf the `sqlite3_user_data` export, which returns a function's index in `sqlFunctions` */
@@ -116,14 +167,16 @@ export class SqliteWasmCallbacks {
       xDeviceCharacteristics: (file) => this.#vfs.xDeviceCharacteristics(file),
     };
     const authorize: AuthorizerCallback = (application, action, first, second, database, inner) =>
-      this.isInternal ? 0 : this.authorize(application, action, first, second, database, inner);
-    const progress = (): number => this.progress();
+      this.current.isInternal
+        ? 0
+        : this.current.authorize(application, action, first, second, database, inner);
+    const progress = (): number => this.current.progress();
     const preupdate = (_: number, _db: number, operation: number, _schema: number, table: number): void =>
-      this.rowHook(operation, table);
+      this.current.rowHook(operation, table);
     const runFunction = (context: number, count: number, values: number): void =>
-      this.sqlFunctions[placeOf(context)]!.run(context, count, values);
+      this.current.sqlFunctions[placeOf(context)]!.run(context, count, values);
     const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
-      this.collations[place]!(aLength, a, bLength, b);
+      this.current.collations[place]!(aLength, a, bLength, b);
     const truncateCache = (cache: number, first: number): void =>
       this.truncateCache(cache, first, this.#vfs.takeOutdatedPages());
     return { ...typed, authorize, progress, preupdate, runFunction, collate, truncateCache } as Record<
@@ -138,40 +191,7 @@ export class SqliteWasmCallbacks {
    */
   #open(vfs: number, name: number, file: number, flags: number, flagsOut: number): number {
     const code = this.#vfs.xOpen(vfs, name, file, flags, flagsOut);
-    this.#memory.words[file >> 2] = code === 0 ? this.#fileMethods : 0;
+    this.#memory.words[file >> 2] = code === 0 ? this.current.fileMethods : 0;
     return code;
-  }
-
-  /**
-   * Writes the `sqlite3_vfs` and `sqlite3_io_methods` structs into the instance's memory. They are never
-   * freed.
-   *
-   * @param addressOf returns the C function pointer for a callback
-   * @returns the address of the `sqlite3_vfs`
-   */
-  layOut(
-    vfs: SqliteVfs,
-    addressOf: (name: CallbackName) => number,
-    allocate: (bytes: number) => number,
-  ): number {
-    this.#vfs = vfs;
-    const words = (values: readonly number[]): number => {
-      const address = allocate(values.length * WORD_BYTES);
-      this.#memory.words.set(values, address / WORD_BYTES);
-      return address;
-    };
-    this.#fileMethods = words([METHODS_VERSION, ...FILE_METHODS.map(addressOf)]);
-    const nameBytes = new TextEncoder().encode(`${vfs.name}\0`);
-    const name = allocate(nameBytes.length);
-    this.#memory.bytes.set(nameBytes, name);
-    const [next, applicationData] = [0, 0];
-    const [open, load] = [["xOpen", "xDelete", "xAccess", "xFullPathname"] as const, [0, 0, 0, 0]];
-    const rest = ["xRandomness", "xSleep", "xCurrentTime", "xGetLastError", "xCurrentTimeInt64"] as const;
-    return words([
-      ...[VFS_VERSION, FILE_BYTES, vfs.mxPathname, next, name, applicationData],
-      ...open.map(addressOf),
-      ...load,
-      ...rest.map(addressOf),
-    ]);
   }
 }

@@ -1,8 +1,8 @@
 import { assert } from "../../base/assert.ts";
 import { type EngineHost, type EngineModule, ResultCode } from "../engine.ts";
+import { INSTANCE_BYTES, type InstancePool, SWAPPED_HEAP_BYTES_MAX } from "../instance_pool.ts";
 import { compileInt64Adapter } from "./int64_adapter.ts";
-import { moveStack, STACK_BYTES } from "./own_stack.ts";
-import { installSelectivePageCache } from "./selective_page_cache.ts";
+import { FIXED_BYTES } from "./memory_image.ts";
 import {
   type AuthorizerCallback,
   type CompareCallback,
@@ -14,18 +14,11 @@ import {
   type SqliteVfs,
   UTF8_ENCODING,
 } from "./sqlite_module.ts";
-import { CALLBACKS, SqliteWasmCallbacks } from "./sqlite_wasm_callbacks.ts";
-import { sqliteWasmImports } from "./sqlite_wasm_imports.ts";
-import { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
-import {
-  type AdaptedCalls,
-  INT64_CALLS,
-  type SqliteWasmExports,
-  sqliteWasmModule,
-} from "./sqlite_wasm_module.ts";
+import { CALLBACKS, ConnectionCallbacks } from "./sqlite_wasm_callbacks.ts";
+import { INT64_CALLS, type SqliteWasmExports } from "./sqlite_wasm_module.ts";
+import { type Occupant, type SqliteWasmBuild, SqliteWasmRuntime } from "./sqlite_wasm_runtime.ts";
 import { WasmEngine } from "./wasm_engine.ts";
 
-const CONFIG_MEMORY_STATUS = 9;
 /**
  * Sends temporary files to our VFS, which limits their size and can release their memory. By default, this
  * build keeps them in its heap.
@@ -44,71 +37,86 @@ const TEXT = new TextEncoder();
  * file is used. Its JavaScript would set up a complete browser API on every start.
  */
 export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
-  const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
+  const build = { wasm, adapter: compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS }) };
   return {
     name: "sqlite-wasm",
     knowsDeclaredTypes: true,
     limitsExpressionDepth: true,
-    createInstance: (host) =>
-      Promise.resolve(new WasmEngine(new SqliteWasmInstance(wasm, adapter, host), host)),
+    createInstance: (host) => Promise.resolve(new WasmEngine(new SqliteWasmInstance(build, host), host)),
   };
 }
 
-class SqliteWasmInstance implements SqliteInstance {
-  readonly module: SqliteModule;
-  readonly #exports: WebAssembly.Exports;
-  readonly #c: SqliteWasmExports;
-  readonly #memory: SqliteWasmMemory;
-  readonly #callbacks: SqliteWasmCallbacks;
-  readonly #addresses = new Map<string, number>();
+/**
+ * The SQLite state of one connection. It is either in a runtime's memory, or saved in an image while another
+ * connection of the pool uses that runtime. Every access to SQLite goes through `#entered`, which loads it.
+ */
+class SqliteWasmInstance implements SqliteInstance, Occupant {
+  readonly callbacks: ConnectionCallbacks;
+  readonly #build: SqliteWasmBuild;
+  readonly #heapBytesMax: number;
+  readonly #pool: InstancePool | undefined;
+  #runtime: SqliteWasmRuntime | undefined;
+  /** The state as of the last `leave`. It is outdated while `#runtime` is set, and kept only for reuse. */
+  #image: Uint8Array | undefined;
+  #hasEnded = false;
 
-  constructor(wasm: WebAssembly.Module, adapter: WebAssembly.Module, host: EngineHost) {
-    this.#memory = new SqliteWasmMemory(host.heapBytesMax + STACK_BYTES);
-    this.#callbacks = new SqliteWasmCallbacks(this.#memory);
-    const imports = sqliteWasmImports(wasm, this.#memory, host.clock);
-    const exports = new WebAssembly.Instance(wasm, imports).exports;
-    this.#exports = exports;
-    this.#c = exports as unknown as SqliteWasmExports;
-    const adapted = new WebAssembly.Instance(adapter, {
-      calls: exports as Record<string, WebAssembly.ImportValue>,
-      callbacks: this.#callbacks.functions(this.#c.sqlite3_user_data),
-    }).exports;
-    // A C function pointer is an index into this table.
-    const table = this.#c.__indirect_function_table;
-    const names = [...Object.keys(CALLBACKS), "sqlite3_free"];
-    const start = table.grow(names.length);
-    for (const [position, name] of names.entries()) {
-      table.set(start + position, (adapted[name] ?? exports[name]) as CallableFunction);
-      this.#addresses.set(name, start + position);
-    }
-    this.module = sqliteWasmModule(
-      this.#memory,
-      this.#c,
-      adapted as unknown as AdaptedCalls,
-      this.#address("sqlite3_free"),
-    );
+  constructor(build: SqliteWasmBuild, { clock, heapBytesMax, pool }: EngineHost) {
+    this.callbacks = new ConnectionCallbacks(clock);
+    this.#build = build;
+    this.#heapBytesMax = heapBytesMax;
+    this.#pool = pool;
   }
 
-  initialize(): void {
-    this.#c.__wasm_call_ctors();
-    moveStack(this.#exports, this.#c.malloc);
-    // Disable SQLite's memory accounting. The WebAssembly memory has a maximum size, which already enforces
-    // the heap limit.
-    let code = this.#c.sqlite3__wasm_config_i(CONFIG_MEMORY_STATUS, 0);
-    assert(code === ResultCode.ok, () => `Cannot disable memory accounting: SQLite returned ${code}`);
-    const truncateCache = this.#address("truncateCache");
-    this.#callbacks.truncateCache = installSelectivePageCache(this.#c, this.#memory, truncateCache);
-    code = this.#c.sqlite3_initialize();
-    assert(code === ResultCode.ok, () => `Cannot initialize: SQLite returned ${code}`);
+  get module(): SqliteModule {
+    return this.#entered.module;
   }
+
+  get #c(): SqliteWasmExports {
+    return this.#entered.c;
+  }
+
+  get #entered(): SqliteWasmRuntime {
+    return this.#runtime ?? this.#enter();
+  }
+
+  #enter(): SqliteWasmRuntime {
+    assert(!this.#hasEnded, "The SQLite connection is closed");
+    const create = (): SqliteWasmRuntime => new SqliteWasmRuntime(this.#build, this.#heapBytesMax);
+    const runtime = this.#pool?.acquire(this.#heapBytesMax, create) ?? create();
+    runtime.occupy(this, this.#image);
+    return this.#runtime = runtime;
+  }
+
+  leave(runtime: SqliteWasmRuntime): void {
+    this.#image = runtime.save(this.#image);
+    this.#runtime = undefined;
+  }
+
+  get memoryBytes(): number {
+    const imageBytes = this.#image?.length ?? 0;
+    if (this.#runtime === undefined) return imageBytes;
+    const { heapBytes } = this.#runtime;
+    const isShared = this.#pool !== undefined && heapBytes <= SWAPPED_HEAP_BYTES_MAX;
+    return isShared ? FIXED_BYTES + heapBytes : INSTANCE_BYTES + heapBytes + imageBytes;
+  }
+
+  end(isIntact: boolean): void {
+    const runtime = this.#runtime;
+    this.#hasEnded = true;
+    this.#runtime = this.#image = undefined;
+    if (runtime === undefined) return;
+    if (isIntact && runtime.isReusable) runtime.release();
+    else this.#pool?.remove(runtime);
+  }
+
+  /** A runtime initializes SQLite when it is created, and a new connection starts from a copy of that state. */
+  initialize(): void {}
 
   registerVfs(vfs: SqliteVfs): number {
-    const address = this.#callbacks.layOut(
-      vfs,
-      (name) => this.#address(name),
-      (bytes) => this.#c.sqlite3_malloc(bytes),
-    );
-    return this.#c.sqlite3_vfs_register(address, 1);
+    const runtime = this.#entered;
+    const { c, memory } = runtime;
+    const address = this.callbacks.layOut(vfs, memory, (name) => runtime.address(name), c.sqlite3_malloc);
+    return c.sqlite3_vfs_register(address, 1);
   }
 
   configure(db: number): void {
@@ -121,18 +129,18 @@ class SqliteWasmInstance implements SqliteInstance {
   }
 
   setAuthorizer(db: number, authorizer: AuthorizerCallback): number {
-    this.#callbacks.authorize = authorizer;
-    return this.#c.sqlite3_set_authorizer(db, this.#address("authorize"), 0);
+    this.callbacks.authorize = authorizer;
+    return this.#c.sqlite3_set_authorizer(db, this.#entered.address("authorize"), 0);
   }
 
   setProgressHandler(db: number, operations: number, handler: () => number): void {
-    this.#callbacks.progress = handler;
-    this.#c.sqlite3_progress_handler(db, operations, this.#address("progress"), 0);
+    this.callbacks.progress = handler;
+    this.#c.sqlite3_progress_handler(db, operations, this.#entered.address("progress"), 0);
   }
 
   setRowHook(db: number, hook: RowHook | undefined): void {
-    if (hook !== undefined) this.#callbacks.rowHook = hook;
-    this.#c.sqlite3_preupdate_hook(db, hook === undefined ? 0 : this.#address("preupdate"), 0);
+    if (hook !== undefined) this.callbacks.rowHook = hook;
+    this.#c.sqlite3_preupdate_hook(db, hook === undefined ? 0 : this.#entered.address("preupdate"), 0);
   }
 
   setOption(db: number, option: number, on: boolean): number {
@@ -142,8 +150,8 @@ class SqliteWasmInstance implements SqliteInstance {
   replaceFunction(db: number, replacement: SqlFunction): number {
     const { name, argumentCount } = replacement;
     const flags = functionFlags(replacement);
-    const place = this.#callbacks.sqlFunctions.push(replacement) - 1;
-    const run = this.#address("runFunction");
+    const place = this.callbacks.sqlFunctions.push(replacement) - 1;
+    const run = this.#entered.address("runFunction");
     return this.#withText(
       name,
       (pointer) => this.#c.sqlite3_create_function(db, pointer, argumentCount, flags, place, run, 0, 0),
@@ -151,8 +159,8 @@ class SqliteWasmInstance implements SqliteInstance {
   }
 
   addCollation(db: number, name: string, compare: CompareCallback): number {
-    const place = this.#callbacks.collations.push(compare) - 1;
-    const collate = this.#address("collate");
+    const place = this.callbacks.collations.push(compare) - 1;
+    const collate = this.#entered.address("collate");
     return this.#withText(
       name,
       (pointer) => this.#c.sqlite3_create_collation(db, pointer, UTF8_ENCODING, place, collate),
@@ -165,7 +173,7 @@ class SqliteWasmInstance implements SqliteInstance {
    */
   checkpointTruncate(db: number): number {
     const { module } = this;
-    this.#callbacks.isInternal = true;
+    this.callbacks.isInternal = true;
     try {
       return this.#withText(CHECKPOINT, (sql) => {
         const statementOut = module._sqlite3_malloc(4);
@@ -179,20 +187,14 @@ class SqliteWasmInstance implements SqliteInstance {
         return code === ResultCode.ok && isBusy ? ResultCode.busy : code;
       });
     } finally {
-      this.#callbacks.isInternal = false;
+      this.callbacks.isInternal = false;
     }
-  }
-
-  #address(name: string): number {
-    const address = this.#addresses.get(name);
-    assert(address !== undefined, () => `Unknown C function ${name}`);
-    return address;
   }
 
   #withText<T>(text: string, work: (pointer: number) => T): T {
     const bytes = TEXT.encode(`${text}\0`);
     const pointer = this.module._sqlite3_malloc(bytes.length);
-    this.#memory.bytes.set(bytes, pointer);
+    this.module.HEAPU8.set(bytes, pointer);
     try {
       return work(pointer);
     } finally {

@@ -55,6 +55,7 @@ export interface SqliteWasmExports extends SharedFunctions {
   sqlite3_preupdate_hook(db: number, hook: number, application: number): number;
   /** Non-variadic versions of `sqlite3_config` and `sqlite3_db_config`. */
   sqlite3__wasm_config_i(option: number, value: number): number;
+  sqlite3__wasm_config_ii(option: number, first: number, second: number): number;
   sqlite3__wasm_db_config_ip(db: number, option: number, value: number, valueOut: number): number;
 }
 

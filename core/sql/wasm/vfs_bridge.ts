@@ -6,7 +6,7 @@ import {
   READ_REJECTED,
   ResultCode,
 } from "../engine.ts";
-import type { SqliteModule, SqliteVfs } from "./sqlite_module.ts";
+import type { ModuleSource, SqliteModule, SqliteVfs } from "./sqlite_module.ts";
 
 const OPEN_MAIN_DATABASE = 0x100;
 const OPEN_MAIN_JOURNAL = 0x800;
@@ -38,7 +38,7 @@ export class VfsBridge implements SqliteVfs {
   /** The first exception that was caught, if any. */
   failure: unknown = undefined;
   readonly #host: EngineHost;
-  readonly #module: SqliteModule;
+  readonly #instance: ModuleSource;
   readonly #files = new Map<number, EngineFile>();
   /**
    * The file whose change counter SQLite has just read. If the counter moved, SQLite's next step is to empty
@@ -47,9 +47,13 @@ export class VfsBridge implements SqliteVfs {
    */
   #checkedFile: EngineFile | undefined;
 
-  constructor(module: SqliteModule, host: EngineHost) {
-    this.#module = module;
+  constructor(instance: ModuleSource, host: EngineHost) {
+    this.#instance = instance;
     this.#host = host;
+  }
+
+  get #module(): SqliteModule {
+    return this.#instance.module;
   }
 
   /** wa-sqlite calls this for each method when the VFS is registered. */

@@ -2,7 +2,7 @@ import factory from "wa-sqlite/dist/wa-sqlite.mjs";
 import { assert } from "../../base/assert.ts";
 import type { EngineModule } from "../engine.ts";
 import { replaceCallbackRelays } from "./callback_relays.ts";
-import { moveStack } from "./own_stack.ts";
+import { moveStack, STACK_BYTES } from "./own_stack.ts";
 import {
   type AuthorizerCallback,
   type CompareCallback,
@@ -107,6 +107,14 @@ class WaSqliteInstance implements SqliteInstance {
     this.module = module;
     this.#heapBytesMax = heapBytesMax;
   }
+
+  /** This includes the stack and other pages that were never touched, so it is an upper bound. */
+  get memoryBytes(): number {
+    return this.module.HEAPU8.length - STACK_BYTES;
+  }
+
+  /** This build never shares or reuses an instance. */
+  end(_isIntact: boolean): void {}
 
   initialize(): void {
     const { module } = this;

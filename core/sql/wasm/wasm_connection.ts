@@ -15,7 +15,7 @@ import {
 import { addedFunction } from "./added_function.ts";
 import { BindingArena } from "./binding_arena.ts";
 import type { VfsBridge } from "./vfs_bridge.ts";
-import type { SqlFunction, SqliteInstance, SqliteModule } from "./sqlite_module.ts";
+import type { ModuleSource, SqlFunction, SqliteInstance, SqliteModule } from "./sqlite_module.ts";
 import { WasmStatement } from "./wasm_statement.ts";
 
 const PREPARE_PERSISTENT = 1;
@@ -28,7 +28,6 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export class WasmConnection implements EngineConnection {
   readonly #instance: SqliteInstance;
-  readonly #module: SqliteModule;
   readonly #bridge: VfsBridge;
   readonly #db: number;
   readonly #arena: BindingArena;
@@ -44,12 +43,19 @@ export class WasmConnection implements EngineConnection {
   constructor(instance: SqliteInstance, bridge: VfsBridge, db: number) {
     const { module } = instance;
     this.#instance = instance;
-    this.#module = module;
     this.#bridge = bridge;
     this.#db = db;
-    this.#arena = new BindingArena(module);
+    this.#arena = new BindingArena(instance);
     this.#scratch = module._sqlite3_malloc(12);
     module._sqlite3_extended_result_codes(db, 1);
+  }
+
+  get #module(): SqliteModule {
+    return this.#instance.module;
+  }
+
+  get memoryBytes(): number {
+    return this.#instance.memoryBytes;
   }
 
   get failure(): unknown {
@@ -76,7 +82,9 @@ export class WasmConnection implements EngineConnection {
     module._sqlite3_free(pointer);
     const rest = tail < text.length ? UTF8.decode(text.subarray(tail)) : "";
     return {
-      statement: statement === 0 ? undefined : new WasmStatement(module, this, this.#arena, statement),
+      statement: statement === 0
+        ? undefined
+        : new WasmStatement(this.#instance, this, this.#arena, statement),
       rest,
     };
   }
@@ -187,7 +195,7 @@ export class WasmConnection implements EngineConnection {
   watchRows(watcher: RowWatcher | undefined): boolean {
     const instance = this.#instance;
     if (instance.setRowHook === undefined) return false;
-    const names = new KnownTexts(instance.module);
+    const names = new KnownTexts(instance);
     const hook = watcher && ((operation: number, table: number): void => {
       try {
         watcher(ROW_CHANGES[operation]!, names.at(table));
@@ -202,7 +210,7 @@ export class WasmConnection implements EngineConnection {
   addFunction(name: string, added: AddedFunction, shouldStop: () => boolean): void {
     const code = this.#instance.replaceFunction(
       this.#db,
-      addedFunction(this.#module, name, added, shouldStop),
+      addedFunction(this.#instance, name, added, shouldStop),
     );
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
   }
@@ -225,6 +233,11 @@ export class WasmConnection implements EngineConnection {
 
   close(): void {
     this.#module._sqlite3_close_v2(this.#db);
+    this.#instance.end(true);
+  }
+
+  abandon(): void {
+    this.#instance.end(false);
   }
 }
 
@@ -233,24 +246,24 @@ export class WasmConnection implements EngineConnection {
  * row.
  */
 class KnownTexts {
-  readonly #module: SqliteModule;
+  readonly #instance: ModuleSource;
   readonly #known = new Map<number, { readonly text: string; readonly bytes: Uint8Array }>();
 
-  constructor(module: SqliteModule) {
-    this.#module = module;
+  constructor(instance: ModuleSource) {
+    this.#instance = instance;
   }
 
   at(pointer: number): string {
     const known = this.#known.get(pointer);
     // Verify the cached bytes, because a schema change may put a different string at the same address.
     if (known !== undefined && this.#isThere(pointer, known.bytes)) return known.text;
-    const text = this.#module.UTF8ToString(pointer);
+    const text = this.#instance.module.UTF8ToString(pointer);
     this.#known.set(pointer, { text, bytes: TEXT.encode(`${text}\0`) });
     return text;
   }
 
   #isThere(pointer: number, bytes: Uint8Array): boolean {
-    const memory = this.#module.HEAPU8;
+    const memory = this.#instance.module.HEAPU8;
     for (let i = 0; i < bytes.length; i++) if (memory[pointer + i] !== bytes[i]) return false;
     return true;
   }

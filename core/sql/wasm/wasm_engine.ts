@@ -15,7 +15,7 @@ const OPEN_URI = 0x40;
 const FILE_NAME = { read_only: "file:main.db?nolock=1", read_write: "file:main.db" } as const;
 const TEXT = new TextEncoder();
 
-/** One SQLite instance, with its own memory, its own VFS and a single connection. */
+/** One copy of SQLite's state, with its own heap, its own VFS and a single connection. */
 export class WasmEngine implements SqlEngine {
   readonly sqliteVersion: string;
   readonly #instance: SqliteInstance;
@@ -27,7 +27,7 @@ export class WasmEngine implements SqlEngine {
     this.#instance = instance;
     instance.initialize();
     this.sqliteVersion = module.UTF8ToString(module._sqlite3_libversion());
-    this.#bridge = new VfsBridge(module, host);
+    this.#bridge = new VfsBridge(instance, host);
     const registered = instance.registerVfs(this.#bridge);
     assert(registered === 0, () => `Cannot register the VFS: SQLite returned ${registered}`);
   }
@@ -51,7 +51,7 @@ export class WasmEngine implements SqlEngine {
     }
     this.#instance.configure(db);
     const connection = new WasmConnection(this.#instance, this.#bridge, db);
-    for (const replacement of [linearInstr(module), connection.changesFunction()]) {
+    for (const replacement of [linearInstr(this.#instance), connection.changesFunction()]) {
       const replaced = this.#instance.replaceFunction(db, replacement);
       assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite returned ${replaced}`);
     }

@@ -1,7 +1,7 @@
 import { type ColumnOrigin, type EngineStatement, ResultCode, SqliteError } from "../engine.ts";
 import type { BindingArena } from "./binding_arena.ts";
 import { toHalves, toInteger, type WasmConnection } from "./wasm_connection.ts";
-import type { SqliteModule } from "./sqlite_module.ts";
+import type { ModuleSource, SqliteModule } from "./sqlite_module.ts";
 
 const STATUS_RECOMPILATIONS = 5;
 /** SQLITE_STATIC: the memory outlives the binding. */
@@ -16,20 +16,25 @@ export class WasmStatement implements EngineStatement {
   readonly isReadOnly: boolean;
   readonly isExplain: boolean;
   readonly parameterCount: number;
-  readonly #module: SqliteModule;
+  readonly #instance: ModuleSource;
   readonly #connection: WasmConnection;
   readonly #arena: BindingArena;
   readonly #pointer: number;
   #holdsArena = false;
 
-  constructor(module: SqliteModule, connection: WasmConnection, arena: BindingArena, pointer: number) {
-    this.#module = module;
+  constructor(instance: ModuleSource, connection: WasmConnection, arena: BindingArena, pointer: number) {
+    const { module } = instance;
+    this.#instance = instance;
     this.#connection = connection;
     this.#arena = arena;
     this.#pointer = pointer;
     this.isReadOnly = module._sqlite3_stmt_readonly(pointer) !== 0;
     this.isExplain = module._sqlite3_stmt_isexplain(pointer) !== 0;
     this.parameterCount = module._sqlite3_bind_parameter_count(pointer);
+  }
+
+  get #module(): SqliteModule {
+    return this.#instance.module;
   }
 
   parameterName(index: number): string {

@@ -4,8 +4,8 @@ import type { EngineFile } from "../engine.ts";
 
 const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
-/** With 4 KiB pages a chunk is 256 KiB, which keeps allocations rare without wasting memory. */
-const FRAMES_PER_CHUNK = 64;
+/** 32 KiB with 4 KiB pages. Every open writer holds at least one chunk, and there may be thousands. */
+const FRAMES_PER_CHUNK = 8;
 
 export interface PageImage {
   readonly pageNumber: PageNumber;
@@ -25,7 +25,7 @@ export class WalMemory implements EngineFile {
   readonly pageSize: number;
   readonly #frameBytes: number;
   readonly #transactionFramesMax: number;
-  readonly #keptChunkCount: number;
+  #keptChunkCount = 0;
   readonly #header = new Uint8Array(WAL_HEADER_BYTES);
   #chunks: Uint8Array[] = [];
   #size = 0;
@@ -67,9 +67,18 @@ export class WalMemory implements EngineFile {
     this.pageSize = pageSize;
     this.#frameBytes = FRAME_HEADER_BYTES + pageSize;
     this.#transactionFramesMax = Math.floor(transactionBytesMax / pageSize);
-    this.#keptChunkCount = Math.ceil(keptBytes / (this.#frameBytes * FRAMES_PER_CHUNK));
+    this.keep(keptBytes);
     this.#pageCount = pageCount;
     this.#pageCountMin = pageCount;
+  }
+
+  /** Sets the amount of memory to retain when the WAL is emptied. */
+  keep(bytes: number): void {
+    this.#keptChunkCount = Math.ceil(bytes / (this.#frameBytes * FRAMES_PER_CHUNK));
+  }
+
+  get memoryBytes(): number {
+    return this.#chunks.length * this.#frameBytes * FRAMES_PER_CHUNK;
   }
 
   /** Counts commits that wrote at least one frame. */

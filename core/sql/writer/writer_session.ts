@@ -5,6 +5,7 @@ import type { Random } from "../../base/ports.ts";
 import type { ResultFormats } from "../results/result_formats.ts";
 import { type AddedFunctions, type EngineModule, SqliteError } from "../engine.ts";
 import { IdempotencyStore } from "./idempotency.ts";
+import type { InstancePool } from "../instance_pool.ts";
 import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
@@ -30,6 +31,8 @@ export interface WriterSessionOptions extends ProcedureOptions {
   readonly limits?: Partial<SessionLimits>;
   readonly formats?: ResultFormats | undefined;
   readonly functions?: AddedFunctions | undefined;
+  /** The instances that the session shares with others. Without a pool, it gets a private instance. */
+  readonly pool?: InstancePool | undefined;
   /**
    * If true, the session also checks for a timeout or cancellation before each page read. If either has
    * occurred, the request is rolled back. Such a session never rebuilds indexes that another SQLite build
@@ -114,13 +117,14 @@ export class WriterSession {
   readonly #limits: SessionLimits;
   readonly #stopsAtPages: boolean;
   #sizeBytesMax = Infinity;
+  #walBytesMax: number;
   /**
    * The SQLite version that last wrote the database. This field is set only while an index rebuild may be
    * pending. It is cleared when the indexes match this build, or when the initial rebuild is skipped.
    */
   #foreignVersion: number | undefined;
 
-  /** Creates a SQLite instance, which takes 2 to 3 ms, and reads page 1. */
+  /** Opens a connection (see `EngineModule.createInstance` for the cost), and reads page 1. */
   static async open(options: WriterSessionOptions): Promise<WriterSession> {
     const limits = { ...DEFAULT_SESSION_LIMITS, ...options.limits };
     const files = new WriterFiles({ ...limits, source: options.source, pageSize: options.pageSize });
@@ -142,6 +146,7 @@ export class WriterSession {
     this.#session = session;
     this.#files = files;
     this.#limits = limits;
+    this.#walBytesMax = limits.walBytesMax;
     this.#stopsAtPages = stopsAtPages === true;
     const keys = new IdempotencyStore(session, clock);
     const procedures = new Procedures(session, options);
@@ -172,6 +177,17 @@ export class WriterSession {
 
   get isDead(): boolean {
     return this.#session.isDead;
+  }
+
+  /** The memory that closing the session would release, including its WAL. It changes as the session is used. */
+  get memoryBytes(): number {
+    return this.#session.memoryBytes + this.#files.wal.memoryBytes;
+  }
+
+  /** Lowers the size at which the WAL is checkpointed, so that many open writers can divide one budget. */
+  limitWal(bytes: number): void {
+    this.#walBytesMax = Math.min(bytes, this.#limits.walBytesMax);
+    this.#files.wal.keep(this.#walBytesMax);
   }
 
   /** Must be called before requests that run scripts. */
@@ -377,10 +393,11 @@ export class WriterSession {
   /**
    * Whether the statement can run inline (on the main thread). Call this between batches, after each
    * successful run. It returns true only once per statement.
+   * @param isKnown see `SqlSession.isUsedAgain`
    * @throws NodeError
    */
-  canRunInline(sql: string): boolean {
-    if (!this.#session.isUsedAgain(sql)) return false;
+  canRunInline(sql: string, isKnown = false): boolean {
+    if (!this.#session.isUsedAgain(sql, isKnown)) return false;
     return this.#session.guard(() => {
       // Check the statement with foreign keys on, because enforcing them can add operations. Another client
       // may run the same statement in that mode.
@@ -403,7 +420,7 @@ export class WriterSession {
 
   /** Must be called between batches, when all pages in the WAL have been delivered. */
   #checkpointWhenLarge(): void {
-    if (this.#session.isDead || this.#files.wal.committedBytes <= this.#limits.walBytesMax) return;
+    if (this.#session.isDead || this.#files.wal.committedBytes <= this.#walBytesMax) return;
     try {
       this.#session.guard(() => {
         try {

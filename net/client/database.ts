@@ -1,5 +1,5 @@
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
-import { downloadStream } from "./calls/bounded_body.ts";
+import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
 import {
   mayRead,
   type SqlText,
@@ -12,16 +12,9 @@ import type { Json } from "./calls/attempt.ts";
 import { type Cache, cacheOf } from "./jobs/cache.ts";
 import { type Jobs, jobsOf } from "./jobs/jobs.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
-import { encodeParameters } from "./values/json_values.ts";
+import { toStatementJson } from "./values/json_values.ts";
 import { checkOptions } from "./values/method_options.ts";
-import {
-  type RowOptions,
-  toColumns,
-  toNumber,
-  toRows,
-  toStatementResult,
-  toWriteFacts,
-} from "./values/results.ts";
+import { type RowOptions, toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
 import { diff, diffAll } from "./diff_calls.ts";
 import type { Diff, DiffAllOptions, DiffOptions, WholeDiff } from "./values/diff.ts";
 import { databaseCalls, type ModuleCallOptions, type UnknownModule } from "./module_calls.ts";
@@ -38,6 +31,7 @@ import {
   toRollbackResult,
 } from "./values/past.ts";
 import type { ModuleCalls } from "./procedures/procedure_types.ts";
+import { query, queryInto, type QueryTarget } from "./query_calls.ts";
 import { migrate, type Migration, toSteps } from "./migrate.ts";
 import type {
   AsOf,
@@ -85,14 +79,6 @@ export interface DatabaseDefaults {
 /** The default timeout for uploads and downloads. */
 const TRANSFER_MS_DEFAULT = 600_000;
 
-/** Encodes a statement, omitting `params` if there are none. */
-function toStatementJson(statement: SqlStatement, path: string): Json {
-  const params = statement.params ?? [];
-  const encoded = encodeParameters(params, path);
-  const isEmpty = Array.isArray(encoded) ? encoded.length === 0 : Object.keys(encoded).length === 0;
-  return isEmpty ? { sql: statement.sql } : { sql: statement.sql, params: encoded };
-}
-
 function toStatementList(statements: readonly (string | SqlStatement)[]): Json[] {
   return statements.map((statement, i) =>
     toStatementJson(typeof statement === "string" ? { sql: statement } : statement, `statements[${i}].params`)
@@ -116,6 +102,10 @@ export class Database {
     this.#runner = runner;
     this.#defaults = defaults;
     this.#path = `/v1/databases/${encodeURIComponent(name)}`;
+  }
+
+  get #target(): QueryTarget {
+    return { runner: this.#runner, defaults: this.#defaults, path: this.#path };
   }
 
   /** The highest log index that this client has seen in any database. */
@@ -153,38 +143,21 @@ export class Database {
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
     checkOptions("query", options);
-    const statement = toStatementJson(toStatement(text, params), "params");
-    const pointInTime = options.asOf === undefined ? undefined : toPointInTime(options.asOf);
-    const level = options.level ?? (pointInTime === undefined ? this.#defaults.level : "as_of");
-    const index = options.index ?? (level === "index" ? this.#runner.seenIndex : undefined);
-    const fields = {
-      ...statement,
-      rows: "arrays",
-      ...(level === undefined ? {} : { level }),
-      ...(index === undefined ? {} : { index }),
-      ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
-      ...(pointInTime === undefined ? {} : { as_of: pointInTime }),
-    };
-    const response = await this.#runner.run({
-      method: "POST",
-      path: `${this.#path}/query`,
-      body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeTimeoutMs(remainingMs) }),
-      marksReals: options.integers === "bigint",
-      isWrite: false,
-      repeat: "always",
-      purpose: level === undefined || level === "linearizable" ? "leader" : "any",
-      timeoutMs: options.timeoutMs ?? this.#defaults.timeoutMs,
-      signal: options.signal,
-    });
-    return {
-      rows: toRows<Row>(response, options),
-      columns: toColumns(response),
-      types: (response.types ?? []) as (string | null)[],
-      index: toNumber(response.index),
-      level: (response.level ?? level ?? "linearizable") as ReadLevel,
-      ageMs: typeof response.age_ms === "number" ? response.age_ms : undefined,
-      timeMs: toNumber(response.time_ms),
-    };
+    return await query<Row>(this.#target, toStatement(text, params), options);
+  }
+
+  /**
+   * Like `query`, but passes the bytes of the JSON response to a sink instead of holding them in memory. Each
+   * attempt calls `openSink` and starts again from the first byte. The response is complete only if the call
+   * resolves.
+   */
+  async queryInto(
+    text: SqlText<object>,
+    openSink: () => ChunkSink,
+    options: QueryOptions = {},
+  ): Promise<void> {
+    checkOptions("query", options);
+    await queryInto(this.#target, toStatement(text, undefined), options, openSink);
   }
 
   /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
@@ -259,7 +232,7 @@ export class Database {
    * Each call runs on the server as one transaction and is retried like a write.
    */
   module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): ModuleCalls<Deployed> {
-    return databaseCalls({ runner: this.#runner, defaults: this.#defaults, path: this.#path }, name, options);
+    return databaseCalls(this.#target, name, options);
   }
 
   /**

@@ -1,11 +1,10 @@
 /** A local snapshot of a database, which native SQLite can read without a time limit. */
-import { DatabaseSync, type SQLOutputValue } from "node:sqlite";
-import type { BackupOptions, Database, SqlRowArray } from "../../client/mod.ts";
+import { DatabaseSync } from "node:sqlite";
+import type { BackupOptions, Database, SqlRowArray, SqlValue } from "../../client/mod.ts";
+import { statementsOf } from "../../common/sql_text.ts";
 import { writeChunks } from "../backup/file_stream.ts";
 import { messageOf } from "../terminal/describe_error.ts";
-
-/** The number of rows that are formatted at a time. */
-const BATCH_ROWS = 1_000;
+import { CHUNK_BYTES, type ChunkedResult } from "./result_chunks.ts";
 
 /** Copies the database to a temporary file, calls `use`, and always removes the file. */
 export async function withCopy<T>(
@@ -33,17 +32,37 @@ export class CopiedDatabase implements Disposable {
   }
 
   /** Returns a query's rows in chunks, with INTEGER values as bigints. Throws with SQLite's message on failure. */
-  query(sql: string, params: readonly string[] = []): { columns: string[]; rows: Generator<SqlRowArray[]> } {
+  query(sql: string, params: readonly string[] = []): ChunkedResult {
     try {
       const statement = this.#db.prepare(sql);
       statement.setReadBigInts(true);
       // This method is missing from Deno's type definitions.
       (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
       const columns = statement.columns().map(({ name }) => name);
-      return { columns, rows: inChunks(statement.iterate(...params) as Iterable<unknown>) };
+      return {
+        columns,
+        rows: inChunks(statement.iterate(...params) as Iterable<unknown> as Iterable<SqlRowArray>),
+      };
     } catch (cause) {
       throw new Error(`Cannot run the query: ${messageOf(cause)}`, { cause });
     }
+  }
+
+  /**
+   * Like `query`, but preserves text that contains NUL, which the driver would truncate. This requires a
+   * subquery, so a statement such as PRAGMA runs unchanged.
+   */
+  exactQuery(sql: string): ChunkedResult {
+    const plain = this.query(sql);
+    const [statement] = statementsOf(sql);
+    if (statement === undefined || !/^(?:SELECT|WITH|VALUES)$/.test(statement.keyword)) return plain;
+    const names = plain.columns.map((_, i) => `c${i}`);
+    // OFFSET prevents SQLite from flattening the subquery, which would evaluate each expression several times.
+    const { rows } = this.query(
+      `WITH sqlite_exported (${names}) AS (SELECT * FROM (${statement.text}\n) LIMIT -1 OFFSET 0)
+       SELECT ${names.map(escaped)} FROM sqlite_exported`,
+    );
+    return { columns: plain.columns, rows: unescaped(rows) };
   }
 
   all(sql: string, params: readonly string[] = []): SqlRowArray[] {
@@ -55,13 +74,30 @@ export class CopiedDatabase implements Disposable {
   }
 }
 
-function* inChunks(rows: Iterable<unknown>): Generator<SqlRowArray[]> {
-  let chunk: SqlRowArray[] = [];
+/** Returns SQL that converts text with a NUL or U+0001 to U+0001 followed by a JSON string. */
+const escaped = (name: string): string =>
+  `iif(typeof(${name}) = 'text' AND (instr(${name}, char(0)) OR instr(${name}, char(1))),
+     char(1) || json_quote(${name} || ''), ${name})`;
+
+function* unescaped(chunks: Iterable<SqlRowArray[]>): Generator<SqlRowArray[]> {
+  const restore = (value: SqlValue): SqlValue =>
+    typeof value === "string" && value.startsWith("\x01") ? JSON.parse(value.slice(1)) as string : value;
+  for (const rows of chunks) yield rows.map((row) => row.map(restore));
+}
+
+/** The approximate size of a number or NULL as text. */
+const SCALAR_BYTES = 8;
+
+function* inChunks(rows: Iterable<SqlRowArray>): Generator<SqlRowArray[]> {
+  let [chunk, bytes] = [[] as SqlRowArray[], 0];
   for (const row of rows) {
-    chunk.push(row as SQLOutputValue[] as SqlRowArray);
-    if (chunk.length < BATCH_ROWS) continue;
+    chunk.push(row);
+    for (const value of row) {
+      bytes += SCALAR_BYTES + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
+    }
+    if (bytes < CHUNK_BYTES) continue;
     yield chunk;
-    chunk = [];
+    [chunk, bytes] = [[], 0];
   }
   if (chunk.length > 0) yield chunk;
 }

@@ -1,5 +1,5 @@
 /** Implements `walraft export`, which writes a consistent snapshot of any size as text. */
-import { type Client, type Database, isWalraftError, type SqlRowArray } from "../../client/mod.ts";
+import { type Client, type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { ExportNotes } from "../../client/tabular/export_notes.ts";
 import type { TargetTable } from "../../client/tabular/tabular_types.ts";
@@ -11,9 +11,11 @@ import { isStandardOutput, saveText, targetName } from "../backup/save_database.
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
-import { type CopiedDatabase, withCopy } from "./copied_database.ts";
+import { withCopy } from "./copied_database.ts";
 import { dumpDatabase } from "./dump_database.ts";
 import type { ExportOptions as OwnOptions } from "./export.ts";
+import { type ChunkedResult, readResult } from "./result_chunks.ts";
+import { Spool } from "./spool.ts";
 
 type ExportOptions = OwnOptions & Pick<ConnectionOptions, "timeoutMs">;
 
@@ -61,9 +63,12 @@ async function writeExport(
   const { file, replace, query, table } = options;
   const database = client.database(options.database);
   const sql = query ?? (table === undefined ? undefined : `SELECT * FROM ${quoteName(table)}`);
-  const response = sql === undefined ? undefined : await askDatabase(database, sql, options, signal);
-  if (response !== undefined) {
-    return await saveText(file, toText(response.columns, [response.rows], options), replace, output);
+  if (sql !== undefined) {
+    using spool = new Spool();
+    if (await spoolResult(database, sql, spool, options, signal)) {
+      const text = untilAborted(toText(readResult(spool.chunks()), options), signal);
+      return await saveText(file, text, replace, output);
+    }
   }
   const { level, asOf, timeoutMs } = options;
   if (table !== undefined && level !== "stale") {
@@ -77,23 +82,33 @@ async function writeExport(
   const copying = { level, timeoutMs, signal, onBytes: (bytes: number) => bar.update(bytes), ...pointInTime };
   return await withCopy(database, copying, async (copy) => {
     bar.end();
-    return await saveText(file, toChunks(copy, sql, options, signal), replace, output);
+    const text = sql === undefined ? dumpDatabase(copy) : toText(copy.exactQuery(sql), options);
+    return await saveText(file, untilAborted(text, signal), replace, output);
   });
 }
 
-/** Runs the query on the cluster. Returns undefined if the result is too large for one response. */
-async function askDatabase(
+/**
+ * Runs the query on the cluster and receives the whole response before any output is written. A failed attempt
+ * can therefore be retried, and a slow reader of the output cannot cause a timeout.
+ * @returns false if the result is too large for one response
+ */
+async function spoolResult(
   database: Database,
   sql: string,
+  spool: Spool,
   { asOf, level, timeoutMs }: ExportOptions,
   signal: AbortSignal,
-): Promise<{ readonly columns: readonly string[]; readonly rows: readonly SqlRowArray[] } | undefined> {
+): Promise<boolean> {
   const pointInTime = asOf === undefined ? { level } : { asOf };
+  const openSink = () => {
+    spool.clear();
+    return (chunk: Uint8Array) => spool.add(chunk);
+  };
   try {
-    const exact = { rows: "arrays", integers: "bigint" } as const;
-    return await database.query(sql, [], { ...exact, ...pointInTime, timeoutMs, signal });
+    await database.queryInto(sql, openSink, { ...pointInTime, timeoutMs, signal });
+    return true;
   } catch (error) {
-    if (isWalraftError(error, "result_too_large")) return undefined;
+    if (isWalraftError(error, "result_too_large")) return false;
     throw error;
   }
 }
@@ -122,27 +137,14 @@ export async function* tablePages(
   await done;
 }
 
-async function* toChunks(
-  copy: CopiedDatabase,
-  sql: string | undefined,
-  options: WritingOptions,
-  signal: AbortSignal,
-): AsyncGenerator<string> {
-  const response = sql === undefined ? undefined : copy.query(sql);
-  const chunks = response === undefined
-    ? dumpDatabase(copy)
-    : toText(response.columns, response.rows, options);
-  for await (const chunk of chunks) {
+async function* untilAborted(chunks: Iterable<string>, signal: AbortSignal): AsyncGenerator<string> {
+  for (const chunk of chunks) {
     signal.throwIfAborted();
     yield chunk;
   }
 }
 
-async function* toText(
-  columns: readonly string[],
-  chunks: Iterable<readonly SqlRowArray[]>,
-  options: WritingOptions,
-): AsyncGenerator<string> {
+function* toText({ columns, rows: chunks }: ChunkedResult, options: WritingOptions): Generator<string> {
   const { format, header, delimiter, spreadsheet, table = "result", definition } = options;
   const writing = { header, delimiter, guardsFormulas: spreadsheet, table, definition };
   const writer = rowWriter(format, columns, writing);

@@ -1,5 +1,5 @@
 /** Sends one HTTP request to one node, enforces its deadline and parses the response. */
-import { readBoundedText } from "./bounded_body.ts";
+import { type ChunkSink, readBounded, readBoundedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
 import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
@@ -18,6 +18,11 @@ export interface Call {
   readonly contentType?: string;
   /** Whether to apply `markReals` to the response, to distinguish reals such as 3.0 from integers. */
   readonly marksReals?: boolean;
+  /**
+   * If set, a successful response's body is not parsed. It goes to the sink that this function returns for
+   * each attempt, and the call resolves to an empty object.
+   */
+  readonly openSink?: () => ChunkSink;
   /** Whether the call may have changed data even if no response arrives. */
   readonly isWrite: boolean;
   readonly idempotencyKey?: string | undefined;
@@ -92,6 +97,10 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     probes.onResponse(url);
     attempt.cluster.check(attempt.url, response);
     if (response.ok && attempt.wantsStream) return response;
+    if (response.ok && attempt.call.openSink !== undefined) {
+      await readBounded(response, attempt.answerBytesMax, attempt.call.openSink());
+      return {};
+    }
     text = await readBoundedText(response, attempt.answerBytesMax);
   } catch (error) {
     const failure = toFailure(attempt, controller.signal, error);

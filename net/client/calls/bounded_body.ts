@@ -1,19 +1,19 @@
 /** Reads response bodies with limits on their size and idle time. */
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
 
+/** Receives one chunk of a response body. The next chunk is read after it resolves. */
+export type ChunkSink = (chunk: Uint8Array) => Promise<void> | void;
+
 /**
- * Reads the whole body as text. Throws `invalid_answer` if it exceeds `bytesMax`. Connection errors pass
+ * Passes the whole body to `take`. Throws `invalid_answer` if it exceeds `bytesMax`. Connection errors pass
  * through.
  */
-export async function readBoundedText(response: Response, bytesMax: number): Promise<string> {
-  if (response.body === null) return "";
-  const decoder = new TextDecoder();
+export async function readBounded(response: Response, bytesMax: number, take: ChunkSink): Promise<void> {
+  if (response.body === null) return;
   const reader = response.body.getReader();
-  let text = "";
-  let bytes = 0;
-  for (;;) {
+  for (let bytes = 0;;) {
     const { done, value } = await reader.read();
-    if (done) return text + decoder.decode();
+    if (done) return;
     bytes += value.length;
     if (bytes > bytesMax) {
       await reader.cancel().catch(() => {});
@@ -25,8 +25,16 @@ export async function readBoundedText(response: Response, bytesMax: number): Pro
         status: response.status,
       });
     }
-    text += decoder.decode(value, { stream: true });
+    await take(value);
   }
+}
+
+/** Like `readBounded`, but returns the body as text. */
+export async function readBoundedText(response: Response, bytesMax: number): Promise<string> {
+  const decoder = new TextDecoder();
+  let text = "";
+  await readBounded(response, bytesMax, (chunk) => void (text += decoder.decode(chunk, { stream: true })));
+  return text + decoder.decode();
 }
 
 export interface DownloadOptions {

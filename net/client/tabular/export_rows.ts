@@ -32,8 +32,12 @@ export interface ExportResult {
   readonly notes: readonly string[];
 }
 
-/** The number of rows per request, which amounts to a few MiB for 1 KiB rows. */
-const PAGE_ROWS = 5_000;
+/** The maximum number of rows per request. */
+const PAGE_ROWS_MAX = 5_000;
+/** The first request is small, because the size of the rows is not yet known. */
+const FIRST_PAGE_ROWS = 8;
+/** Each later request asks for about this much text, judging by the previous page. */
+const PAGE_CHARACTERS = 2 * 1024 * 1024;
 /** The maximum duration that nodes allow for a read-only transaction. */
 const TRANSACTION_MS_MAX = 600_000;
 
@@ -123,7 +127,7 @@ async function writeTable(
   const select = `SELECT ${keyList}, ${names.map(quoteName).join(", ")} ${from}`;
   const after = `WHERE (${keyList}) > (${keys.map(() => "?").join(", ")})`;
   let last: readonly SqlValue[] | undefined;
-  let [count, size] = [0, PAGE_ROWS];
+  let [count, size] = [0, FIRST_PAGE_ROWS];
   for (;;) {
     options.signal?.throwIfAborted();
     const sql = `${select} ${last === undefined ? "" : after} ORDER BY ${keyList} LIMIT ${size}`;
@@ -136,11 +140,13 @@ async function writeTable(
     else {
       const values = rows.map((row) => row.slice(keys.length));
       notes.add(values);
-      await take(writer.rows(values));
+      const text = writer.rows(values);
+      await take(text);
       count += rows.length;
       options.onRows?.(count);
       last = rows.at(-1)?.slice(0, keys.length) ?? last;
       if (rows.length < size) break;
+      size = Math.min(PAGE_ROWS_MAX, Math.ceil(size * PAGE_CHARACTERS / text.length));
     }
   }
   await take(writer.end());

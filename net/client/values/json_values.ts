@@ -3,7 +3,7 @@
  * `{"base64":"…"}`, and an infinity becomes `{"real":"Infinity"}`. A real that has an integer value becomes
  * `{"real":3}`.
  */
-import type { SqlParameter, SqlParameters, SqlValue } from "./row_types.ts";
+import type { SqlParameter, SqlParameters, SqlStatement, SqlValue } from "./row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 
 type JsonValue = null | boolean | number | string | { readonly [tag: string]: number | string };
@@ -93,6 +93,16 @@ export function encodeParameters(
     encoded[name] = encodeParameter(value, `${path}.${name}`);
   }
   return encoded;
+}
+
+/** Encodes a statement, omitting `params` if there are none. */
+export function toStatementJson(
+  { sql, params }: SqlStatement,
+  path: string,
+): { sql: string; params?: object } {
+  const encoded = encodeParameters(params ?? [], path);
+  const isEmpty = Array.isArray(encoded) ? encoded.length === 0 : Object.keys(encoded).length === 0;
+  return isEmpty ? { sql } : { sql, params: encoded };
 }
 
 function decodeTagged(cell: object): SqlValue {

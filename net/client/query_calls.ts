@@ -1,0 +1,70 @@
+/** Implements `Database.query` and `Database.queryInto`. */
+import type { Call } from "./calls/attempt.ts";
+import type { ChunkSink } from "./calls/bounded_body.ts";
+import type { CallRunner } from "./calls/call_runner.ts";
+import type { DatabaseDefaults } from "./database.ts";
+import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
+import { toStatementJson } from "./values/json_values.ts";
+import { toColumns, toNumber, toRows } from "./values/results.ts";
+import type { QueryOptions, QueryResult, ReadLevel, SqlStatement } from "./values/row_types.ts";
+
+export interface QueryTarget {
+  readonly runner: CallRunner;
+  readonly defaults: DatabaseDefaults;
+  /** The database's URL path. */
+  readonly path: string;
+}
+
+export async function query<Row extends object>(
+  target: QueryTarget,
+  statement: SqlStatement,
+  options: QueryOptions,
+): Promise<QueryResult<Row>> {
+  const response = await target.runner.run(toCall(target, statement, options));
+  return {
+    rows: toRows<Row>(response, options),
+    columns: toColumns(response),
+    types: (response.types ?? []) as (string | null)[],
+    index: toNumber(response.index),
+    level: (response.level ?? levelOf(target, options) ?? "linearizable") as ReadLevel,
+    ageMs: typeof response.age_ms === "number" ? response.age_ms : undefined,
+    timeMs: toNumber(response.time_ms),
+  };
+}
+
+export async function queryInto(
+  target: QueryTarget,
+  statement: SqlStatement,
+  options: QueryOptions,
+  openSink: () => ChunkSink,
+): Promise<void> {
+  await target.runner.run({ ...toCall(target, statement, options), openSink });
+}
+
+const levelOf = ({ defaults }: QueryTarget, { level, asOf }: QueryOptions) =>
+  level ?? (asOf === undefined ? defaults.level : "as_of");
+
+function toCall(target: QueryTarget, statement: SqlStatement, options: QueryOptions): Call {
+  const { runner, defaults, path } = target;
+  const level = levelOf(target, options);
+  const index = options.index ?? (level === "index" ? runner.seenIndex : undefined);
+  const fields = {
+    ...toStatementJson(statement, "params"),
+    rows: "arrays",
+    ...(level === undefined ? {} : { level }),
+    ...(index === undefined ? {} : { index }),
+    ...(options.maxAgeMs === undefined ? {} : { max_age_ms: Math.round(options.maxAgeMs) }),
+    ...(options.asOf === undefined ? {} : { as_of: toPointInTime(options.asOf) }),
+  };
+  return {
+    method: "POST",
+    path: `${path}/query`,
+    body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeTimeoutMs(remainingMs) }),
+    marksReals: options.integers === "bigint",
+    isWrite: false,
+    repeat: "always",
+    purpose: level === undefined || level === "linearizable" ? "leader" : "any",
+    timeoutMs: options.timeoutMs ?? defaults.timeoutMs,
+    signal: options.signal,
+  };
+}

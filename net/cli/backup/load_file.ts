@@ -103,7 +103,9 @@ async function writeRowsThroughFile(
       for (const statement of statements) db.run(statement);
       return Promise.resolve({ index: 0 });
     };
-    rows = (await importIntoNew({ batch }, table, file, inspection, importOptions)).rows;
+    rows =
+      (await importIntoNew({ batch, insert: db.insert.bind(db) }, table, file, inspection, importOptions))
+        .rows;
     db.finish();
   });
   return { rows, index, isAppended: false, notes: [] };

@@ -1,4 +1,4 @@
-import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { messageOf } from "../terminal/describe_error.ts";
 import { keywordOf } from "../../common/sql_text.ts";
@@ -7,6 +7,9 @@ import { CREATES_SEQUENCE, CREATES_STATISTICS } from "./script_translator.ts";
 
 /** The statements that can safely run inside an implicit transaction. */
 const GROUPED: ReadonlySet<string> = new Set(["INSERT", "UPDATE", "DELETE", "REPLACE", "CREATE", "WITH"]);
+
+/** `insert` binds about this many values per statement, because each call into the driver has a fixed cost. */
+const INSERT_VALUES = 350;
 
 /**
  * A temporary SQLite file for running a script before the result is uploaded. The file is discarded on
@@ -20,6 +23,8 @@ export class PrivateDatabase implements Disposable {
    */
   #isGrouping = false;
   readonly #pythonDump = new PythonDump();
+  /** The prepared statements of `insert`, by table and row count. */
+  readonly #inserts = new Map<string, StatementSync>();
 
   constructor(path: string) {
     // Use the same settings as the sqlite3 shell. A dump may write to the schema table, insert child rows
@@ -58,13 +63,36 @@ export class PrivateDatabase implements Disposable {
       );
       return;
     }
-    if (!GROUPED.has(keyword)) this.#endGroup();
-    else if (!this.#db.isTransaction) {
-      this.#db.exec("BEGIN");
-      this.#isGrouping = true;
-    }
+    if (GROUPED.has(keyword)) this.#beginGroup();
+    else this.#endGroup();
     if (params === undefined) this.#db.exec(sql);
     else this.#db.prepare(sql).run(...(params as readonly SqlParameter[]).map(toNative));
+  }
+
+  /**
+   * @param table the table's quoted name
+   * @param values the values of all rows, `width` per row
+   */
+  insert(table: string, width: number, values: readonly (string | null)[]): void {
+    this.#beginGroup();
+    const step = Math.ceil(INSERT_VALUES / width) * width;
+    for (let at = 0; at < values.length; at += step) {
+      const part = values.slice(at, at + step);
+      const key = `${table} ${part.length}`;
+      let statement = this.#inserts.get(key);
+      if (statement === undefined) {
+        const rows = Array(part.length / width).fill(`(${Array(width).fill("?")})`);
+        // OR FAIL avoids a statement journal. The file is discarded after any failure.
+        this.#inserts.set(key, statement = this.#db.prepare(`INSERT OR FAIL INTO ${table} VALUES ${rows}`));
+      }
+      statement.run(...part);
+    }
+  }
+
+  #beginGroup(): void {
+    if (this.#db.isTransaction) return;
+    this.#db.exec("BEGIN");
+    this.#isGrouping = true;
   }
 
   #endGroup(): void {

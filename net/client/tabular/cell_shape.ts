@@ -65,6 +65,11 @@ const EXACT_DIGITS = 15;
 /** The maximum number of significant digits that a REAL can preserve. */
 const REAL_DIGITS_MAX = 17;
 
+const COMMA = 44;
+const MINUS = 45;
+const POINT = 46;
+const ZERO = 48;
+
 const EXPONENT = /^-?(\d+)([.,]\d+)?[eE]([+-]?)\d{1,3}$/;
 const INFINITY = /^-?(?:Inf|inf|Infinity)$/;
 const DECIMAL = /^-?(\d*)([.,])(\d+)$/;
@@ -77,18 +82,40 @@ const GROUPED = /^-?([1-9]\d{0,2})(?:([.,' \u00a0\u202f\u2009\u2019])\d{3})(?:\2
 /** Longer cells are always text. The limit also keeps the regular expressions below from being slow. */
 const LENGTH_MAX = 100;
 
+/**
+ * A fast path for the most common cells, which SQLite reads as they are: short numbers such as `-12` and
+ * `0.5`, and ISO dates. Returns 0 for any other text.
+ */
+export function plainShapeOf(text: string): number {
+  if (text.length >= 10 && text.charCodeAt(4) === MINUS) return SURE_DATE.test(text) ? SHAPE.date : 0;
+  if (text.length > EXACT_DIGITS) return 0;
+  const start = text.charCodeAt(0) === MINUS ? 1 : 0;
+  let point = -1;
+  for (let at = start; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === POINT && point < 0) point = at;
+    else if (code < ZERO || code > ZERO + 9) return 0;
+  }
+  const wholeDigits = (point < 0 ? text.length : point) - start;
+  const isZero = text.charCodeAt(start) === ZERO;
+  if (wholeDigits === 0 || (isZero && wholeDigits > 1) || point === text.length - 1) return 0;
+  if (point < 0) return isZero && start > 0 ? 0 : SHAPE.integer;
+  return text.length - point === 4 && wholeDigits <= 3 && !isZero ? SHAPE.pointOrGroup : SHAPE.point;
+}
+
 /** @param text a trimmed, nonempty cell */
-export function shapeOf(text: string): number {
+export const shapeOf = (text: string): number => plainShapeOf(text) || generalShapeOf(text);
+
+/** Like `shapeOf`, but without the fast path. */
+export function generalShapeOf(text: string): number {
   if (text.length > LENGTH_MAX) return SHAPE.text;
   const code = text.charCodeAt(0);
-  const isDigit = code >= 48 && code <= 57;
+  const isDigit = code >= ZERO && code <= ZERO + 9;
   if (!isDigit && INFINITY.test(text)) return SHAPE.infinity;
-  if (!isDigit && code !== 45 && code !== 46 && code !== 44) {
+  if (!isDigit && code !== MINUS && code !== POINT && code !== COMMA) {
     return isMonthFirstName(text) ? dateShape(text) : SHAPE.text;
   }
-  const isShort = text.length <= EXACT_DIGITS;
-  if (isShort && /^-?[1-9]\d*$|^0$/.test(text)) return SHAPE.integer;
-  if (text.length === 10 && SURE_DATE.test(text)) return SHAPE.date;
+  if (text === "0") return SHAPE.integer;
   return numberShape(text) || (isDigit ? dateShape(text) : SHAPE.text);
 }
 
@@ -160,8 +187,17 @@ const YEAR_LAST = new RegExp(`^(\\d{1,2})([-/.])(\\d{1,2})\\2(\\d{4}|\\d\\d)${TI
 const NAMED_MIDDLE = new RegExp(`^(\\d{1,2})[-. ]{1,2}${MONTH}[- ,]{1,2}(\\d{4})${TIME}`, "i");
 const NAMED_FIRST = new RegExp(`^${MONTH} (\\d{1,2}),? (\\d{4})${TIME}`, "i");
 
-/** A fast path that matches ISO dates whose day is 28 or less, since those days exist in every month. */
-const SURE_DATE = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])$/;
+/** The days that exist in every year. */
+const SURE_DAY =
+  "(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31)";
+const SURE_TIME = "[T ](?:[01]\\d|2[0-3]):[0-5]\\d(?::[0-5]\\d(?:\\.\\d{1,9})?)?Z?";
+/**
+ * Matches ISO dates and times that are valid without consulting a calendar. The year 0000 is accepted only
+ * without a time and with a day up to 28.
+ */
+const SURE_DATE = new RegExp(
+  `^(?:(?!0000)\\d{4}-${SURE_DAY}(?:${SURE_TIME})?|0000-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\\d|2[0-8]))$`,
+);
 
 /**
  * Matches the formats that SQLite's date functions accept. Those functions do not accept `PM`, `UTC` or

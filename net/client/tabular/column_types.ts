@@ -5,6 +5,7 @@ import {
   INTEGERS,
   ISO_DATE,
   NUMBERS,
+  plainShapeOf,
   POINTS,
   SHAPE,
   shapeOf,
@@ -48,13 +49,14 @@ export class ColumnProfile {
     }
     // A single text cell makes the whole column text, so there is no need to examine more.
     if (this.shapes & SHAPE.text) return;
-    const text = cell.trim();
+    const plain = plainShapeOf(cell);
+    const text = plain === 0 ? cell.trim() : cell;
     if (text === "") return;
-    const shape = knownShape ?? shapeOf(text);
-    if (this.#localized === undefined && shape !== SHAPE.infinity) {
+    const shape = knownShape ?? (plain || shapeOf(text));
+    if (plain === 0 && this.#localized === undefined && shape !== SHAPE.infinity) {
       if (!(shape & DATES ? ISO_DATE : SQLITE_NUMBER).test(text)) this.#localized = { line, value: text };
     }
-    if (shape & FRACTIONS) this.#noteFraction(text, line);
+    if (shape & FRACTIONS) this.#noteFraction(text, line, plain !== 0);
     if ((this.shapes & shape) === shape) return;
     for (let bit = 1; bit <= SHAPE.text; bit <<= 1) {
       if (shape & bit && !(this.shapes & bit)) this.#first.set(bit, { line, value: cut(cell) });
@@ -66,9 +68,10 @@ export class ColumnProfile {
    * Tracks trailing zeros after the decimal separator. A value such as 1.10 may be a version number. That is
    * unlikely if all values have the same number of decimal places, or if any value has thousands separators.
    */
-  #noteFraction(text: string, line: number): void {
-    if (text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
-    const digits = text.length - 1 - Math.max(text.lastIndexOf("."), text.lastIndexOf(","));
+  #noteFraction(text: string, line: number, isPlain: boolean): void {
+    if (!isPlain && text.replace(/^-|\d/g, "").length > 1) this.#hasGroups = true;
+    const separator = isPlain ? text.indexOf(".") : Math.max(text.lastIndexOf("."), text.lastIndexOf(","));
+    const digits = text.length - 1 - separator;
     this.#fractionDigits ??= digits;
     if (digits !== this.#fractionDigits) this.#isUneven = true;
     if (digits > 1 && this.#zero === undefined && text.endsWith("0")) this.#zero = { line, value: text };

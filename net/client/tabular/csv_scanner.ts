@@ -31,6 +31,7 @@ export interface CsvDialect {
 /** The maximum cell length. Without this limit, an unclosed quote could consume all memory. */
 const CELL_CHARACTERS_MAX = 16 * 1024 * 1024;
 
+const SPACE = 32;
 const LF = 10;
 const CR = 13;
 
@@ -82,7 +83,10 @@ export class CsvScanner {
       if (this.#state === "quoted") at = this.#quoted(text, at);
       else if (this.#state === "closed") at = this.#closed(text, at);
       else if (this.#state === "escaped") at = this.#escaped(text, at);
-      else at = this.#plain(text, at);
+      else {
+        const end = this.#simpleCells(text, at);
+        at = end > at ? end : this.#plain(text, at);
+      }
     }
     if (this.#before.length > CELL_CHARACTERS_MAX) {
       if (this.#isInQuotes) throw this.#notClosed();
@@ -118,13 +122,38 @@ export class CsvScanner {
     );
   }
 
+  /**
+   * A fast path for consecutive unquoted cells in one row. It stops before a cell that starts with a quote or a
+   * space, or that continues in the next chunk.
+   */
+  #simpleCells(text: string, from: number): number {
+    if (this.#state !== "start" || this.#before !== "" || this.#isSpaced) return from;
+    const delimiter = this.#delimiter;
+    const row = this.#row;
+    let start = from;
+    for (let at = from; at < text.length; at++) {
+      let code = text.charCodeAt(at);
+      if (code === this.#quoteCode || code === SPACE) break;
+      while (code !== delimiter && code !== LF && code !== CR) {
+        if (++at === text.length) return start;
+        code = text.charCodeAt(at);
+      }
+      row.push(at === start ? null : text.slice(start, at));
+      start = at + 1;
+      if (code === delimiter) continue;
+      this.#afterCell(code);
+      break;
+    }
+    return start;
+  }
+
   /** Scans from `from` to the end of an unquoted cell or of the chunk. */
   #plain(text: string, from: number): number {
     const delimiter = this.#delimiter;
     if (this.#state === "start") {
       // Spaces may precede an opening quote.
       let at = from;
-      while (text.charCodeAt(at) === 32 && delimiter !== 32) at++;
+      while (text.charCodeAt(at) === SPACE && delimiter !== SPACE) at++;
       if (text.charCodeAt(at) === this.#quoteCode && this.#before.trim() === "") {
         this.#before = "";
         this.#quoteLine = this.#line;
@@ -198,7 +227,7 @@ export class CsvScanner {
       this.#row.push(this.#before);
       this.#before = "";
       this.#afterCell(code);
-    } else if (code !== 32 && code !== 9) {
+    } else if (code !== SPACE && code !== 9) {
       const cell = this.#before.slice(-40);
       throw new TabularError(
         `line ${this.#line} continues after a closing quote: …${cell}${this.#quote}${

@@ -106,15 +106,25 @@ export class WrongEncoding extends TabularError {}
  * Yields the decoded text in chunks, without a byte order mark. Invalid bytes are never replaced.
  *
  * @param onBytes receives the number of file bytes read so far
+ * @param pieceBytes the maximum number of bytes to decode into one chunk
  * @throws WrongEncoding
  */
 export async function* fileText(
   source: FileSource,
   { encoding, isCompressed }: FileEncoding,
   onBytes?: (bytes: number) => void,
+  pieceBytes = Infinity,
 ): AsyncGenerator<string> {
   const decoder = new TextDecoder(encoding, { fatal: true });
+  const lenient = decoder.encoding === "utf-8" ? new TextDecoder("utf-8", { ignoreBOM: true }) : undefined;
+  let endedWithAscii = false;
   const decode = (bytes?: Uint8Array): string => {
+    // UTF-8 between two ASCII bytes has no partial characters. The lenient decoder is faster, and its result is
+    // correct unless it contains a replacement character.
+    const followsAscii = endedWithAscii;
+    endedWithAscii = (bytes?.at(-1) ?? 0xff) < 0x80;
+    const text = followsAscii && endedWithAscii ? lenient?.decode(bytes) : undefined;
+    if (text?.includes("\ufffd") === false) return text;
     try {
       return bytes === undefined ? decoder.decode() : decoder.decode(bytes, { stream: true });
     } catch (cause) {
@@ -127,8 +137,10 @@ export async function* fileText(
     }
   };
   for await (const chunk of each(openContent(source, isCompressed, onBytes))) {
-    const text = decode(chunk);
-    if (text !== "") yield text;
+    for (let at = 0; at < chunk.length; at += pieceBytes) {
+      const text = decode(chunk.subarray(at, at + pieceBytes));
+      if (text !== "") yield text;
+    }
   }
   const rest = decode();
   if (rest !== "") yield rest;

@@ -3,6 +3,7 @@ import { type CallOptions, type Database, isWalraftError, type SqlStatement } fr
 import { columnDefinition, columnValue, RowEncoder } from "./row_encoder.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameColumns } from "./csv_layout.ts";
+import type { Cell } from "./csv_scanner.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { isUneven, readRows } from "./read_rows.ts";
 import { findRejectedLine, isRejectedRow, rejectedRowError, withMessage } from "./rejected_row.ts";
@@ -60,9 +61,14 @@ export interface ImportResult {
 /** The database methods that an import needs. */
 export type ImportDatabase = Pick<Database, "query" | "batch" | "transaction" | "lastIndex">;
 
-/** The one database method that is needed for an import into a database without tables. */
+/** The database methods that are needed for an import into a database without tables. */
 export interface BatchTarget {
   batch(statements: readonly SqlStatement[], options?: CallOptions): Promise<BatchOutcome>;
+  /**
+   * Inserts rows into a table, given its quoted name and the rows' values in one list. Only a local database has
+   * this method, for which binding parameters is faster than unpacking JSON.
+   */
+  insert?(table: string, width: number, values: readonly Cell[]): void;
 }
 
 interface BatchOutcome {
@@ -250,22 +256,30 @@ class ImportJob {
     const encoder = new RowEncoder(this.#columns, this.#inspection);
     const width = this.#inspection.layout.names.length;
     const skipsUneven = this.#inspection.layout.format === "csv" && this.#inspection.uneven === "skip";
+    const binds = this.#database.insert !== undefined && this.#target === undefined && encoder.canBind;
+    if (binds) await this.#send();
     let [rows, characters, parts] = [0, 0, [] as string[]];
     for await (const chunk of readRows(source, this.#inspection.layout)) {
       signal?.throwIfAborted();
+      const bound: Cell[] = [];
       for (let i = 0; i < chunk.cells.length; i++) {
         const cells = chunk.cells[i] as (string | null)[];
         if (skipsUneven && isUneven(cells, width)) continue;
         const line = chunk.lines[i] as number;
+        rows++;
+        if (binds) {
+          encoder.bind(cells, line, bound);
+          continue;
+        }
         const values = encoder.encode(cells, line);
         const text = this.#target === undefined ? values : `${values.slice(0, -1)},${line}]`;
         parts.push(text);
-        rows++;
         characters += text.length;
         if (characters < STATEMENT_CHARACTERS) continue;
         await this.#add(parts, rows);
         [characters, parts] = [0, []];
       }
+      if (binds) this.#database.insert?.(this.#staging, this.#columns.length, bound);
       onProgress?.({ rows, bytes: chunk.bytes });
     }
     await this.#add(parts, rows);

@@ -1,5 +1,5 @@
-/** Encodes a file's rows as JSON arrays for SQLite to unpack. */
-import { NUMBERS, shapeOf, toIsoDate, toNumberLiteral } from "./cell_shape.ts";
+/** Encodes a file's rows as JSON arrays for SQLite to unpack, or as parameters for a local database. */
+import { NUMBERS, plainShapeOf, SHAPE, shapeOf, toIsoDate, toNumberLiteral } from "./cell_shape.ts";
 import type { Cell, Row } from "./csv_scanner.ts";
 import { blobDigits, booleanOf, classifyCell } from "./target_cells.ts";
 import { convertsNothing } from "./target_table.ts";
@@ -63,6 +63,28 @@ export class RowEncoder {
     return `${text}]`;
   }
 
+  /** Whether `bind` supports these columns. */
+  get canBind(): boolean {
+    return !this.#isJson && this.#columns.every(({ type }) => type !== "any" && type !== "blob");
+  }
+
+  /**
+   * Like `encode`, but appends one parameter per column to `values`. Numbers stay text, so the table must have
+   * the column types from `columnDefinition`, which make SQLite convert them.
+   */
+  bind(row: Readonly<Row>, line: number, values: Cell[]): void {
+    for (const column of this.#columns) {
+      const cell = row[column.position] ?? null;
+      if (cell === null) values.push(column.type === "text" && this.#empty !== "null" ? "" : null);
+      else if (cell === this.#nullText) values.push(null);
+      else if (column.type === "text" || isStoredAsWritten(cell, column)) values.push(cell);
+      else {
+        const literal = toLiteral(cell, column, line);
+        values.push(literal === "null" ? null : column.type === "date" ? literal.slice(1, -1) : literal);
+      }
+    }
+  }
+
   #ofCell(cell: Cell, column: ColumnPlan, line: number, isQuoted: boolean): string {
     const { type, mixed } = column;
     if (cell === null) return type === "text" || (type === "any" && !mixed?.numbers) ? this.#empty : "null";
@@ -99,9 +121,18 @@ function toMixedLiteral(cell: string, column: ColumnPlan, line: number, isQuoted
     : JSON.stringify(cell);
 }
 
+/** A fast path for numbers and dates that need no conversion. It may return false for such a cell. */
+function isStoredAsWritten(cell: string, { type, decimal }: ColumnPlan): boolean {
+  const shape = plainShapeOf(cell);
+  if (shape === SHAPE.date) return type === "date";
+  return shape !== 0 && (type === "integer" || type === "real") &&
+    (shape === SHAPE.integer || decimal === ".");
+}
+
 function toLiteral(cell: string, column: ColumnPlan, line: number): string {
   const { type, decimal, dates } = column;
   if (type === "text" || type === "any") return JSON.stringify(cell);
+  if (isStoredAsWritten(cell, column)) return type === "date" ? `"${cell}"` : cell;
   if (cell.trim() === "") return "null";
   if (type === "date") {
     const date = toIsoDate(cell, dates);

@@ -8,6 +8,7 @@ import { fileSource } from "./page_source.ts";
 import { INVALID_SYSTEM_TABLES } from "./procedures/system_table_changes.ts";
 import { INVALID_KEY_TABLES } from "./writer/key_table.ts";
 import { ReaderSession } from "./reader_session.ts";
+import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "./session_limits.ts";
 import type { SqlParameters } from "./values.ts";
 
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0";
@@ -19,7 +20,13 @@ const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' AND 
  */
 export async function checkDatabaseFile(
   path: string,
-  options: { engineFor: EngineFor; disk: Disk; clock: Clock; random: Random },
+  options: {
+    engineFor: EngineFor;
+    disk: Disk;
+    clock: Clock;
+    random: Random;
+    limits?: Partial<SessionLimits>;
+  },
 ): Promise<{ pageSize: number; pageCount: number }> {
   const file = options.disk.openFile(path, "read");
   try {
@@ -36,6 +43,7 @@ export async function checkDatabaseFile(
     const module = await options.engineFor(isUtf16(header));
     const session = await ReaderSession.open({
       ...options,
+      limits: withLargeCache(options.limits),
       module,
       source,
       cancel: { isCancelled: () => false },
@@ -49,6 +57,15 @@ export async function checkDatabaseFile(
   } finally {
     file.close();
   }
+}
+
+/**
+ * `integrity_check` looks up every row in every index. If an index does not fit in the page cache, each lookup
+ * reads a page from the file. The cache therefore gets a quarter of the heap limit, which `--memory` lowers.
+ */
+function withLargeCache(given: Partial<SessionLimits> | undefined): SessionLimits {
+  const limits = { ...DEFAULT_SESSION_LIMITS, ...given };
+  return { ...limits, cacheKib: Math.max(limits.cacheKib, Math.floor(limits.heapBytesMax / 4 / 1024)) };
 }
 
 /** Runs queries that return strings. All of them share one time limit. */

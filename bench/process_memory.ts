@@ -17,6 +17,11 @@ export function fileBackedBytes(processId: number): number {
   return 1024 * Number(/^RssFile:\s+(\d+) kB/m.exec(textOf(`/proc/${processId}/status`))?.[1] ?? 0);
 }
 
+/** Returns the highest resident memory of a running process so far, or 0 if it is unknown. Linux only. */
+export function peakResidentBytes(processId: number): number {
+  return 1024 * Number(/^VmHWM:\s+(\d+) kB/m.exec(textOf(`/proc/${processId}/status`))?.[1] ?? 0);
+}
+
 /** Returns the CPU seconds used so far by a process and its descendants. Linux only. */
 export function processSeconds(processId: number): number {
   const TICKS_PER_SECOND = 100;

@@ -159,6 +159,7 @@ for (
     ["page_read_bench.ts", "--smoke"],
     ["mounted_bench.ts", "--smoke"],
     ["branch_bench.ts", "4"],
+    ["import_bench.ts", "--smoke"],
   ] as const
 ) {
   Deno.test(`${script} runs`, async () => {
@@ -179,7 +180,7 @@ Deno.test({
     const args = ["run", "-A", new URL("restore_bench.ts", import.meta.url).pathname, "1", "1"];
     const { stdout, stderr } = await new Deno.Command(Deno.execPath(), { args, stdin: "null" }).output();
     const text = new TextDecoder();
-    strictEqual(text.decode(stdout).match(/^\| (folder|MinIO) /gm)?.length, 6, text.decode(stderr));
+    strictEqual(text.decode(stdout).match(/^\| restore of .* MB\/s/gm)?.length, 2, text.decode(stderr));
   },
 });
 

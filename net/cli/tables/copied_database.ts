@@ -74,10 +74,13 @@ export class CopiedDatabase implements Disposable {
   }
 }
 
-/** Returns SQL that converts text with a NUL or U+0001 to U+0001 followed by a JSON string. */
+/**
+ * Returns a result column in which text that contains NUL, or starts with U+0001, becomes U+0001 followed by a
+ * JSON string.
+ */
 const escaped = (name: string): string =>
-  `iif(typeof(${name}) = 'text' AND (instr(${name}, char(0)) OR instr(${name}, char(1))),
-     char(1) || json_quote(${name} || ''), ${name})`;
+  `CASE WHEN typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR unicode(${name}) = 1)
+     THEN char(1) || json_quote(${name} || '') ELSE ${name} END AS ${name}`;
 
 function* unescaped(chunks: Iterable<SqlRowArray[]>): Generator<SqlRowArray[]> {
   const restore = (value: SqlValue): SqlValue =>

@@ -213,6 +213,9 @@ export function onSnapshotInstalled(state: RaftState, metadata: SnapshotMetadata
 
 export function onReadIndexReply(state: RaftState, message: ReadIndexReply): void {
   if (message.from !== state.leaderId || !state.forwardedReads.responded(message.context)) return;
+  // The read index is committed. If the local entry there is from the leader's term, the logs match up to it,
+  // so the read need not wait for the leader to announce the commit.
+  if (!message.rejected && state.log.termAt(message.index) === message.term) state.commitTo(message.index);
   state.respondToRead(message.context, message.index, message.rejected);
 }
 

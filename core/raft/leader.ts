@@ -5,7 +5,7 @@ import { encodeMembership, isJoint, isSpare, leaveJoint, type Membership } from 
 import { type AppendReply, EntryType, type HeartbeatReply, type ReadIndexMessage } from "./message.ts";
 import { type ChangeRejection, type MembershipChange, planChange } from "./plan_change.ts";
 import { Progress } from "./progress.ts";
-import { isOnlyVoter, quorumValue, quorumWith } from "./quorum.ts";
+import { isOnlyVoter, isQuorumOfTwo, quorumValue, quorumWith } from "./quorum.ts";
 import { ReadRounds, type WaitingRead } from "./read_index.ts";
 import { needsCommitNotice, replicate, retryIndexFor, sendHeartbeat } from "./replication.ts";
 import type { RaftState } from "./state.ts";
@@ -206,8 +206,18 @@ export class Leader {
     this.#confirmReads();
   }
 
-  onReadIndex(message: ReadIndexMessage): void {
-    this.read({ context: message.context, from: message.from, count: 1 });
+  /**
+   * The request shows that the follower was still in this term after its read began. If the follower and this
+   * leader form a quorum, no newer leader existed at that time, so the read needs no round. The request may
+   * have been delayed for any length of time, so it confirms no other read and no lease.
+   */
+  onReadIndex({ context, from }: ReadIndexMessage): void {
+    const { commitIndex, membership, id } = this.#state;
+    const read: WaitingRead = { context, from, count: 1 };
+    const isConfirmed = commitIndex >= this.#termStart && isQuorumOfTwo(membership, id, from);
+    // A read under a lease is just as fast, and it keeps the lease in use.
+    if (isConfirmed && !this.#lease.holds) this.#respond(read, commitIndex, false);
+    else this.read(read);
   }
 
   /**

@@ -52,6 +52,11 @@ export function isOnlyVoter({ voters, votersOutgoing }: Electorate, id: NodeId):
   return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
 }
 
+/** Whether the voters among these two nodes form a quorum, in both halves of a joint configuration. */
+export function isQuorumOfTwo(electorate: Electorate, one: NodeId, other: NodeId): boolean {
+  return quorumValue(electorate, (id) => id === one || id === other ? 1 : 0) >= 1;
+}
+
 export type VoteOutcome = "won" | "lost" | "open";
 
 function majorityOutcome(

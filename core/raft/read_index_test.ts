@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { RaftFixture } from "../../tests/support/raft_fixture.ts";
+import { BENCH_OPTIONS, RaftFixture } from "../../tests/support/raft_fixture.ts";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import { ForwardedReads, ReadRounds, type WaitingRead } from "./read_index.ts";
 
@@ -113,6 +113,50 @@ Deno.test("readIndex() ignores a late heartbeat response from an earlier round",
   deepStrictEqual(bench.reads.map(({ context }) => context), [1]);
   bench.heartbeatReply(3, 2);
   deepStrictEqual(bench.reads.map(({ context }) => context), [1, 2]);
+});
+
+/** Delivers a follower's read request to node 1, and returns the indexes in the immediate responses. */
+function requestRead(bench: RaftFixture, from: number, term = bench.raft.term): (number | "rejected")[] {
+  bench.receive({ kind: "read_index", from, to: 1, term, context: 9 });
+  return bench.sent("read_index_reply").map(({ index, rejected }) => rejected ? "rejected" : index);
+}
+
+Deno.test("a follower's request confirms its read only if the two nodes form a quorum", () => {
+  const cases = [
+    { voters: [1, 2], from: 2, responses: [2] },
+    { voters: [1, 2, 3], from: 2, responses: [2] },
+    { voters: [1, 2, 3], from: 6, responses: [] },
+    { voters: [1, 2, 3], from: 7, responses: [] },
+    { voters: [1, 2, 3], from: 99, responses: [] },
+    { voters: [1, 2, 3, 4], from: 2, responses: [] },
+    { voters: [1, 2, 3, 4, 5], from: 2, responses: [] },
+  ];
+  for (const { voters, from, responses } of cases) {
+    const bench = new RaftFixture({ membership: membershipOf(voters, [6], [7]) });
+    bench.lead();
+    for (const voter of voters.slice(1)) bench.acknowledge(voter, 2);
+    deepStrictEqual(requestRead(bench, from), responses, `node ${from} with voters ${voters}`);
+  }
+});
+
+Deno.test("a follower's request from another term confirms no read", () => {
+  const bench = new RaftFixture();
+  bench.lead();
+  bench.acknowledge(2, 2);
+  deepStrictEqual(requestRead(bench, 2, bench.raft.term - 1), ["rejected"]);
+  deepStrictEqual(requestRead(bench, 2, bench.raft.term + 1), ["rejected"]);
+  strictEqual(bench.raft.role, "follower");
+});
+
+Deno.test("followers' requests do not keep a leader in office", () => {
+  const bench = new RaftFixture();
+  bench.lead();
+  bench.acknowledge(2, 2);
+  for (let i = 0; i < 2 * BENCH_OPTIONS.electionTicks; i++) {
+    requestRead(bench, 2);
+    bench.tick();
+  }
+  strictEqual(bench.raft.role, "follower");
 });
 
 Deno.test("readIndex() on a follower ignores responses from a former leader", () => {

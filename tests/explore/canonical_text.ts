@@ -8,14 +8,14 @@ import { OPENED } from "./core_copy.ts";
 /** Maps each node ID to its new ID. ID 0 means "none" and maps to itself. */
 export type Renaming = readonly number[];
 
-/** All permutations of three node IDs, starting with the identity. */
+/** All permutations of the IDs of the three initial voters, starting with the identity. */
 export const RENAMINGS: readonly Renaming[] = [
-  [0, 1, 2, 3],
-  [0, 1, 3, 2],
-  [0, 2, 1, 3],
-  [0, 2, 3, 1],
-  [0, 3, 1, 2],
-  [0, 3, 2, 1],
+  [0, 1, 2, 3, 4],
+  [0, 1, 3, 2, 4],
+  [0, 2, 1, 3, 4],
+  [0, 2, 3, 1, 4],
+  [0, 3, 1, 2, 4],
+  [0, 3, 2, 1, 4],
 ];
 
 const named = (plain: readonly string[], priv: readonly string[]): ReadonlySet<string> =>

@@ -1,8 +1,8 @@
 /**
- * Invariants that span all three nodes in one cluster state (Raft paper, figure 3). If a check finds a
+ * Invariants that span all nodes in one cluster state (Raft paper, figure 3). If a check finds a
  * violation, it returns a description.
  */
-import type { Term } from "../../core/base/ids.ts";
+import type { NodeId, Term } from "../../core/base/ids.ts";
 import type { EntryFacts, NodeFacts } from "./node_facts.ts";
 
 interface Commit extends EntryFacts {
@@ -15,14 +15,15 @@ export function checkCluster(nodes: readonly NodeFacts[], commits: readonly Comm
 
 /**
  * Checks that committed entries are durable on a majority. Checking the last committed entry is enough,
- * because its hash covers all earlier entries.
+ * because its hash covers all earlier entries. During a membership change, any node's voters may form the
+ * majority.
  */
 function checkMajority(nodes: readonly NodeFacts[], commits: readonly Commit[]): string | undefined {
   const index = commits.length;
   const hash = commits[index - 1]?.hash;
-  let holders = 0;
-  for (const { disk } of nodes) if (disk[index - 1]?.hash === hash) holders++;
-  if (holders * 2 > nodes.length) return undefined;
+  const holds = (id: NodeId): boolean => nodes[id - 1]!.disk[index - 1]?.hash === hash;
+  if (nodes.some(({ voters }) => voters.filter(holds).length * 2 > voters.length)) return undefined;
+  const holders = nodes.filter(({ id }) => holds(id)).length;
   return `Committed is durable: entry ${index} is committed and on ${holders} of ${nodes.length} disks`;
 }
 

@@ -1,6 +1,6 @@
 /** The kinds of events that can occur in a cluster state. */
 import type { NodeId } from "../../core/base/ids.ts";
-import type { Budget } from "./scope.ts";
+import { type Budget, NODES_MAX } from "./scope.ts";
 
 export const EVENT_KINDS = [
   "deliver",
@@ -12,6 +12,7 @@ export const EVENT_KINDS = [
   "tick",
   "crash",
   "transfer",
+  "change",
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 
@@ -35,14 +36,14 @@ export const COST: Readonly<Partial<Record<EventKind, keyof Budget>>> = {
 
 /** Packs an event into one number, which is stored with each state. */
 export function encodeEvent({ kind, node, argument }: ClusterEvent): number {
-  return (argument * 4 + node) * EVENT_KINDS.length + EVENT_KINDS.indexOf(kind);
+  return (argument * NODES_MAX + node - 1) * EVENT_KINDS.length + EVENT_KINDS.indexOf(kind);
 }
 
 export function decodeEvent(code: number): ClusterEvent {
   const rest = Math.floor(code / EVENT_KINDS.length);
   return {
     kind: EVENT_KINDS[code % EVENT_KINDS.length]!,
-    node: rest % 4,
-    argument: Math.floor(rest / 4),
+    node: rest % NODES_MAX + 1,
+    argument: Math.floor(rest / NODES_MAX),
   };
 }

@@ -2,8 +2,8 @@
 import { type Budget, BUDGET_MAX, BUDGET_NAMES } from "./scope.ts";
 
 export interface ClusterState {
-  /** Local states of nodes 1, 2 and 3. */
-  readonly nodes: readonly [number, number, number];
+  /** The local state of each node, starting with node 1. */
+  readonly nodes: readonly number[];
   readonly history: number;
   /** The consumed budget, packed into bit fields. */
   readonly used: number;

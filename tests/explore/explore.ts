@@ -17,7 +17,7 @@ const HELP = `Explores the Raft core breadth first and checks its invariants in 
   ${BUDGET_NAMES.map((name) => `--${name} N`).join("  ")}
                  override the scope's budget, 0 to ${BUDGET_MAX}
 
-${[...SCOPES, TWO_TERMS].map(({ name, story }) => `  ${name.padEnd(14)} ${story}`).join("\n")}`;
+${[...SCOPES, TWO_TERMS].map(({ name, story }) => `  ${name.padEnd(16)} ${story}`).join("\n")}`;
 
 const NUMBERS = ["depth", "states", ...BUDGET_NAMES] as const;
 

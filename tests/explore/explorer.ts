@@ -35,8 +35,8 @@ export interface Bounds {
   readonly depthMax: number;
   readonly statesMax: number;
   /**
-   * Whether states that differ only by a permutation of node IDs count as one state. This option is turned
-   * off only to test the symmetry reduction itself.
+   * Whether states that differ only by a permutation of node IDs count as one state. By default they do,
+   * unless the scope treats particular nodes differently.
    */
   readonly symmetric?: boolean;
   /** Called for each new state. */
@@ -54,7 +54,9 @@ export class Explorer {
   constructor(world: World, bounds: Bounds) {
     this.#world = world;
     this.#bounds = bounds;
-    this.#hasher = new StateHasher(world, bounds.symmetric ?? true);
+    const { start, isCut, actors } = world.scope;
+    const namesNodes = start.change !== undefined || isCut !== undefined || actors !== undefined;
+    this.#hasher = new StateHasher(world, bounds.symmetric ?? !namesNodes);
   }
 
   run(onDepth: (report: DepthReport) => void = () => {}): Exploration {

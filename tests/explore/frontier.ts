@@ -7,17 +7,16 @@ export class Frontier {
   #count = 0;
 
   push(id: number, { nodes, history, used, messages }: ClusterState): void {
-    const length = 7 + messages.length;
+    const length = 5 + nodes.length + messages.length;
     if (this.#end + length > this.#values.length) this.#grow(this.#end + length);
     const values = this.#values;
     let at = this.#end;
     values[at++] = id;
-    values[at++] = nodes[0];
-    values[at++] = nodes[1];
-    values[at++] = nodes[2];
     values[at++] = history;
     values[at++] = used;
+    values[at++] = nodes.length;
     values[at++] = messages.length;
+    for (const node of nodes) values[at++] = node;
     for (const message of messages) values[at++] = message;
     this.#end = at;
     this.#count++;
@@ -30,14 +29,15 @@ export class Frontier {
   *states(): Iterable<{ readonly id: number; readonly state: ClusterState }> {
     const values = this.#values;
     for (let at = 0; at < this.#end;) {
-      const messagesAt = at + 7;
-      const end = messagesAt + values[at + 6]!;
+      const nodesAt = at + 5;
+      const messagesAt = nodesAt + values[at + 3]!;
+      const end = messagesAt + values[at + 4]!;
       yield {
         id: values[at]!,
         state: {
-          nodes: [values[at + 1]!, values[at + 2]!, values[at + 3]!],
-          history: values[at + 4]!,
-          used: values[at + 5]!,
+          nodes: Array.from(values.subarray(nodesAt, messagesAt)),
+          history: values[at + 1]!,
+          used: values[at + 2]!,
           messages: Array.from(values.subarray(messagesAt, end)),
         },
       };

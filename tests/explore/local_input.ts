@@ -1,4 +1,5 @@
 import type { Message } from "../../core/raft/message.ts";
+import type { MembershipChange } from "../../core/raft/plan_change.ts";
 import type { CrashPoint, RaftNode } from "../support/raft_node.ts";
 
 /** An input to one node. */
@@ -11,7 +12,8 @@ export type LocalInput =
   | { readonly kind: "read"; readonly context: number }
   | { readonly kind: "tick" }
   | { readonly kind: "crash"; readonly point: CrashPoint }
-  | { readonly kind: "transfer"; readonly to: number };
+  | { readonly kind: "transfer"; readonly to: number }
+  | { readonly kind: "change"; readonly changes: readonly MembershipChange[] };
 
 /** Applies an input to the core and processes the resulting outputs, but leaves their syncs pending. */
 export function applyInput(node: RaftNode, input: LocalInput): void {
@@ -47,6 +49,9 @@ export function applyInput(node: RaftNode, input: LocalInput): void {
       break;
     case "transfer":
       raft.transferLeadership(input.to);
+      break;
+    case "change":
+      raft.proposeMembership(input.changes);
   }
   node.run();
 }

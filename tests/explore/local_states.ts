@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
+import type { LeaseOptions } from "../../core/raft/lease.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { RaftOptions } from "../../core/raft/options.ts";
 import type { Output, ReadState } from "../../core/raft/output.ts";
@@ -10,7 +11,7 @@ import { checkAtRest, checkOutput, checkSent } from "./local_checks.ts";
 import { applyInput, crashPoints, type LocalInput } from "./local_input.ts";
 import { MESSAGES_MAX, type MessageTable } from "./message_table.ts";
 import { factsOf, type NodeFacts } from "./node_facts.ts";
-import { isLost, type LostKind } from "./scope.ts";
+import { isLost, type Scope } from "./scope.ts";
 import { PartHashes } from "./part_hashes.ts";
 
 /** The effect of an input on one node. */
@@ -46,14 +47,6 @@ interface Path {
   readonly input: LocalInput;
 }
 
-export interface LocalStart {
-  /** The term of each log entry after the first entry. */
-  readonly terms: readonly number[];
-  readonly term: number;
-  /** Kinds of messages that the network loses. */
-  readonly lost: readonly LostKind[];
-}
-
 const KINDS: readonly LocalInput["kind"][] = [
   "deliver",
   "sync",
@@ -63,6 +56,7 @@ const KINDS: readonly LocalInput["kind"][] = [
   "tick",
   "crash",
   "transfer",
+  "change",
 ];
 
 /** The limits are so small that a few entries are enough to reach them. */
@@ -75,6 +69,8 @@ const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
   uncommittedBytesMax: 100,
 };
 
+const LEASE: LeaseOptions = { ms: 100, nowMs: () => 0, mayHavePromised: false };
+
 /**
  * Interns the states of individual nodes and memoizes their transitions. Cluster states are composed of these
  * local states, so the core runs only once for each combination of local state and input.
@@ -82,7 +78,7 @@ const OPTIONS: Omit<RaftOptions, "id" | "chainHash"> = {
 export class LocalStates {
   readonly #core: Core;
   readonly #messages: MessageTable;
-  readonly #startOf: (id: NodeId) => LocalStart;
+  readonly #scope: Scope;
   readonly #ids = new Map<string, number>();
   readonly #states: LocalState[] = [];
   readonly hashes = new PartHashes();
@@ -90,10 +86,10 @@ export class LocalStates {
   #responses: ReadState[] = [];
   #violation: string | undefined;
 
-  constructor(core: Core, messages: MessageTable, startOf: (id: NodeId) => LocalStart) {
+  constructor(core: Core, messages: MessageTable, scope: Scope) {
     this.#core = core;
     this.#messages = messages;
-    this.#startOf = startOf;
+    this.#scope = scope;
   }
 
   /** Returns the ID of a node's initial state. */
@@ -167,7 +163,7 @@ export class LocalStates {
     const isBroken = this.#violation !== undefined;
     const to = isBroken ? id : this.#intern(node, state.root, { before: state.path, input });
     if (!isBroken) this.#violation = checkAtRest(this.facts(to));
-    const { lost } = this.#startOf(state.root);
+    const { lost } = this.#scope;
     const sent = this.#sent.filter((each) => !isLost(each, lost)).map((each) => this.#messages.idOf(each));
     const responses = [...this.#responses];
     const violation = this.#violation;
@@ -189,9 +185,11 @@ export class LocalStates {
 
   #newNode(id: NodeId): RaftNode {
     const { logOf, membershipOf, RaftNode, testChainHash } = this.#core;
-    const { terms, term } = this.#startOf(id);
-    const disk = { hardState: { term, vote: 0 }, log: logOf(membershipOf([1, 2, 3]), terms), commitIndex: 1 };
-    const node = new RaftNode({ id, ...OPTIONS, chainHash: testChainHash }, disk, () => 0.5, {
+    const { start: { logs, term }, hasLeases } = this.#scope;
+    const log = logOf(membershipOf([1, 2, 3], logs.length > 3 ? [4] : []), logs[id - 1]!);
+    const disk = { hardState: { term, vote: 0 }, log, commitIndex: 1 };
+    const options = { id, ...OPTIONS, chainHash: testChainHash, ...(hasLeases ? { lease: LEASE } : {}) };
+    const node = new RaftNode(options, disk, () => 0.5, {
       send: (message) => {
         this.#violation ??= checkSent(node, message);
         this.#sent.push(message);

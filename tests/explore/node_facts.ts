@@ -7,6 +7,7 @@ export interface NodeFacts {
   readonly id: NodeId;
   readonly role: Role;
   readonly term: Term;
+  readonly voters: readonly NodeId[];
   readonly commitIndex: LogIndex;
   readonly publishedIndex: LogIndex;
   /** The entries starting at index 1. The model never compacts a log. */
@@ -29,6 +30,7 @@ export function factsOf(node: RaftNode): NodeFacts {
     id: node.id,
     role,
     term,
+    voters: node.raft.membership.voters,
     commitIndex,
     publishedIndex: node.publishedIndex,
     log: entriesOf(node.log),

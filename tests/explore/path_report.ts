@@ -65,6 +65,8 @@ function eventText(world: World, { nodes }: ClusterState, { kind, node, argument
     }
     case "transfer":
       return `node ${node} transfers leadership to ${argument}`;
+    case "change":
+      return `node ${node} proposes the membership change`;
   }
 }
 

@@ -14,6 +14,8 @@ export interface PlantedBug {
   readonly finds: RegExp;
 }
 
+const CONFIRMED_READ = "if (isConfirmed && !this.#lease.holds)";
+
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a restart loses the vote",
@@ -161,6 +163,79 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       file: "core/raft/leader.ts",
       find: "if (state.commitIndex >= this.#termStart) this.#serveReads();",
       replace: "this.#serveReads();",
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a follower's request confirms its read before the leader has committed in its term",
+    scope: "reads",
+    budget: { proposals: 1 },
+    lost: ["heartbeat"],
+    edit: {
+      file: "core/raft/leader.ts",
+      find: "commitIndex >= this.#termStart && isQuorumOfTwo(",
+      replace: "isQuorumOfTwo(",
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a read index commits an entry from another term",
+    scope: "divergent_reads",
+    edit: {
+      file: "core/raft/follower.ts",
+      find: "state.log.termAt(message.index) === message.term",
+      replace: "state.log.termAt(message.index) !== undefined",
+    },
+    finds: /^State machine safety/,
+  },
+  {
+    name: "a follower's request confirms the current read round",
+    scope: "late_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: CONFIRMED_READ,
+      replace: "this.#progress.get(from)!.readRound = this.#reads.newest; this.#confirmReads();" +
+        CONFIRMED_READ,
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a follower's request counts as a lease promise",
+    scope: "late_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: CONFIRMED_READ,
+      replace: "this.#progress.get(from)!.promisedFromMs = 0; this.#countPromises();" + CONFIRMED_READ,
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a learner's request confirms its read",
+    scope: "learner_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: "isQuorumOfTwo(membership, id, from)",
+      replace: "membership.voters.length <= 3",
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a follower's request confirms its read without a quorum of the outgoing voters",
+    scope: "joint_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: "isQuorumOfTwo(membership, id, from)",
+      replace: "isQuorumOfTwo({ ...membership, votersOutgoing: [] }, id, from)",
+    },
+    finds: /^Stale read/,
+  },
+  {
+    name: "a follower's request is counted in the configuration before its demotion",
+    scope: "demoted_reads",
+    edit: {
+      file: "core/raft/leader.ts",
+      find: "isQuorumOfTwo(membership, id, from)",
+      replace: "isQuorumOfTwo({ voters: [1, 2, 3], votersOutgoing: [] }, id, from)",
     },
     finds: /^Stale read/,
   },

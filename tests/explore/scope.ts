@@ -1,8 +1,12 @@
 /** A scope defines an exploration's initial state and how often each event may occur. */
 import type { NodeId, Term } from "../../core/base/ids.ts";
 import type { Message } from "../../core/raft/message.ts";
+import type { MembershipChange } from "../../core/raft/plan_change.ts";
 
-/** The maximum number of events of each kind, across all three nodes. */
+/** Nodes 1 to 3 start as voters. Node 4, if the scope has it, starts as a learner. */
+export const NODES_MAX = 4;
+
+/** The maximum number of events of each kind, across all nodes. */
 export interface Budget {
   /** A node times out and campaigns. */
   readonly campaigns: number;
@@ -46,7 +50,7 @@ export interface Scope {
   readonly story: string;
   readonly start: {
     /**
-     * The initial logs of nodes 1, 2 and 3. Each log is a list of entry terms. The list omits the log's first
+     * The initial log of each node. Each log is a list of entry terms. The list omits the log's first
      * entry.
      */
     readonly logs: readonly (readonly Term[])[];
@@ -57,7 +61,11 @@ export interface Scope {
      * its messages have been delivered.
      */
     readonly leader: NodeId;
+    /** A membership change that the initial leader has proposed. Its messages are still in flight. */
+    readonly change?: readonly MembershipChange[];
   };
+  /** Whether leases are enabled. The clock stands still, so no lease or promise expires. */
+  readonly hasLeases?: boolean;
   /**
    * Whether campaigns start with a pre-vote. If false, a campaign behaves like one that is triggered by a
    * leadership transfer.
@@ -65,11 +73,16 @@ export interface Scope {
   readonly preVote: boolean;
   /** The network loses every message of these kinds. */
   readonly lost: readonly LostKind[];
+  /** Selects messages that are never delivered once the initial leader is elected. */
+  readonly isCut?: (message: Message) => boolean;
+  /** The only node that campaigns and the only node that reads. By default, any node does either. */
+  readonly actors?: { readonly candidate: NodeId; readonly reader: NodeId };
   readonly budget: Budget;
 }
 
 const COLD = { logs: [[], [], []], term: 1, leader: 0 } as const;
 const LED = { logs: [[], [], []], term: 1, leader: 1 } as const;
+const LED_WITH_LEARNER = { ...LED, logs: [[], [], [], []] } as const;
 
 function upTo(budget: Partial<Budget>): Budget {
   const none = { campaigns: 0, proposals: 0, reads: 0, ticks: 0, crashes: 0, duplicates: 0, transfers: 0 };
@@ -119,6 +132,56 @@ export const SCOPES: readonly Scope[] = [
     budget: upTo({ campaigns: 1, reads: 1 }),
   },
   {
+    name: "divergent_reads",
+    story: "an uncommitted entry that a leader left behind, one campaign, one read at that node",
+    start: { logs: [[2], [], []], term: 2, leader: 0 },
+    preVote: false,
+    lost: ["heartbeat_reply"],
+    actors: { candidate: 2, reader: 1 },
+    budget: upTo({ campaigns: 1, reads: 1 }),
+  },
+  {
+    name: "late_reads",
+    story: "a leader with leases enabled, two reads anywhere, one campaign against the leader",
+    start: LED,
+    hasLeases: true,
+    preVote: false,
+    lost: ["heartbeat"],
+    budget: upTo({ campaigns: 1, reads: 2 }),
+  },
+  {
+    name: "learner_reads",
+    story: "a leader and a learner, one read anywhere, one campaign against the leader",
+    start: LED_WITH_LEARNER,
+    preVote: false,
+    lost: ["heartbeat"],
+    budget: upTo({ campaigns: 1, reads: 1 }),
+  },
+  {
+    name: "joint_reads",
+    story: "a joint configuration whose leader lost two voters, one read at the new voter, one campaign",
+    start: {
+      ...LED_WITH_LEARNER,
+      change: [{ kind: "promote", id: 4 }, { kind: "assign", id: 2, role: "learner" }],
+    },
+    isCut: ({ from, to }) => [from, to].includes(1) && ![from, to].includes(4),
+    actors: { candidate: 2, reader: 4 },
+    preVote: false,
+    lost: ["heartbeat"],
+    budget: upTo({ campaigns: 1, reads: 1 }),
+  },
+  {
+    name: "demoted_reads",
+    story:
+      "a leader removes itself and demotes a voter that receives no entries, one read there, one campaign",
+    start: { ...LED, change: [{ kind: "remove", id: 1 }, { kind: "assign", id: 2, role: "learner" }] },
+    preVote: false,
+    lost: ["heartbeat"],
+    isCut: ({ kind, to }) => kind === "append" && to === 2,
+    actors: { candidate: 3, reader: 2 },
+    budget: upTo({ campaigns: 1, reads: 1 }),
+  },
+  {
     name: "heartbeats",
     story: "a leader, one proposal, one tick, one crash",
     start: LED,
@@ -136,11 +199,11 @@ export const SCOPES: readonly Scope[] = [
   },
   {
     name: "transfer",
-    story: "a leadership transfer, one crash",
+    story: "a leadership transfer, one read anywhere, one crash",
     start: LED,
     preVote: true,
     lost: ["heartbeat"],
-    budget: upTo({ transfers: 1, crashes: 1 }),
+    budget: upTo({ transfers: 1, reads: 1, crashes: 1 }),
   },
 ];
 

@@ -1,4 +1,4 @@
-import { assertDefined } from "../../core/base/assert.ts";
+import { assert, assertDefined } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import { type ClusterEvent, COST } from "./cluster_event.ts";
 import { checkCluster } from "./cluster_checks.ts";
@@ -32,19 +32,18 @@ export class World {
 
   constructor(core: Core, scope: Scope) {
     this.scope = scope;
-    this.locals = new LocalStates(core, this.messages, (id) => ({
-      terms: assertDefined(scope.start.logs[id - 1], () => `log of node ${id}`),
-      term: scope.start.term,
-      lost: scope.lost,
-    }));
+    this.locals = new LocalStates(core, this.messages, scope);
     this.spent = new SpentMessages(this.messages, this.locals);
   }
 
   start(): ClusterState {
-    const nodes = [this.locals.root(1), this.locals.root(2), this.locals.root(3)] as const;
-    const committed = this.locals.facts(nodes[0]).log.slice(0, 1);
+    const { logs, leader, change } = this.scope.start;
+    const nodes = logs.map((_, at) => this.locals.root(at + 1));
+    const committed = this.locals.facts(nodes[0]!).log.slice(0, 1);
     const state: ClusterState = { nodes, history: this.histories.root(committed), used: 0, messages: [] };
-    return this.scope.start.leader === 0 ? state : this.#elect(state, this.scope.start.leader);
+    if (leader === 0) return state;
+    const led = this.#elect(state, leader);
+    return change === undefined ? led : this.#forceStep(led, { kind: "change", node: leader, argument: 0 });
   }
 
   /** Elects a leader by running its campaign and processing all resulting events in order. */
@@ -53,6 +52,11 @@ export class World {
     for (let event = this.#nextOrdered(state); event !== undefined; event = this.#nextOrdered(state)) {
       state = this.#forceStep(state, event);
     }
+    const { role } = this.locals.facts(state.nodes[leader - 1]!);
+    assert(
+      role === "leader",
+      () => `The scope ${this.scope.name} loses messages that its first election needs`,
+    );
     return { ...state, used: 0 };
   }
 
@@ -81,11 +85,13 @@ export class World {
     for (let at = 0; at < messages.length; at++) {
       const argument = messages[at]!;
       if (argument === messages[at - 1]) continue;
-      const node = this.messages.message(argument).to;
+      const message = this.messages.message(argument);
+      if (this.scope.isCut?.(message) === true) continue;
+      const node = message.to;
       events.push({ kind: "deliver", node, argument });
       if (mayRepeat) events.push({ kind: "duplicate", node, argument });
     }
-    for (let node = 1; node <= 3; node++) this.#nodeEvents(events, state, node);
+    for (let node = 1; node <= state.nodes.length; node++) this.#nodeEvents(events, state, node);
     return events;
   }
 
@@ -94,12 +100,17 @@ export class World {
     const { role, unsynced } = this.locals.facts(local);
     const left = (name: keyof Budget) => usedOf(state.used, name) < this.scope.budget[name];
     const leads = role === "leader";
+    const { candidate = node, reader = node } = this.scope.actors ?? {};
     if (unsynced > 0) events.push({ kind: "sync", node, argument: 0 });
-    if (!leads && left("campaigns")) events.push({ kind: "campaign", node, argument: 0 });
+    if (!leads && node === candidate && left("campaigns")) {
+      events.push({ kind: "campaign", node, argument: 0 });
+    }
     if (leads && left("proposals")) {
       events.push({ kind: "propose", node, argument: usedOf(state.used, "proposals") + 1 });
     }
-    if (left("reads")) events.push({ kind: "read", node, argument: usedOf(state.used, "reads") });
+    if (node === reader && left("reads")) {
+      events.push({ kind: "read", node, argument: usedOf(state.used, "reads") });
+    }
     if (leads && left("ticks")) events.push({ kind: "tick", node, argument: 0 });
     if (left("crashes")) {
       const points = this.locals.crashPoints(local).length;
@@ -124,7 +135,7 @@ export class World {
     const before = kind === "read" ? this.histories.readBegins(state.history, argument) : state.history;
     const history = this.histories.observe(before, this.locals.facts(to), transition);
     if (typeof history === "string") return { kind: "violation", text: history };
-    const nodes = state.nodes.with(at, to) as unknown as ClusterState["nodes"];
+    const nodes = state.nodes.with(at, to);
     const removed = kind === "deliver" ? state.messages.indexOf(argument) : -1;
     const cost = COST[kind];
     const used = cost === undefined ? state.used : use(state.used, cost);
@@ -156,6 +167,8 @@ export class World {
         return { kind, point: assertDefined(this.locals.crashPoints(local)[argument], "crash point") };
       case "transfer":
         return { kind, to: argument };
+      case "change":
+        return { kind, changes: assertDefined(this.scope.start.change, "membership change") };
       case "sync":
       case "tick":
         return { kind };

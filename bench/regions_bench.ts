@@ -6,6 +6,7 @@
 import { parseArgs } from "node:util";
 import type { NodeProcess } from "../tests/cluster/process_cluster.ts";
 import { DistantCluster, post } from "./distant_cluster.ts";
+import { recoveryRows } from "./regions_recovery.ts";
 import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";
 
 interface PipelineResponse {
@@ -20,6 +21,14 @@ const TRANSACTION = ["BEGIN IMMEDIATE", INSERT, INSERT, INSERT, "COMMIT"];
 const TRANSACTIONS_PER_SECOND_MIN = 100;
 
 export async function run(options: ScenarioOptions): Promise<ScenarioRow[]> {
+  const rows = await callRows(options);
+  for (const roundTripMs of options.smoke ? [10] : [80, 200]) {
+    rows.push(...await recoveryRows(roundTripMs, options.smoke));
+  }
+  return rows;
+}
+
+async function callRows(options: ScenarioOptions): Promise<ScenarioRow[]> {
   await using cluster = await DistantCluster.start(options.smoke ? 10 : 80);
   return [await transactionRate(cluster, options.seconds), ...await callCosts(cluster, options.smoke)];
 }
@@ -80,10 +89,11 @@ async function callCosts(cluster: DistantCluster, smoke: boolean): Promise<Scena
     ["write at a follower", () => post(follower, "execute", { sql: INSERT })],
     ["linearizable read at the leader", () => rowCount(leader)],
     ["linearizable read at a follower", () => rowCount(follower), 1.2],
+    ["stale read at a follower", () => post(follower, "query", { sql: COUNT, level: "stale" })],
   ];
   const rows: ScenarioRow[] = [];
   for (const [name, call, max] of calls) {
-    const roundTrips = await medianMs(call, smoke ? 1 : 9) / cluster.roundTripMs;
+    const roundTrips = await medianMs(call, smoke ? 1 : 7) / cluster.roundTripMs;
     rows.push({
       workload: `${cluster.roundTripMs} ms between nodes: ${name}`,
       measured: `${roundTrips.toFixed(2)} round trips`,

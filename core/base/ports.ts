@@ -118,6 +118,8 @@ export interface Transport {
   reached(): readonly PeerAddress[];
   /** Whether the last attempt to connect to the peer failed because it has a different cluster secret. */
   hasOtherSecret(peer: NodeId): boolean;
+  /** The network round-trip time to the peer, or 0 if it is unknown. */
+  roundTripMs(peer: NodeId): Milliseconds;
   /**
    * Probes a peer that may have died without closing its connection. If the peer does not respond within a
    * second, all pending calls to it fail.

@@ -28,7 +28,7 @@ export interface GroupOptions extends GroupFiles {
   readonly random: Random;
   readonly events: EventSink;
   /** The peer connections. The node opens them and serves the calls that arrive on them. */
-  readonly transport: Pick<Transport, "send" | "reached" | "hasOtherSecret" | "introduced">;
+  readonly transport: Pick<Transport, "send" | "reached" | "hasOtherSecret" | "roundTripMs" | "introduced">;
   readonly calls: GroupCalls;
   readonly pool: SqlPool;
   readonly slow: SlowStatements;

@@ -1,3 +1,4 @@
+import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { encodeControl } from "./wire/control.ts";
@@ -68,6 +69,10 @@ export class Connection {
    */
   #unresponsiveChecks = 0;
   #unfinishedChecks = 0;
+  /** When the oldest unanswered ping was sent. */
+  #pingedMs: Milliseconds | undefined;
+  /** The round-trip times of the latest pings. */
+  #roundTripsMs: readonly Milliseconds[] = [];
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -85,6 +90,11 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** The fastest of the latest pings, which excludes most queuing delays, or 0 before the first pong. */
+  get roundTripMs(): Milliseconds {
+    return this.#roundTripsMs.reduce((minMs, ms) => Math.min(minMs, ms), this.#roundTripsMs[0] ?? 0);
   }
 
   /**
@@ -181,7 +191,15 @@ export class Connection {
 
   #onFrame(frame: Frame): void {
     if (frame.kind === FrameKind.ping) this.send(PONG, "urgent", "pong");
-    else if (frame.kind !== FrameKind.pong) this.#options.onFrame(frame);
+    else if (frame.kind === FrameKind.pong) this.#onPong();
+    else this.#options.onFrame(frame);
+  }
+
+  #onPong(): void {
+    if (this.#pingedMs === undefined) return;
+    const elapsedMs = this.#options.clock.nowMs() - this.#pingedMs;
+    this.#roundTripsMs = [...this.#roundTripsMs, elapsedMs].slice(-ROUND_TRIP_SAMPLES);
+    this.#pingedMs = undefined;
   }
 
   #scheduleCheck(): void {
@@ -195,7 +213,7 @@ export class Connection {
 
   #checkLiveness(): void {
     if (this.#isClosed) return;
-    const { isDialler, timing } = this.#options;
+    const { isDialler, clock, timing } = this.#options;
     this.#unresponsiveChecks += 1;
     this.#unfinishedChecks = this.#reader.isMidFrame ? this.#unfinishedChecks + 1 : 0;
     if (this.#unresponsiveChecks > timing.unresponsiveChecksMax) {
@@ -207,12 +225,14 @@ export class Connection {
       const text = `A frame was not finished in ${timing.unfinishedChecksMax * timing.pingMs} ms`;
       this.close({ kind: "violation", text });
     } else {
-      if (isDialler) this.send(PING, "urgent", "ping");
+      if (isDialler && this.send(PING, "urgent", "ping")) this.#pingedMs ??= clock.nowMs();
       this.#scheduleCheck();
     }
   }
 }
 
+/** Enough pings to outlast a burst of load, and few enough to follow a route change within seconds. */
+const ROUND_TRIP_SAMPLES = 16;
 const PING = encodeFrame(FrameKind.ping, encodeControl([]));
 const PONG = encodeFrame(FrameKind.pong, encodeControl([]));
 

@@ -1,3 +1,4 @@
+import type { Milliseconds } from "../../core/base/ids.ts";
 import type { PeerAddress } from "../../core/base/ports.ts";
 import type { Frame } from "./wire/frame.ts";
 import { HandshakeRejected } from "./wire/handshake.ts";
@@ -57,6 +58,11 @@ export class DialledChannel {
   /** The negotiated protocol version, or undefined while disconnected. */
   get version(): number | undefined {
     return this.#state.kind === "open" ? this.#state.version : undefined;
+  }
+
+  /** See `Transport.roundTripMs`. */
+  get roundTripMs(): Milliseconds {
+    return this.#state.kind === "open" ? this.#state.connection.roundTripMs : 0;
   }
 
   /** See `Transport.hasOtherSecret`. */

@@ -61,6 +61,10 @@ export class PeerLink {
     return this.#raft.version !== undefined;
   }
 
+  get roundTripMs(): Milliseconds {
+    return this.#raft.roundTripMs;
+  }
+
   get hasOtherSecret(): boolean {
     return this.#raft.hasOtherSecret;
   }

@@ -166,6 +166,10 @@ export class TcpTransport implements Transport {
     return this.#links.get(peer)?.hasOtherSecret ?? false;
   }
 
+  roundTripMs(peer: NodeId): Milliseconds {
+    return this.#links.get(peer)?.roundTripMs ?? 0;
+  }
+
   doubt(peer: NodeId): void {
     this.#links.get(peer)?.doubt();
   }

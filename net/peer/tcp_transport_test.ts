@@ -18,6 +18,19 @@ function withHarness(title: string, body: (harness: TcpHarness) => Promise<void>
   });
 }
 
+withHarness("TcpTransport measures the round-trip time with its pings", async (harness) => {
+  const transport = await harness.start(1, new Recorder());
+  await harness.start(2, new Recorder());
+  harness.connect(1, [2]);
+  await harness.until("the peer is connected", () => transport.reached().length === 1, 0);
+  equal(transport.roundTripMs(2), 0);
+  // The pong cannot arrive before the test yields, so the clock advances while the ping is in flight.
+  for (let ms = 0; ms < 1_600; ms += 100) harness.clock.advance(100);
+  await harness.until("the pong arrives", () => transport.roundTripMs(2) > 0, 0);
+  ok(transport.roundTripMs(2) <= 600, `${transport.roundTripMs(2)} ms`);
+  equal(transport.roundTripMs(3), 0);
+});
+
 interface Mismatch {
   readonly title: string;
   readonly one?: Partial<TcpTransportOptions>;

@@ -334,6 +334,10 @@ export class MemoryTransport implements Transport {
     this.#introduced.add(id);
   }
 
+  roundTripMs(): number {
+    return 0;
+  }
+
   hasOtherSecret(): boolean {
     return false;
   }

@@ -1,12 +1,13 @@
 import type { Milliseconds, NodeId, Term } from "../../base/ids.ts";
+import type { Transport } from "../../base/ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupOptions } from "../group_options.ts";
 import { campaignPauseMs } from "./succession.ts";
 
 /**
- * Time allowed for another node's election, which needs two syncs and a few messages. An election that takes
- * longer is assumed to have failed.
+ * Time allowed for another node's election, in addition to two round trips. An election that takes longer is
+ * assumed to have failed.
  */
 const ELECTION_MS = 250;
 
@@ -16,6 +17,7 @@ export interface LeaderLostDeps extends Pick<GroupOptions, "clock" | "random" | 
     "forgetLeader" | "campaign" | "term" | "membership" | "allFreeAfterMs" | "status"
   >;
   readonly driver: Pick<Driver, "leader" | "term" | "schedule">;
+  readonly transport: Pick<Transport, "roundTripMs">;
 }
 
 /**
@@ -41,7 +43,7 @@ export class LeaderLost {
     // Wait for any leader lease to expire, because the leader may still be alive despite the lost connection.
     // All nodes wait equally long, so their turns to campaign stay separate.
     const pauseMs = raft.allFreeAfterMs +
-      campaignPauseMs(heirs, { lost, self, term: driver.term }, random.next());
+      campaignPauseMs(heirs, { lost, self, term: driver.term }, random.next(), this.#roundTripMs);
     this.#waitForTurn(raft.term, pauseMs);
   }
 
@@ -55,10 +57,16 @@ export class LeaderLost {
       // Ask the Raft core directly. The first candidate's delay is so short that the driver may not have seen
       // the latest state yet.
       if (this.#isStopped || raft.status().leader !== 0) return;
-      if (raft.term !== term) return this.#waitForTurn(raft.term, ELECTION_MS);
+      if (raft.term !== term) return this.#waitForTurn(raft.term, ELECTION_MS + 2 * this.#roundTripMs);
       raft.campaign();
       driver.schedule();
     });
+  }
+
+  /** The round-trip time to the most distant connected voter. */
+  get #roundTripMs(): Milliseconds {
+    const { raft, transport } = this.#deps;
+    return raft.membership.voters.reduce((maxMs, id) => Math.max(maxMs, transport.roundTripMs(id)), 0);
   }
 
   stop(): void {

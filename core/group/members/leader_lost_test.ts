@@ -16,6 +16,7 @@ const MEMBERSHIP = {
 class Bench {
   readonly clock = new ManualClock();
   leader = 0;
+  roundTripMs: number;
   readonly campaignsMs: number[] = [];
   readonly raft = {
     term: 5,
@@ -36,12 +37,14 @@ class Bench {
   readonly leaderLost = new LeaderLost({
     raft: this.raft,
     driver: { leader: 1, term: 5, schedule: () => {} },
+    transport: { roundTripMs: (id) => id === 3 ? this.roundTripMs : 0 },
     clock: this.clock,
     random: { next: () => 0, bytes: (count) => new Uint8Array(count) },
     nodeId: 2,
   });
 
-  constructor() {
+  constructor(roundTripMs = 0) {
+    this.roundTripMs = roundTripMs;
     this.leaderLost.onGone(1);
   }
 
@@ -59,6 +62,17 @@ Deno.test("LeaderLost campaigns once when its turn comes, unless a leader has be
   late.leader = 3;
   late.after(2_000);
   deepStrictEqual(late.campaignsMs, []);
+});
+
+Deno.test("LeaderLost allows a distant candidate two more round trips", () => {
+  const second = new Bench(200);
+  second.after(2_000);
+  deepStrictEqual(second.campaignsMs, [440]);
+
+  const voted = new Bench(200);
+  voted.raft.term = 6;
+  voted.after(2_000);
+  deepStrictEqual(voted.campaignsMs, [440 + 650]);
 });
 
 Deno.test("LeaderLost gives a candidate that it voted for time to win before campaigning", () => {

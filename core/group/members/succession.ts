@@ -6,8 +6,8 @@ import type { LogIndex, Milliseconds, NodeId, Term, Unsigned64 } from "../../bas
 import type { MemberTraits } from "../../raft/membership.ts";
 
 /**
- * The gap between the nodes' turns to campaign. It is longer than one election (two round trips and a sync),
- * so a candidate wins before the next candidate starts.
+ * The gap between the nodes' turns to campaign, in addition to an election's two round trips. It covers the
+ * election's syncs, so a candidate wins before the next candidate starts.
  */
 const STEP_MS = 40;
 /** Maximum random jitter. Clock and network timing vary by about this much anyway. */
@@ -30,16 +30,18 @@ export interface Voter extends Pick<MemberTraits, "weight"> {
  * makes a mistaken campaign harmless.
  * @param voters the voters, in the same order on every node
  * @param random a number in [0, 1)
+ * @param roundTripMs the round-trip time to the most distant connected voter
  */
 export function campaignPauseMs(
   voters: readonly Voter[],
   { lost, self, term }: { readonly lost: NodeId; readonly self: NodeId; readonly term: Term },
   random: number,
+  roundTripMs: Milliseconds = 0,
 ): Milliseconds {
   const heirs = voters.filter(({ id }) => id !== lost);
   const own = heirs.find(({ id }) => id === self);
   const turn = own === undefined ? heirs.length : turnOf(own, heirs, term);
-  return turn * STEP_MS + random * SPREAD_MS;
+  return turn * (STEP_MS + 2 * roundTripMs) + random * SPREAD_MS;
 }
 
 function turnOf(own: Voter, heirs: readonly Voter[], term: Term): number {

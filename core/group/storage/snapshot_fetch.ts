@@ -54,8 +54,11 @@ interface Chunk {
   readonly isKnown: boolean;
 }
 
-/** Maximum concurrent chunk requests per database. Pipelining hides latency, and the limit bounds memory. */
-const CHUNKS_IN_FLIGHT_MAX = 4;
+/**
+ * Maximum concurrent chunk requests, for one large database or across several small ones. Pipelining hides
+ * latency, and the limit bounds memory.
+ */
+const CHUNKS_IN_FLIGHT_MAX = LIMITS.snapshotDatabasesAtOnceMax;
 
 /**
  * Downloads a snapshot from the leader into staged files. Pages that this node already has, including pages
@@ -96,8 +99,10 @@ export class SnapshotFetch {
       const name = needsId ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
     };
-    await forEachConcurrently(databases.filter(isOneChunk), LIMITS.snapshotDatabasesAtOnceMax, bring);
-    for (const database of databases) if (!isOneChunk(database)) await bring(database);
+    const groups = Map.groupBy(databases, concurrencyFor);
+    for (const [concurrency, group] of [...groups].sort(([a], [b]) => b - a)) {
+      await forEachConcurrently(group, concurrency, bring);
+    }
     // Let the leader close the snapshot's views. If this call fails, the leader closes them after an idle
     // timeout.
     await call("snapshot_end", { sessionId }).catch(() => {});
@@ -199,8 +204,10 @@ function ambiguousNames(databases: readonly SnapshotDatabase[]): Set<string> {
   return ambiguous;
 }
 
-function isOneChunk({ pageCount, pageSize }: SnapshotDatabase): boolean {
-  return pageCount * pageSize <= LIMITS.snapshotChunkBytesMax;
+/** Returns how many databases of this size can be fetched concurrently. */
+function concurrencyFor({ pageCount, pageSize }: SnapshotDatabase): number {
+  const chunks = Math.max(1, Math.ceil(pageCount * pageSize / LIMITS.snapshotChunkBytesMax));
+  return Math.max(1, Math.floor(CHUNKS_IN_FLIGHT_MAX / chunks));
 }
 
 function readStaged(

@@ -46,9 +46,8 @@ export class SeededRandom implements Random {
   }
 
   pick<T>(from: readonly T[]): T {
-    const picked = from[this.integer(0, from.length - 1)];
-    if (picked === undefined) throw new RangeError("Cannot pick from an empty list");
-    return picked;
+    if (from.length === 0) throw new RangeError("Cannot pick from an empty list");
+    return from[this.integer(0, from.length - 1)] as T;
   }
 
   /** Returns an independent generator, so that one component's random choices do not affect other components. */

@@ -41,7 +41,10 @@ export async function recoveryRows(roundTripMs: number, smoke: boolean): Promise
 
   const times: number[] = [];
   for (let i = 0; i < (smoke ? 1 : 3); i++) times.push(await failoverMs(processes));
-  report("failover after the leader is killed", `${times.sort((a, b) => a - b).map(Math.round).join(", ")} ms`);
+  report(
+    "failover after the leader is killed",
+    `${times.sort((a, b) => a - b).map(Math.round).join(", ")} ms`,
+  );
   return rows;
 }
 

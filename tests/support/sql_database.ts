@@ -1,7 +1,8 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import type { Random } from "../../core/base/ports.ts";
-import { DEFAULT_ENGINE, type EngineName } from "../../core/sql/engine.ts";
+import { type AddedFunctions, DEFAULT_ENGINE, type EngineName } from "../../core/sql/engine.ts";
+import type { InstancePool } from "../../core/sql/instance_pool.ts";
 import { scriptsOf } from "../../core/sql/procedures/script_file.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SessionLimits } from "../../core/sql/session_limits.ts";
@@ -37,6 +38,8 @@ export class SqlDatabase {
   readonly limits: Partial<SessionLimits>;
   readonly random: Random;
   readonly engine: EngineName;
+  readonly #pool: InstancePool | undefined;
+  readonly #functions: AddedFunctions | undefined;
   isCancelled = false;
   onLoading: (isLoading: boolean) => void = () => {};
   /** Whether the writer is notified as soon as a batch's pages are stored. If false, the test calls `located`. */
@@ -52,9 +55,13 @@ export class SqlDatabase {
       clock?: SteppingClock;
       seed?: number;
       engine?: EngineName;
+      pool?: InstancePool | undefined;
+      functions?: AddedFunctions;
     } = {},
   ) {
     this.engine = options.engine ?? DEFAULT_ENGINE;
+    this.#pool = options.pool;
+    this.#functions = options.functions;
     this.pages = options.pages ?? new MemoryPages();
     this.limits = options.limits ?? {};
     this.clock = options.clock ?? new SteppingClock();
@@ -89,6 +96,8 @@ export class SqlDatabase {
       random,
       limits,
       scripts,
+      pool: this.#pool,
+      functions: this.#functions,
       onLoading: this.onLoading,
       cancel: { isCancelled: () => this.isCancelled },
     };
@@ -97,7 +106,16 @@ export class SqlDatabase {
   /** Runs a batch and appends its pages, as a node would. A writer that crashed returns no pages. */
   runBatch(jobs: readonly WriteJob[]): WriteBatch {
     this.#batchNumber += 1;
-    const batch = this.writer.runBatch(jobs, this.#batchNumber);
+    return this.#append(this.writer.runBatch(jobs, this.#batchNumber));
+  }
+
+  /** Commits the writer's interactive transaction and appends its pages. */
+  commitTransaction(): void {
+    this.#batchNumber += 1;
+    this.#append(this.writer.commitTransaction(this.#batchNumber));
+  }
+
+  #append<T extends Pick<WriteBatch, "pages" | "pageCount">>(batch: T): T {
     if (batch.pages.length > 0) {
       this.pages.append(this.pages.tip + 1, batch.pages, batch.pageCount);
       if (this.locatesAtOnce) this.writer.pagesLocated(this.#batchNumber);

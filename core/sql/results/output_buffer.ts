@@ -1,6 +1,13 @@
 const CAPACITY_BYTES_MIN = 256;
 /** The largest buffer that is kept for the next response. */
 const KEPT_BYTES_MAX = 1024 * 1024;
+/** Every open session may keep a buffer of this size. */
+const SMALL_BYTES_MAX = 4 * 1024;
+/** The number of larger buffers that a thread keeps, because thousands of sessions may be open. */
+const LARGE_COUNT_MAX = 8;
+
+/** The buffers that kept more than `SMALL_BYTES_MAX` after a response, oldest first. */
+const large = new Set<OutputBuffer>();
 
 /** A growable buffer for building a response. It is reused, so a small response needs only one allocation. */
 export class OutputBuffer {
@@ -68,7 +75,17 @@ export class OutputBuffer {
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.bytes.slice(0, this.length);
     this.length = 0;
-    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = new Uint8Array(CAPACITY_BYTES_MIN);
+    if (this.bytes.length > KEPT_BYTES_MAX) this.#shrink();
+    else if (this.bytes.length > SMALL_BYTES_MAX && large.add(this).size > LARGE_COUNT_MAX) {
+      const [oldest] = large;
+      oldest!.#shrink();
+    }
     return taken;
+  }
+
+  /** A buffer that is in use keeps its capacity until its next `take`. */
+  #shrink(): void {
+    large.delete(this);
+    if (this.length === 0) this.bytes = new Uint8Array(CAPACITY_BYTES_MIN);
   }
 }

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
 import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
+import { DEFAULT_SESSION_LIMITS } from "./session_limits.ts";
+import { SqlSession } from "./sql_session.ts";
+import { ViewFiles } from "./view_files.ts";
+import { loadEngineModule } from "./wasm/load_engine.ts";
 
 /**
  * An expression that overflows the stack in SQLite's compiler. About 4,000 terms suffice on a fresh instance;
@@ -112,4 +116,18 @@ Deno.test("every kind of deep nesting causes an error without killing the instan
     assert.equal(errorOf(() => queryJson(reader, text)).code, "sql_error", text.slice(0, 60));
   }
   assert.equal(reader.isDead, false);
+});
+
+Deno.test("a failure in a nested guard reports its own cause (promise 7)", async () => {
+  const { pages, clock, random } = await SqlDatabase.open();
+  const fileSystem = new ViewFiles(pages.source(), 0);
+  fileSystem.moveTo(0);
+  const cancel = { isCancelled: () => false };
+  const options = { module: loadEngineModule(), clock, random, cancel, limits: DEFAULT_SESSION_LIMITS };
+  const session = await SqlSession.open({ ...options, fileSystem }, "read_only");
+  const trap = (): never => {
+    throw new RangeError("the trap");
+  };
+  const error = errorOf(() => session.guard(() => session.use("SELECT 1", () => session.guard(trap))));
+  assert.match(error.message, /RangeError: the trap/);
 });

@@ -274,6 +274,8 @@ export class SqlSession {
   }
 
   #release(sql: string, compiled: CompiledStatement): void {
+    // A nested `guard` may have abandoned the instance.
+    if (this.#isDead) return;
     compiled.engine.reset();
     if (!compiled.isKept) {
       compiled.engine.finalize();

@@ -11,9 +11,9 @@ import type { SqliteWasmRuntime } from "./sqlite_wasm_runtime.ts";
 const WORKLOAD = [
   "CREATE TABLE t(a PRIMARY KEY, b CHECK (b NOT NULL))",
   "INSERT INTO t VALUES (random(), datetime('now', 'localtime')), (sin(1), printf('%.3f %s', 1.5, 'a'))",
-  "CREATE VIRTUAL TABLE texts USING fts5(a, tokenize = porter)",
-  "INSERT INTO texts VALUES ('running text')",
-  "SELECT highlight(texts, 0, '[', ']'), rank FROM texts('run')",
+  "CREATE VIRTUAL TABLE notes USING fts5(a, tokenize = porter)",
+  "INSERT INTO notes VALUES ('running text')",
+  "SELECT highlight(notes, 0, '[', ']'), rank FROM notes('run')",
   "CREATE VIRTUAL TABLE boxes USING rtree(id, low, high)",
   "INSERT INTO boxes VALUES (1, 2, 3)",
   "SELECT key, jsonb(value), median(value) OVER (ORDER BY key) FROM json_each('[1, 2]')",

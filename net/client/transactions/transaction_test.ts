@@ -210,3 +210,29 @@ Deno.test("transaction() runs its function again when another write changes data
     assert.deepEqual(await values(db), ["other", 1]);
     assert.deepEqual(begun, ["BEGIN", "BEGIN IMMEDIATE"]);
   }));
+
+Deno.test("transaction() runs its function again if it threw after a row count that was never confirmed", () =>
+  withCluster(3, async ({ db, cluster }) => {
+    cluster.network.partition([1], [2, 3]);
+    // This row exists only in the log of the partitioned leader.
+    const options = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
+    const earlier = await cluster.node(1).beginTransaction("main", {
+      ...options,
+      access: "write",
+      isPipelined: true,
+    });
+    await earlier.run({ sql: "INSERT INTO t (v) VALUES ('lost')", parameters: [] }, options);
+    const lost = assert.rejects(earlier.commit(options.timeoutMs));
+    const counts: number[] = [];
+    await db.transaction(async (tx) => {
+      const { changes } = await tx.run("DELETE FROM t WHERE v = 'lost'");
+      counts.push(Number(changes));
+      if (changes === 0) return;
+      await cluster.until(() => cluster.leaderId !== 1);
+      await cluster.execute("INSERT INTO t (v) VALUES ('kept')");
+      cluster.network.partition([1], [2, 3], false);
+      throw new Error("The table has a row that it should not have");
+    });
+    await lost;
+    assert.deepEqual(counts, [1, 0]);
+  }));

@@ -270,3 +270,17 @@ Deno.test("Session: a CALL is routed to a reader or the writer, inside and outsi
     await rejects(one.run("CALL notes.drop()"), { code: "not_found" });
     await rejects(one.run("CALL notes"), { code: "statement_refused" });
   }));
+
+for (const isolation of ["serializable", "repeatable_read", "read_committed"] as const) {
+  Deno.test(`Session: ROLLBACK fails but ends a ${isolation} transaction whose row count is unconfirmed`, async () => {
+    const cluster = await NodeCluster.start(3);
+    const client = new Client(cluster, 1);
+    await client.run("CREATE TABLE t (a)");
+    client.session.isolation = isolation;
+    cluster.network.partition([1], [2, 3]);
+    await client.run("BEGIN; INSERT INTO t VALUES (1)");
+    await rejects(client.run("ROLLBACK"), { message: /could not be confirmed/, mayHaveCommitted: false });
+    strictEqual(client.session.hasTransaction, false);
+    await cluster.close();
+  });
+}

@@ -1,4 +1,4 @@
-import type { History, Read, Write } from "./history.ts";
+import type { History, Length, Read, Write } from "./history.ts";
 
 /**
  * Checks the appends to a database's list (Kingsbury and Alvaro 2020, list append). Every read must return a
@@ -33,6 +33,39 @@ export function checkList(history: History, database: string, final: readonly nu
   checkAges(what, reads, [...appends.values()], places);
   checkRealTime(what, reads.filter(({ isLinearizable }) => isLinearizable), [...appends.values()], places);
   checkOrder(what, [...appends.values()], places);
+  const lengths = history.lengths.filter((length) => length.database === database);
+  for (const length of lengths) checkLength(what, length, reads, [...appends.values()], final);
+}
+
+/**
+ * Checks a row count that was provisional at first. Once its transaction has ended successfully, it must be
+ * as accurate as a linearizable read.
+ */
+function checkLength(
+  what: string,
+  { length, lastItem, appended, askedAt, respondedAt }: Length,
+  reads: readonly Read[],
+  appends: readonly Write[],
+  final: readonly number[],
+): void {
+  const fail = (problem: string): never => {
+    throw new Error(
+      `${what} had ${length} items for a transaction from ${askedAt} to ${respondedAt}, but ${problem}`,
+    );
+  };
+  if (length > final.length) fail(`only ${final.length} were committed`);
+  if (lastItem !== undefined && lastItem !== final[length - 1]) fail(`the last of them was not ${lastItem}`);
+  if (appended !== undefined && appended !== final[length]) fail(`${appended} does not follow them`);
+  for (const append of appends) {
+    const isCounted = final.indexOf(append.value) < length;
+    if (append.respondedAt < askedAt && !isCounted) fail(`${append.value} was acknowledged earlier`);
+  }
+  for (const read of reads) {
+    if (read.respondedAt < askedAt && read.items.length > length) fail("an earlier read had more");
+    if (read.isLinearizable && read.askedAt > respondedAt && read.items.length < length) {
+      fail("a later read had fewer");
+    }
+  }
 }
 
 /**

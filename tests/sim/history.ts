@@ -57,9 +57,22 @@ export interface Read {
   readonly completeUntilMs?: Milliseconds;
 }
 
+/** The length of a list, as reported by a write's row count in a transaction that ended successfully. */
+export interface Length {
+  readonly database: string;
+  readonly length: number;
+  /** The last of these items, if the transaction also learned it. */
+  readonly lastItem: number | undefined;
+  /** The item that the transaction appended, if any. */
+  readonly appended: number | undefined;
+  readonly askedAt: number;
+  readonly respondedAt: number;
+}
+
 export class History {
   readonly writes: Write[] = [];
   readonly reads: Read[] = [];
+  readonly lengths: Length[] = [];
   /** Response counts by operation and code, for the report. */
   readonly counts = new Map<string, number>();
   onCount: (what: string) => void = () => {};

@@ -14,6 +14,8 @@ const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
 const FEATURES = [
   "older member",
   "remote transaction",
+  "provisional result confirmed",
+  "provisional result withdrawn",
   "leadership_returned",
   "executor_replaced",
   "crash_after_vote",

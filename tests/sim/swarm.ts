@@ -61,7 +61,12 @@ const FIRST_OPERATIONS = [
 const PROCEDURE_OPERATIONS = ["call", "add_job", "work", "deploy"] as const;
 /** The results of these operations are compared with a model of the Raft log. */
 const PAST_OPERATIONS = ["reshape", "backup_as_of", "restore_as_of", "branch", "rollback"] as const;
-export const OPERATIONS = [...FIRST_OPERATIONS, ...PROCEDURE_OPERATIONS, ...PAST_OPERATIONS] as const;
+export const OPERATIONS = [
+  ...FIRST_OPERATIONS,
+  ...PROCEDURE_OPERATIONS,
+  ...PAST_OPERATIONS,
+  "write_first",
+] as const;
 export type Operation = (typeof OPERATIONS)[number];
 
 /** Faults that destroy data after it was synced. */
@@ -182,7 +187,7 @@ export function drawPlan(random: SeededRandom): Plan {
   return {
     ...plan,
     faults: { ...plan.faults, ...storeFaults },
-    operations: { ...first, ...later, ...operations },
+    operations: { ...first, ...later, ...operations, ...drawWeights(random, ["write_first"]) },
     ...archive === undefined ? {} : { archive },
   };
 }

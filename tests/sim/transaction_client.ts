@@ -16,9 +16,16 @@ export interface TransactionSite {
 
 const TIMEOUT_MS: Milliseconds = 3_000;
 
+interface Fields {
+  readonly rows?: unknown[][];
+  readonly changes?: number;
+  readonly last_insert_rowid?: number;
+}
+
 /** A client's handle on a transaction. It becomes invalid when the machine stops. */
 interface OpenTransaction {
   readonly ask: <T>(request: (transaction: Transaction) => Promise<T>) => Promise<T>;
+  readonly run: (sql: string) => Promise<Fields>;
   readonly rowsOf: (sql: string) => Promise<unknown[][]>;
   readonly transaction: Transaction;
 }
@@ -41,19 +48,19 @@ async function begin(
   countRemote();
   const transaction = await clients.ask(
     machine,
-    (node) => node.beginTransaction(database, { access, reserveMs, timeoutMs: TIMEOUT_MS }),
+    (node) =>
+      node.beginTransaction(database, { access, reserveMs, timeoutMs: TIMEOUT_MS, isPipelined: true }),
   );
   countRemote();
   const ask = <T>(request: (transaction: Transaction) => Promise<T>): Promise<T> =>
     machine.life === life ? clients.ask(machine, () => request(transaction)) : Promise.reject(new Lost());
-  const rowsOf = async (sql: string): Promise<unknown[][]> => {
+  const run = async (sql: string): Promise<Fields> => {
     const needsWriter = !sql.startsWith("SELECT");
     const options = { needsWriter, format: "json", rowShape: "arrays", timeoutMs: TIMEOUT_MS } as const;
     const { bytes } = await ask((open) => open.run({ sql, parameters: [] }, options));
-    const fields = JSON.parse(`{${new TextDecoder().decode(bytes)}}`) as { rows?: unknown[][] };
-    return fields.rows ?? [];
+    return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
   };
-  return { ask, rowsOf, transaction };
+  return { ask, run, rowsOf: async (sql) => (await run(sql)).rows ?? [], transaction };
 }
 
 /** @param settle receives the outcome of the commit */
@@ -172,6 +179,44 @@ export async function readThenWrite(
     await pause(random.integer(0, 100));
     await commit(ask, TIMEOUT_MS, (fate, index) => history.answer(write, fate, index));
   } catch (error) {
+    await ask((open) => open.rollback()).catch(() => {});
+    throw error;
+  }
+}
+
+/**
+ * Runs a transaction that only writes, so its results may be provisional. A row count reveals the length of
+ * the list. The transaction then appends an item, commits without changing a page, or rolls back. If that
+ * succeeds, `check_list.ts` later verifies the length.
+ * @throws NodeError, Lost
+ */
+export async function writeFirst(site: TransactionSite, machine: Machine, database: string): Promise<void> {
+  const { history, random, pause } = site;
+  const askedAt = history.tick();
+  const { ask, run, transaction } = await begin(site, machine, database, random.pick(["write", "deferred"]));
+  let [lastItem, appended]: (number | undefined)[] = [];
+  let wasProvisional = false;
+  try {
+    const { changes: length = 0 } = await run("UPDATE list SET item = item");
+    wasProvisional = transaction.isProvisional === true;
+    if (random.chance(0.3)) await pause(random.integer(0, 300));
+    const end = random.pick(["append", "append", "commit", "rollback"]);
+    if (end === "append") {
+      const write = history.ask({ database, kind: "append", key: "", value: appended = history.nextValue() });
+      history.answer(write, "no");
+      await run(`INSERT INTO list (item) VALUES (${appended})`);
+      await commit(ask, TIMEOUT_MS, (fate, index) => history.answer(write, fate, index));
+    } else if (end === "commit") await ask((open) => open.commit(TIMEOUT_MS));
+    else {
+      // The new row's ID reveals the last item.
+      const copy = await run("INSERT INTO list (id) SELECT -item FROM list ORDER BY id DESC LIMIT 1");
+      if (length > 0) lastItem = -copy.last_insert_rowid!;
+      await ask((open) => open.rollback(TIMEOUT_MS));
+    }
+    history.lengths.push({ database, length, lastItem, appended, askedAt, respondedAt: history.tick() });
+    if (wasProvisional) history.count("provisional result confirmed");
+  } catch (error) {
+    if (wasProvisional) history.count("provisional result withdrawn");
     await ask((open) => open.rollback()).catch(() => {});
     throw error;
   }

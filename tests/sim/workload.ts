@@ -16,7 +16,7 @@ import { CHANGING, PastClients } from "./past_client.ts";
 import { counting, ordering, ProcedureClients } from "./procedure_client.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
 import { draw, hasProcedures, type Operation, type Plan } from "./swarm.ts";
-import { readThenWrite, runTransaction, type TransactionSite } from "./transaction_client.ts";
+import { readThenWrite, runTransaction, type TransactionSite, writeFirst } from "./transaction_client.ts";
 
 export const DATABASES = ["a", "b"] as const;
 const TABLES = [
@@ -147,6 +147,7 @@ export class Workload {
     this.#history.count("disputed leadership");
     this.#begin("append", newest);
     this.#begin("list", oldest);
+    if (this.#plan.operations.write_first > 0) this.#begin("write_first", oldest);
   }
 
   #begin(operation: Operation, machine: Machine): void {
@@ -221,6 +222,10 @@ export class Workload {
         return await runTransaction(this.#site, this.#holder(machine), database);
       case "read_then_write":
         return await readThenWrite(this.#site, this.#holder(machine), machine, database);
+      case "write_first": {
+        const isLeader = this.#cluster.leaders.includes(machine);
+        return await writeFirst(this.#site, isLeader ? machine : this.#holder(machine), database);
+      }
       case "cancel":
         return await this.#cancel(machine, database);
       case "quota":

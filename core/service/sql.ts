@@ -208,12 +208,6 @@ export interface TransactionOptions {
    * `rollback(timeoutMs)` succeeds. An older leader ignores this option.
    */
   readonly isPipelined?: boolean | undefined;
-  /**
-   * For the access mode `deferred`, reserves the write lock at the first query, so that the first write does
-   * not conflict. The reservation blocks other writers for at most this long. If it is denied or revoked, the
-   * transaction continues without it. An older leader ignores this option.
-   */
-  readonly reserveMs?: Milliseconds | undefined;
   /** Aborts the wait for the write lock with `cancelled`. */
   readonly signal?: CancelSignal | undefined;
 }
@@ -226,6 +220,12 @@ export interface TransactionRunOptions {
   readonly needsWriter?: boolean | undefined;
   /** See `TransactionOptions.noWait`. It applies if the statement has to take the write lock. */
   readonly noWait?: boolean | undefined;
+  /**
+   * For the first query of a deferred transaction, reserves the write lock, so that the first write does not
+   * conflict. The reservation blocks other writers for at most this long. If it is denied or revoked, the
+   * transaction continues without it. An older leader ignores this option.
+   */
+  readonly reserveMs?: Milliseconds | undefined;
   /** With `keepsLock`, the first statement after a commit sets the client state for the next transaction. */
   readonly client?: ClientState | undefined;
   /** See `QueryRequest.isDescribed`. */

@@ -199,6 +199,19 @@ Deno.test("read-only users and transactions never take the write lock", () =>
     await expect(b, PROBE, "1");
   }));
 
+Deno.test("the retry after error 1213 reserves the write lock at its first query", () =>
+  withPair(async (a, b) => {
+    await a.run("BEGIN", N);
+    await b.run("UPDATE t SET n = 20");
+    await expect(a, "UPDATE t SET n = 11", 1213);
+    await a.run("ROLLBACK", "START TRANSACTION READ ONLY", N);
+    strictEqual(/transaction|BEGIN/.test(summaryOf(await b.query("SHOW PROCESSLIST")).toString()), false);
+    await a.run("BEGIN", N);
+    strictEqual(/transaction|BEGIN/.test(summaryOf(await b.query("SHOW PROCESSLIST")).toString()), true);
+    await expect(b, PROBE, "1");
+    await a.run("UPDATE t SET n = 21", "COMMIT");
+  }));
+
 Deno.test("the isolation settings determine what a transaction reads and whether it conflicts", () =>
   withPair(async (_, b, connect) => {
     const cases: [settings: string, reported: string, reread: string, write: number | string][] = [

@@ -48,8 +48,7 @@ async function begin(
   countRemote();
   const transaction = await clients.ask(
     machine,
-    (node) =>
-      node.beginTransaction(database, { access, reserveMs, timeoutMs: TIMEOUT_MS, isPipelined: true }),
+    (node) => node.beginTransaction(database, { access, timeoutMs: TIMEOUT_MS, isPipelined: true }),
   );
   countRemote();
   const ask = <T>(request: (transaction: Transaction) => Promise<T>): Promise<T> =>
@@ -57,7 +56,7 @@ async function begin(
   const run = async (sql: string): Promise<Fields> => {
     const needsWriter = !sql.startsWith("SELECT");
     const options = { needsWriter, format: "json", rowShape: "arrays", timeoutMs: TIMEOUT_MS } as const;
-    const { bytes } = await ask((open) => open.run({ sql, parameters: [] }, options));
+    const { bytes } = await ask((open) => open.run({ sql, parameters: [] }, { ...options, reserveMs }));
     return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
   };
   return { ask, run, rowsOf: async (sql) => (await run(sql)).rows ?? [], transaction };

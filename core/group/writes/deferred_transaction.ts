@@ -45,7 +45,8 @@ interface PointInTime {
  * rerun on the new state. If all results are unchanged, the transaction might as well have started now, so it
  * continues as a write transaction.
  *
- * With `reserveMs`, it reserves the write lock before it opens its view, and does block other writers briefly.
+ * If its first query has `reserveMs`, it reserves the write lock before it opens its view. That reservation
+ * does block other writers, for a limited time.
  */
 export class DeferredTransaction implements Transaction {
   readonly #name: string;
@@ -124,11 +125,11 @@ export class DeferredTransaction implements Transaction {
 
   async #read(
     { sql, parameters }: Statement,
-    { timeoutMs, signal, format, rowShape, isDescribed }: TransactionRunOptions,
+    { timeoutMs, signal, format, rowShape, isDescribed, reserveMs }: TransactionRunOptions,
   ): Promise<EncodedFields> {
     const { pool, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
-    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs, signal);
+    const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs, reserveMs, signal);
     const view = this.#view;
     if (view === undefined) throw viewExpired();
     const query: SeenQuery = { sql, parameters, format, rowShape, isDescribed, wallMs };
@@ -143,10 +144,13 @@ export class DeferredTransaction implements Transaction {
     return outcome;
   }
 
-  async #pin(deadlineMs: Milliseconds, signal: CancelSignal | undefined): Promise<PointInTime> {
+  async #pin(
+    deadlineMs: Milliseconds,
+    reserveMs: Milliseconds | undefined,
+    signal: CancelSignal | undefined,
+  ): Promise<PointInTime> {
     const { reads, clock } = this.#deps;
     await reads.reach("linearizable", undefined, undefined, deadlineMs);
-    const { reserveMs } = this.#options;
     if (reserveMs !== undefined && !this.isReadOnly) await this.#reserve(reserveMs, deadlineMs, signal);
     await reads.copied(this.#name, deadlineMs);
     const { database, index } = this.#view = reads.openView(

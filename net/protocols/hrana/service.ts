@@ -6,6 +6,7 @@ import type { Cluster } from "../../../core/service/cluster.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { Access } from "../../server/service/access.ts";
 import { ClientMemory } from "../../server/service/client_memory.ts";
+import { ExpectedRetries } from "../../server/service/expected_retries.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import { Session } from "../../server/service/session.ts";
 import { batonOf, readBaton } from "./baton.ts";
@@ -54,6 +55,7 @@ export class HranaService {
   readonly #access: Access;
   readonly #createDatabases: boolean;
   readonly #streams: StreamTable;
+  readonly #retries = new ExpectedRetries();
   readonly memory: ClientMemory;
 
   /** @param createDatabases whether the first write to a missing database creates it */
@@ -239,7 +241,8 @@ export class HranaService {
   #open({ database, principal = ADMIN }: Pick<HranaMessage, "database" | "principal">): Stream {
     const node = this.#access.nodeFor(principal);
     const { responses, calls } = this.memory;
-    const options = { format: HRANA, responses, calls, mayBeMissing: this.#createDatabases };
+    const retries = this.#retries.of(() => `${database} ${ownerOf({ principal })}`);
+    const options = { format: HRANA, responses, calls, retries, mayBeMissing: this.#createDatabases };
     const { compatibility } = this.#access;
     return new Stream(new Session(node, database, options), this.memory, async () => {
       await compatibility.refresh();

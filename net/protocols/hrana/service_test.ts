@@ -378,3 +378,45 @@ Deno.test("Hrana values accept numbers in any JSON notation", () => {
     { type: "float", value: 1e20 },
   ]);
 });
+
+Deno.test("HranaService reserves the write lock for a retry on a new stream, and for no other stream", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t AS SELECT 1 AS a");
+  const { clock } = cluster.network;
+  const node = cluster.node(1);
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const ask = async (
+    baton: string | null,
+    stmts: object[],
+    principal: Principal = ADMIN,
+  ): Promise<string> => {
+    const request = PipelineRequest.parse({
+      baton,
+      requests: stmts.map((stmt) => ({ type: "execute", stmt })),
+    });
+    const message = { database: "main", kind: "pipeline", request, principal } as const;
+    return new TextDecoder().decode(
+      joinJson(await cluster.finish(service.handle(message, new AbortController().signal))),
+    );
+  };
+  const begin = async (value: string, principal?: Principal): Promise<string> => {
+    const query = { sql: "SELECT a, ? FROM t", args: [{ type: "integer", value }] };
+    return JSON.parse(await ask(null, [{ sql: "BEGIN" }, query], principal)).baton;
+  };
+  const lockCount = async (): Promise<number> =>
+    (await cluster.finish(node.activity("main"))).activities.length;
+  const large = "9007199254740993";
+  const first = await begin(large);
+  await cluster.execute("UPDATE t SET a = 2");
+  match(await ask(first, [{ sql: "DELETE FROM t" }, { sql: "ROLLBACK" }]), /SQLITE_BUSY_SNAPSHOT/);
+  await begin("1");
+  await begin(large, { id: undefined, role: "client", grants: [{ database: "main", right: "write" }] });
+  equal(await lockCount(), 0);
+  const retry = await begin(large);
+  equal(await lockCount(), 1);
+  match(await ask(retry, [{ sql: "DELETE FROM t" }, { sql: "COMMIT" }]), /"affected_row_count":1/);
+  await begin(large);
+  equal(await lockCount(), 0);
+  await cluster.finish(service.close());
+  await cluster.close();
+});

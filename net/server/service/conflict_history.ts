@@ -17,17 +17,27 @@ const RUN_FACTOR = 4;
  * Reservations run one at a time, so they pay off only for a retry or under sustained contention.
  */
 export class ConflictHistory {
-  /** The number of conflicts since the last transaction that got the write lock. */
   #conflicts = 0;
   #runLength = 0;
   /** The number of transactions left in the current run. */
   #left = 0;
 
-  /** See `TransactionOptions.reserveMs`. It doubles with each failed retry, so that slow clients progress too. */
+  /** See `TransactionRunOptions.reserveMs`. It doubles with each failed retry, so that slow clients progress too. */
   get reserveMs(): Milliseconds | undefined {
     if (this.#left === 0) return undefined;
     const doublings = Math.max(0, this.#conflicts - 1);
     return Math.min(LIMITS.reservationMsDefault * 2 ** doublings, LIMITS.reservationMsMax);
+  }
+
+  /** The number of conflicts since the last transaction that got the write lock. */
+  get conflicts(): number {
+    return this.#conflicts;
+  }
+
+  /** Treats the next transaction as the retry of one that conflicted this many times in another session. */
+  resume(conflicts: number): void {
+    this.#conflicts = Math.max(this.#conflicts, conflicts);
+    this.#left ||= 1;
   }
 
   /** Records how a transaction that began with a plain BEGIN turned out. */

@@ -11,8 +11,15 @@ import type {
   TransactionAccess,
   TransactionRunOptions,
 } from "../../../core/service/sql.ts";
-import type { ClientState, EncodedFields, ResultFormat, SqlParameters } from "../../../core/sql/values.ts";
+import type {
+  ClientState,
+  EncodedFields,
+  ResultFormat,
+  SqlParameters,
+  Statement,
+} from "../../../core/sql/values.ts";
 import { ConflictHistory } from "./conflict_history.ts";
+import type { ClientRetries } from "./expected_retries.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 import { type Isolation, UncheckedTransaction } from "./unchecked_transaction.ts";
 import type { WritingCalls } from "./writing_calls.ts";
@@ -48,6 +55,8 @@ export interface SessionOptions {
   readonly mayBeMissing?: boolean;
   /** The cluster-wide unique ID under which `Sql.activity` lists this session's writes. */
   readonly activityId?: string;
+  /** Set if the client may retry a transaction in a different session. */
+  readonly retries?: ClientRetries;
 }
 
 /** A statement's parameters and result columns, as reported by SQLite. */
@@ -95,10 +104,10 @@ export class Session {
   #hasWriter = false;
   readonly #conflicts = new ConflictHistory();
   /**
-   * How far the latest transaction has come, if it began with a plain BEGIN and can still conflict. Undefined
-   * once `#conflicts` has its outcome.
+   * The latest transaction, if it began with a plain BEGIN and can still conflict. Undefined once `#conflicts`
+   * has its outcome.
    */
-  #optimistic: "begun" | "reading" | undefined;
+  #optimistic: { firstStatement?: Statement } | undefined;
   #state: TransactionState = NONE;
   #client = FRESH;
   #isClosed = false;
@@ -362,21 +371,10 @@ export class Session {
     this.#state = NONE;
     const { activityId, mayBeMissing } = this.#options;
     const { timeoutMs } = RESPONSE;
-    if (this.#optimistic === "reading") this.#conflicts.record("only_read");
-    const mayConflict = access === "deferred" && this.isolation === "serializable";
-    this.#optimistic = mayConflict ? "begun" : undefined;
-    const reserveMs = mayConflict ? this.#conflicts.reserveMs : undefined;
+    if (this.#optimistic?.firstStatement !== undefined) this.#conflicts.record("only_read");
+    this.#optimistic = access === "deferred" && this.isolation === "serializable" ? {} : undefined;
     const client = this.#client;
-    const options = {
-      access,
-      timeoutMs,
-      client,
-      activityId,
-      mayBeMissing,
-      reserveMs,
-      signal,
-      isPipelined: true,
-    };
+    const options = { access, timeoutMs, client, activityId, mayBeMissing, signal, isPipelined: true };
     this.#observeIndex(0);
     this.#hasWriter = access === "write";
     const transaction = access === "write" || this.isolation === "serializable"
@@ -408,9 +406,13 @@ export class Session {
   ): Promise<EncodedFields> {
     if (this.#state.kind !== "open") throw transactionLost();
     const { transaction } = this.#state;
-    this.#optimistic &&= "reading";
+    const statement = { sql, parameters };
+    const reserveMs = this.#reserveMsFor(statement);
     try {
-      const fields = await transaction.run({ sql, parameters }, options);
+      const fields = await transaction.run(
+        statement,
+        reserveMs === undefined ? options : { ...options, reserveMs },
+      );
       this.#hasWriter ||= options.needsWriter === true;
       if (this.#hasWriter) this.#recordOutcome("wrote");
       return fields;
@@ -423,9 +425,21 @@ export class Session {
     }
   }
 
+  /** Returns the duration of the reservation, if the statement is the first of a transaction that needs one. */
+  #reserveMsFor(statement: Statement): Milliseconds | undefined {
+    if (this.#optimistic === undefined || this.#optimistic.firstStatement !== undefined) return undefined;
+    this.#optimistic.firstStatement = statement;
+    const conflicts = this.#options.retries?.take(statement);
+    if (conflicts !== undefined) this.#conflicts.resume(conflicts);
+    return this.#conflicts.reserveMs;
+  }
+
   #recordOutcome(outcome: "wrote" | "conflicted"): void {
-    if (this.#optimistic !== undefined) this.#conflicts.record(outcome);
+    const first = this.#optimistic?.firstStatement;
+    if (first === undefined) return;
     this.#optimistic = undefined;
+    this.#conflicts.record(outcome);
+    if (outcome === "conflicted") this.#options.retries?.add(first, this.#conflicts.conflicts);
   }
 
   async #commit(): Promise<undefined> {

@@ -17,7 +17,7 @@ const SCHEMA_SIZE_MAX = 500;
  * step, a comparison and a row change. Each takes only a few microseconds. The list excludes:
  * - function calls, because most functions can run arbitrarily long
  * - `Count` and `Clear`, which scan a whole table in one step
- * - `RowData`, which drives recursive queries
+ * - `RowData`, which drives recursive queries without ORDER BY
  * - triggers, which are separate programs
  * - virtual tables
  */
@@ -46,6 +46,8 @@ const INLINE_AGGREGATES = words("count sum total avg min max");
 /** Column indexes in the output of EXPLAIN. */
 const OPCODE_COLUMN = 1;
 const P4_COLUMN = 5;
+/** The column index of a step's description in the output of EXPLAIN QUERY PLAN. */
+const DETAIL_COLUMN = 3;
 const TEXT = new TextDecoder();
 
 /**
@@ -62,6 +64,10 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
     (row) => row.columnInteger(0),
   );
   if (Number(schemaSize) > SCHEMA_SIZE_MAX) return false;
+  return hasOnlyInlineOperations(session, sql) && !isRecursive(session, sql);
+}
+
+function hasOnlyInlineOperations(session: SqlSession, sql: string): boolean {
   return session.use(`EXPLAIN ${sql}`, ({ engine }) => {
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
@@ -72,6 +78,14 @@ export function canRunInline(session: SqlSession, sql: string): boolean {
       }
     }
     return true;
+  });
+}
+
+/** A recursive query can build and compare many long strings without reading a page. */
+function isRecursive(session: SqlSession, sql: string): boolean {
+  return session.use(`EXPLAIN QUERY PLAN ${sql}`, ({ engine }) => {
+    while (engine.step()) if (TEXT.decode(engine.columnText(DETAIL_COLUMN)) === "RECURSIVE STEP") return true;
+    return false;
   });
 }
 

@@ -39,6 +39,7 @@ const LONG = [
   "SELECT strftime(?, 'now')",
   "SELECT changes()",
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r LIMIT 5) SELECT max(i) FROM r",
+  "WITH RECURSIVE r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r ORDER BY 1 LIMIT 5) SELECT max(i) FROM r",
   "SELECT group_concat(title) FROM p WHERE u = ?",
   "SELECT value FROM json_each('[1]')",
   "SELECT * FROM pragma_table_info('u')",

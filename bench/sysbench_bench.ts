@@ -79,7 +79,8 @@ function textOf(test: Test, { perSecond, retriesPerCommit, cpuUs }: Measurement)
 }
 
 async function measureWalraft(options: SysbenchOptions): Promise<Measurement[]> {
-  await using cluster = await ProcessCluster.empty(["--exit-with-parent"]);
+  // On a busy machine, the default timeout can cause an election that leaves sysbench connected to a follower.
+  await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--election-timeout", "5s"]);
   for (let i = 0; i < 3; i++) {
     const node = cluster.addNode();
     node.httpPort = options.takePorts(3);

@@ -221,8 +221,11 @@ export interface AddedFunction {
 
 /** A collation that a protocol adds. Statements may use it, but a schema may not. */
 export interface AddedCollation {
-  /** Compares two UTF-8 strings, and returns a negative number, zero or a positive number. It must not throw. */
-  compare(a: Uint8Array, b: Uint8Array): number;
+  /**
+   * Compares the UTF-8 strings at offsets `a` and `b` of `bytes`, and returns a negative number, zero or a
+   * positive number. It must not throw. Creating a view of each string would cost more than comparing them.
+   */
+  compare(bytes: Uint8Array, a: number, aLength: number, b: number, bLength: number): number;
 }
 
 /**

@@ -216,12 +216,10 @@ export class WasmConnection implements EngineConnection {
   }
 
   addCollation(name: string, { compare }: AddedCollation): void {
-    const bytesAt = (pointer: number, length: number): Uint8Array =>
-      this.#module.HEAPU8.subarray(pointer, pointer + length);
     const code = this.#instance.addCollation(
       this.#db,
       name,
-      (aLength, a, bLength, b) => compare(bytesAt(a, aLength), bytesAt(b, bLength)),
+      (aLength, a, bLength, b) => compare(this.#module.HEAPU8, a, aLength, b, bLength),
     );
     assert(code === 0, () => `Cannot add the collation ${name}: SQLite returned ${code}`);
   }

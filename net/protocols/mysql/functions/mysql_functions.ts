@@ -68,5 +68,8 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<string, AddedFunction | A
     run: ([pattern = null, text = null], stop) => MATCHES.run([text, pattern], stop),
   }],
   [COLLATION, { compare: compareWithoutCase }],
-  [JSON_COLLATION, { compare: comparePrintedJson }],
+  [JSON_COLLATION, {
+    compare: (bytes, a, aLength, b, bLength) =>
+      comparePrintedJson(bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)),
+  }],
 ]);

@@ -80,6 +80,11 @@ export class PacketWriter extends OutputBuffer {
   }
 
   text(text: string): void {
+    // Most names are short and ASCII, and TextEncoder would allocate a buffer for each.
+    const start = this.length;
+    this.count(text.length);
+    if (this.tryAscii(text)) return;
+    this.length = start;
     this.counted(UTF8.encode(text));
   }
 
@@ -93,7 +98,7 @@ export class PacketWriter extends OutputBuffer {
 
   #littleEndian(value: number, bytes: number): void {
     this.reserve(bytes);
-    for (let at = 0; at < bytes; at += 1) this.bytes[this.length + at] = value / 2 ** (8 * at);
+    for (let at = 0; at < bytes; at += 1) this.bytes[this.length + at] = value >>> (8 * at);
     this.length += bytes;
   }
 }

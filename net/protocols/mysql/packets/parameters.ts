@@ -47,7 +47,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
       return isSigned ? reader.view(2).getInt16(0, true) : reader.u16();
     case 3:
     case 9:
-      return isSigned ? reader.view(4).getInt32(0, true) : reader.u32();
+      return isSigned ? reader.u32() | 0 : reader.u32();
     case 8: {
       const view = reader.view(8);
       const value = isSigned ? view.getBigInt64(0, true) : view.getBigUint64(0, true);

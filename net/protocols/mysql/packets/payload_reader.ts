@@ -5,12 +5,10 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Reads the fields of one payload. Reading past the end throws. */
 export class PayloadReader {
   readonly #bytes: Uint8Array;
-  readonly #view: DataView;
   #position = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   get left(): number {
@@ -18,21 +16,21 @@ export class PayloadReader {
   }
 
   u8(): number {
-    return this.#view.getUint8(this.#advance(1));
+    return this.#bytes[this.#advance(1)]!;
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#advance(2), true);
+    return this.u8() + this.u8() * 0x100;
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#advance(4), true);
+    return this.u16() + this.u16() * 0x1_0000;
   }
 
   /** Consumes the next `count` bytes and returns a DataView of them. */
   view(count: number): DataView {
     const from = this.#advance(count);
-    return new DataView(this.#view.buffer, this.#view.byteOffset + from, count);
+    return new DataView(this.#bytes.buffer, this.#bytes.byteOffset + from, count);
   }
 
   bytes(count: number): Uint8Array {

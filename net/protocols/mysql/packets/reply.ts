@@ -61,17 +61,17 @@ export class Reply {
   }
 
   async rows({ bytes, database, tables }: Rows, status: number): Promise<void> {
-    let own = bytes;
-    if (this.#number !== 1 || status !== Status.autocommit) {
-      // Copy before modifying, because the bytes may be shared with other clients.
-      own = bytes.slice();
-      this.#number = renumber(own, this.#number, status);
+    const { head, end } = withTableNames(bytes, database, tables);
+    const rest = bytes.subarray(end);
+    const needsRenumbering = this.#number !== 1 || status !== Status.autocommit;
+    if (!needsRenumbering && rest.length > COPIED_BYTES_MAX) {
+      await this.#send(head);
+      return await this.#send(rest);
     }
-    const { head, end } = withTableNames(own, database, tables);
-    const rest = own.subarray(end);
-    if (rest.length <= COPIED_BYTES_MAX) return await this.#send(Buffer.concat([head, rest]));
-    await this.#send(head);
-    await this.#send(rest);
+    // Only this copy may be modified, because `head` is cached and `bytes` may be shared.
+    const own = Buffer.concat([head, rest]);
+    if (needsRenumbering) this.#number = renumber(own, this.#number, status);
+    await this.#send(own);
   }
 
   packet(write: (writer: PacketWriter) => void): Promise<void> {

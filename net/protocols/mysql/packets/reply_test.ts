@@ -37,3 +37,19 @@ Deno.test("a response inside a transaction differs only in sequence numbers and 
     deepStrictEqual(read(Buffer.concat(sent)), expected);
   }
 });
+
+Deno.test("a DECIMAL of more than 250 digits has a valid length prefix in a binary row", () => {
+  const writer = new MysqlResultWriter(true);
+  writer.beginRows([{ name: "d", declaredType: "DECIMAL(10,0)" }]);
+  for (const value of [1e300, 7]) {
+    writer.startRow();
+    writer.real(value);
+  }
+  writer.endRows();
+  const { bytes } = writer.take();
+  const reader = new PacketReader(1 << 20);
+  reader.push(bytes, bytes.length);
+  const [large, small] = Array.from({ length: 5 }, () => [...reader.next()!.payload]).slice(3);
+  deepStrictEqual(large, [0, 0, 0xfc, 301 - 256, 1, ...Buffer.from("1".padEnd(301, "0"))]);
+  deepStrictEqual(small, [0, 0, 1, ...Buffer.from("7")]);
+});

@@ -102,11 +102,11 @@ export class MysqlResultWriter implements ResultWriter {
     });
     number = writeEof(result, number, Status.autocommit);
     const { bytes, length } = this.#rows;
+    const values = new PayloadReader(bytes);
     this.#starts.forEach((from, row) => {
-      const values = bytes.subarray(from, this.#starts[row + 1] ?? length);
       const packet = result.begin();
       if (this.#isPrepared) writeBinaryRow(result, values, types);
-      else result.append(values);
+      else result.append(values.bytes((this.#starts[row + 1] ?? length) - from));
       number = result.end(packet, number);
     });
     writeEof(result, number, Status.autocommit);
@@ -170,7 +170,7 @@ export class MysqlResultWriter implements ResultWriter {
 
   #digits(text: string, seen: number): void {
     this.#saw(seen);
-    this.#rows.byte(text.length);
+    this.#rows.count(text.length);
     this.#rows.ascii(text);
   }
 
@@ -233,24 +233,23 @@ export function writeEof(writer: PacketWriter, number: number, status: number): 
 
 /**
  * Converts a row from the text format to the binary format of prepared statements.
- * @param values the row's values as length-encoded strings
+ * @param reader positioned at the row's values, which are length-encoded strings
  */
 function writeBinaryRow(
   writer: PacketWriter,
-  values: Uint8Array,
+  reader: PayloadReader,
   types: readonly TypeOfColumn[],
 ): void {
-  const reader = new PayloadReader(values);
   writer.byte(0);
   const nulls = writer.length;
-  writer.append(new Uint8Array((types.length + 9) >> 3));
+  for (let left = (types.length + 9) >> 3; left > 0; left -= 1) writer.byte(0);
   types.forEach(({ type }, column) => {
-    if (values[values.length - reader.left] === NULL_VALUE) {
-      reader.u8();
+    if (reader.u8() === NULL_VALUE) {
       const bit = column + 2;
       writer.bytes[nulls + (bit >> 3)]! |= 1 << (bit & 7);
       return;
     }
+    reader.back(1);
     const value = reader.counted();
     switch (type) {
       case ColumnType.tiny:

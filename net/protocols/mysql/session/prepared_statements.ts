@@ -100,12 +100,13 @@ export class PreparedStatements {
   }
 
   #drop(prepared: Prepared): void {
+    prepared.chunkError = undefined;
+    if (prepared.sent.size === 0) return;
     let bytes = 0;
     for (const { length } of [...prepared.sent.values()].flat()) bytes += length + CHUNK_BYTES;
     this.#sentBytes -= bytes;
     this.#kept.give(bytes);
     prepared.sent.clear();
-    prepared.chunkError = undefined;
   }
 
   #get(id: number): Prepared {

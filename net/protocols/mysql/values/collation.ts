@@ -2,6 +2,7 @@
  * Case-insensitive comparison for all of Unicode. Letters that differ only in case are equal. Accents are
  * ignored for ordering but break ties, so `Émile` sorts before `Emma` and does not equal `Emile`.
  */
+import type { AddedCollation } from "../../../../core/sql/engine.ts";
 import { isAscii } from "./types.ts";
 
 /** Returns a string in which letters that differ only in case are identical. The number of characters is unchanged. */
@@ -41,15 +42,22 @@ function compareUnits(a: string, b: string): number {
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Compares two UTF-8 strings. For ASCII strings, the result is the same as with SQLite's NOCASE. */
-export function compareWithoutCase(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
+export const compareWithoutCase: AddedCollation["compare"] = (bytes, a, aLength, b, bLength) => {
+  const length = Math.min(aLength, bLength);
   for (let at = 0; at < length; at += 1) {
-    const [left, right] = [a[at]!, b[at]!];
-    if ((left | right) >= 0x80) return compareFolded(foldCase(UTF8.decode(a)), foldCase(UTF8.decode(b)));
+    const left = bytes[a + at]!;
+    const right = bytes[b + at]!;
+    if ((left | right) >= 0x80) {
+      return compareFolded(foldedAt(bytes, a, aLength), foldedAt(bytes, b, bLength));
+    }
     const difference = lowerByte(left) - lowerByte(right);
     if (difference !== 0) return difference;
   }
-  return a.length - b.length;
+  return aLength - bLength;
+};
+
+function foldedAt(bytes: Uint8Array, start: number, length: number): string {
+  return foldCase(UTF8.decode(bytes.subarray(start, start + length)));
 }
 
 function lowerByte(byte: number): number {

@@ -27,19 +27,9 @@ export async function measureRqlite(
   onLine: (line: BenchLine) => void = () => {},
 ): Promise<BenchLine[]> {
   await using servers = await ServerProcesses.open("rqlite");
-  const ports = Array.from({ length: NODES }, () => freePorts(2));
-  const [first] = ports as [number];
-  for (const [at, port] of ports.entries()) {
-    const addresses = ["-http-addr", `127.0.0.1:${port}`, "-raft-addr", `127.0.0.1:${port + 1}`];
-    const join = at === 0 ? [] : ["-join", `127.0.0.1:${first + 1}`];
-    const flags = ["-node-id", String(at + 1), ...addresses, ...join, `${servers.directory}/node-${at + 1}`];
-    if (!servers.start(options.program, flags)) {
-      throw new Error(`Cannot find ${options.program}; --rqlite takes the path of rqlited`);
-    }
-    await eventually(`rqlite node ${at + 1} is ready`, () => isReady(port));
-  }
+  const first = await startRqlite(servers, options.program, NODES);
   const tables = SCHEMA.filter((sql) => / indexed/.test(sql));
-  for (const sql of [...tables, ...fillIndexed(options.rows)]) await execute(first, [[sql]]);
+  for (const sql of [...tables, ...fillIndexed(options.rows)]) await postToRqlite(first, "/db/execute", sql);
   await using client = new LoadClient();
   const lines: BenchLine[] = [];
   for (const connections of options.connections) {
@@ -50,20 +40,38 @@ export async function measureRqlite(
   return lines;
 }
 
+/** Starts a cluster and returns the HTTP port of its first node, which is the leader. */
+export async function startRqlite(servers: ServerProcesses, program: string, nodes: number): Promise<number> {
+  const ports = Array.from({ length: nodes }, () => freePorts(2));
+  const [first] = ports as [number];
+  for (const [at, port] of ports.entries()) {
+    const addresses = ["-http-addr", `127.0.0.1:${port}`, "-raft-addr", `127.0.0.1:${port + 1}`];
+    const join = at === 0 ? [] : ["-join", `127.0.0.1:${first + 1}`];
+    const flags = ["-node-id", String(at + 1), ...addresses, ...join, `${servers.directory}/node-${at + 1}`];
+    if (!servers.start(program, flags)) {
+      throw new Error(`Cannot find ${program}; --rqlite takes the path of rqlited`);
+    }
+    await eventually(`rqlite node ${at + 1} is ready`, () => isReady(port));
+  }
+  return first;
+}
+
 async function isReady(port: number): Promise<boolean> {
   const response = await fetch(`http://127.0.0.1:${port}/readyz`);
   await response.body?.cancel();
   return response.status === 200;
 }
 
-async function execute(port: number, statements: readonly unknown[]): Promise<void> {
-  const response = await fetch(`http://127.0.0.1:${port}/db/execute`, {
+/** Sends one statement and returns the response body. rqlite reports SQL errors with status 200. */
+export async function postToRqlite(port: number, path: string, sql: string): Promise<string> {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
-    body: JSON.stringify(statements),
+    body: JSON.stringify([[sql]]),
   });
   const text = await response.text();
   if (response.status !== 200 || text.includes('"error"')) throw new Error(`rqlite returned ${text}`);
+  return text;
 }
 
 async function measure(

@@ -9,6 +9,8 @@ export interface ScenarioOptions {
   readonly seconds: number;
   /** Whether to use sizes so small that the run only checks that the scenario works. */
   readonly smoke: boolean;
+  /** The path of `rqlited`, for scenarios that compare against rqlite. */
+  readonly rqlite?: string | undefined;
 }
 
 export interface ScenarioRow {

@@ -5,6 +5,7 @@ import { type Lifecycle, measureLifecycle } from "./lifecycle.ts";
 import { describeMachine, type Machine } from "./machine.ts";
 import { measureNative, medianSyncMs, nativeName } from "./native_baseline.ts";
 import { measureRqlite } from "./rqlite_baseline.ts";
+import { runScenarios, type ScenarioResult } from "./scenarios.ts";
 import { judgeTargets, type TargetResult } from "./targets.ts";
 import { versionsOf } from "./versions.ts";
 import { DQLITE, LEASE_FLAGS, WALRAFT_WIRE, WALRAFT_WIRE_LEASES } from "./wire_systems.ts";
@@ -19,11 +20,13 @@ export interface RunOptions {
   readonly sizes: WorkloadSizes;
   /**
    * A pattern that selects the measurements to run. The pattern is matched against the word `lifecycle` and
-   * against names of the form `SYSTEM/WORKLOAD`, such as `walraft/insert_append`.
+   * against names of the form `SYSTEM/WORKLOAD`, such as `walraft/insert_append` or `scenario/scans`.
    */
   readonly only: RegExp;
   readonly kills: number;
   readonly idleSeconds: number;
+  /** Whether the scenarios use their smallest sizes. */
+  readonly smoke: boolean;
   /** Path of rqlited. */
   readonly rqlite?: string | undefined;
   /** The source directory of another version, to be measured alternately with the current one. */
@@ -44,6 +47,7 @@ export interface BenchRun {
   readonly drift: number | null;
   readonly lifecycle: Lifecycle | null;
   readonly targets: readonly TargetResult[];
+  readonly scenarios: readonly ScenarioResult[];
 }
 
 const SYNCS = 200;
@@ -52,6 +56,7 @@ const SYNCS = 200;
 export async function runBench(
   options: RunOptions,
   onLine: (line: BenchLine) => void = () => {},
+  onScenario: (result: ScenarioResult) => void = () => {},
 ): Promise<BenchRun> {
   const machine = describeMachine();
   const lines: BenchLine[] = [];
@@ -88,7 +93,9 @@ export async function runBench(
   }
   const lifecycle = wants("lifecycle") ? await measureLifecycle(options) : null;
   const figures = { lines: [...lines, ...baseline, ...dqlite, ...rqlite], syncMs, lifecycle };
-  return { machine, nodes: 3, seconds: options.seconds, drift, ...figures, targets: judgeTargets(figures) };
+  const { seconds, smoke } = options;
+  const scenarios = await runScenarios(options.only, { seconds, smoke, rqlite: options.rqlite }, onScenario);
+  return { machine, nodes: 3, seconds, drift, ...figures, targets: judgeTargets(figures), scenarios };
 }
 
 function wantsCluster({ sizes, only }: RunOptions): boolean {
@@ -121,7 +128,7 @@ function driftBetween(first: readonly BenchLine[], second: readonly BenchLine[])
 /** Options for a smoke test that takes a few seconds. */
 export const SMOKE: Pick<
   RunOptions,
-  "seconds" | "warmupMs" | "settleMs" | "connections" | "sizes" | "kills" | "idleSeconds"
+  "seconds" | "warmupMs" | "settleMs" | "connections" | "sizes" | "kills" | "idleSeconds" | "smoke"
 > = {
   seconds: 0.1,
   warmupMs: 20,
@@ -130,4 +137,5 @@ export const SMOKE: Pick<
   sizes: { ...SIZES, rows: 500, rowsPerBatch: 20, rowsPerBulk: 100 },
   kills: 1,
   idleSeconds: 0.2,
+  smoke: true,
 };

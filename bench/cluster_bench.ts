@@ -1,10 +1,10 @@
 /**
  * The main benchmark. It runs three node processes on loopback with fsync enabled, and generates load from a
- * separate process. The same run measures native SQLite, and dqlite and rqlite if available.
+ * separate process. The same run measures native SQLite, and dqlite and rqlite if available. It then runs
+ * the scenarios in `scenarios.ts`.
  *
- *     deno task bench [--seconds 2] [--connections 1,4,16,64,256] [--only PATTERN] [--json FILE] [--chart
- * FILE.svg]
- *                     [--rqlite PATH] [--before PATH] [--smoke] [--profile]
+ *     deno task bench [--seconds 2] [--connections 1,4,16,64,256] [--only PATTERN] [--json FILE]
+ *                     [--chart FILE.svg] [--rqlite PATH] [--before PATH] [--smoke] [--profile]
  */
 import { parseArgs } from "node:util";
 import { type BenchRun, runBench, type RunOptions, SMOKE } from "./bench_run.ts";
@@ -12,6 +12,8 @@ import { SIZES } from "./cluster_lines.ts";
 import { describeMachine, machineText } from "./machine.ts";
 import { rateChart } from "./rate_chart.ts";
 import { lineTable, progressText, targetTable, whole } from "./report.ts";
+import { scenarioTable } from "./scenario.ts";
+import type { ScenarioResult } from "./scenarios.ts";
 import { profileStages, profileText } from "./stage_profile.ts";
 import { comparison } from "./versions.ts";
 import type { WorkloadId } from "./workloads.ts";
@@ -40,6 +42,7 @@ function optionsFrom(args: string[]) {
     sizes: SIZES,
     kills: Number(values.kills),
     idleSeconds: 5,
+    smoke: false,
   };
   const run: RunOptions = {
     ...(values.smoke ? SMOKE : full),
@@ -65,10 +68,14 @@ function runText(run: BenchRun): string {
     `4 KiB append and fsync: ${syncMs.toFixed(2)} ms`,
     ...unrest,
     ...life,
-    lineTable(lines),
-    ...comparison(lines),
-    targetTable(run.targets),
+    ...(lines.length === 0 ? [] : [lineTable(lines), ...comparison(lines)]),
+    ...(lines.length === 0 && lifecycle === null ? [] : [targetTable(run.targets)]),
+    ...run.scenarios.map(scenarioText),
   ].join("\n\n");
+}
+
+function scenarioText({ title, rows, failure }: ScenarioResult): string {
+  return failure === null ? `${title}:\n\n${scenarioTable(rows)}` : `${title}: failed with ${failure}`;
 }
 
 if (import.meta.main) {
@@ -79,11 +86,16 @@ if (import.meta.main) {
     const only = (id: WorkloadId) => profiled.test(`walraft/${id}`);
     console.log(`${machine}\n\n${profileText(await profileStages({ ...options, only }))}`);
   } else {
-    const run = await runBench(options, (line) => console.error(progressText(line)));
+    const run = await runBench(
+      options,
+      (line) => console.error(progressText(line)),
+      ({ name, failure }) => console.error(`scenario/${name} ${failure === null ? "finished" : "failed"}`),
+    );
     console.log(runText(run));
     if (json !== undefined) await Deno.writeTextFile(json, JSON.stringify(run, undefined, 2) + "\n");
     if (chart !== undefined) {
-      await Deno.writeTextFile(chart, rateChart(run.lines, machineText(run.machine)));
+      await Deno.writeTextFile(chart, rateChart(run.lines, machineText(run.machine), run.scenarios));
     }
+    if (run.scenarios.some(({ failure }) => failure !== null)) Deno.exitCode = 1;
   }
 }

@@ -1,5 +1,6 @@
-import { type Bar, barChart, type BarPanel, type Series } from "./bar_chart.ts";
+import { type Bar, barChart, type BarPanel, type Series, shortened, type TargetPanel } from "./bar_chart.ts";
 import type { BenchLine } from "./bench_line.ts";
+import type { ScenarioResult } from "./scenarios.ts";
 
 /**
  * The connection count to chart. If a workload was not measured at this count, the closest measured count is
@@ -29,11 +30,38 @@ const GROUPS: readonly Group[] = [
   { title: "Bulk writes: rows per second", workloads: ["batch", "bulk"] },
 ];
 
-/** Draws one panel per kind of workload, comparing walraft with the baselines from the same run. */
-export function rateChart(lines: readonly BenchLine[], foot: string): string {
+/**
+ * Draws one panel per kind of workload, comparing walraft with the baselines from the same run. The
+ * scenarios follow, with each result drawn against its target.
+ */
+export function rateChart(
+  lines: readonly BenchLine[],
+  foot: string,
+  scenarios: readonly ScenarioResult[] = [],
+): string {
   const panels = GROUPS.map((group): BarPanel => ({ title: group.title, bars: barsOf(group, lines) }));
-  const title = "Durable writes and reads from one run, with walraft on three nodes";
-  return barChart(title, panels.filter(({ bars }) => bars.length > 0), foot);
+  const title = "One benchmark run: durable rates on three nodes, and scenarios against their targets";
+  return barChart(
+    title,
+    [
+      ...panels.filter(({ bars }) => bars.length > 0),
+      ...scenarios.map(targetPanel).filter(({ targets }) => targets.length > 0),
+    ],
+    foot,
+  );
+}
+
+function targetPanel({ title, rows, failure }: ScenarioResult): TargetPanel {
+  if (failure !== null) {
+    return { title, targets: [{ label: "The scenario failed", detail: failure, isMet: false }] };
+  }
+  const targets = rows.map(({ workload, measured, target, ratio, isMet }) => ({
+    label: workload,
+    detail: /\w/.test(target) ? `${measured} (target: ${target})` : measured,
+    ratio,
+    isMet,
+  }));
+  return { title, targets };
 }
 
 function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
@@ -73,7 +101,7 @@ function label(line: BenchLine, withTitle: boolean): string {
   const title = withTitle
     ? line.title.replace("point read, ", "")
     : `walraft, ${line.connections} connections`;
-  return title.length > 38 ? `${title.slice(0, 37)}…` : title;
+  return shortened(title, 38);
 }
 
 function seriesOf(system: string): Series {

@@ -9,6 +9,7 @@ import { filesOfWrite } from "./files_of_a_write.ts";
 import { benchOverload } from "./overload_bench.ts";
 import { isOnPath } from "./server_processes.ts";
 import { benchProcedures } from "./procedures_bench.ts";
+import { SCENARIOS } from "./scenarios.ts";
 import { profileStages, profileText } from "./stage_profile.ts";
 import { benchTenants } from "./tenants_bench.ts";
 import { comparison } from "./versions.ts";
@@ -104,6 +105,15 @@ Deno.test({
   },
 });
 
+// The restore scenario needs Litestream, and has its own test below.
+for (const { name } of SCENARIOS.filter(({ name }) => name !== "restore")) {
+  Deno.test(`cluster_bench: the ${name} scenario reports results`, async () => {
+    const { lines, scenarios } = await runBench({ ...SMOKE, only: new RegExp(`^scenario/${name}$`) });
+    deepStrictEqual([lines, scenarios.map(({ failure }) => failure)], [[], [null]]);
+    ok(scenarios[0]!.rows.length > 0);
+  });
+}
+
 Deno.test("database_size_bench: two sizes, both far larger than the page cache, no failed call", async () => {
   const lines = await benchDatabaseSize([2, 6], 0.2, 64 * 1024);
   deepStrictEqual(lines.map(({ errors }) => errors), [0, 0]);
@@ -148,7 +158,6 @@ for (
   const [script, ...args] of [
     ["http_bench.ts", "0.1"],
     ["mysql_bench.ts", "0.1"],
-    ["sysbench_bench.ts", "--smoke", "--seconds", "1"],
     ["jobs_bench.ts", "16"],
     ["idle_node_bench.ts", "--settle", "0.1", "--seconds", "0.5"],
     ["archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
@@ -159,7 +168,6 @@ for (
     ["page_read_bench.ts", "--smoke"],
     ["mounted_bench.ts", "--smoke"],
     ["branch_bench.ts", "4"],
-    ["import_bench.ts", "--smoke"],
   ] as const
 ) {
   Deno.test(`${script} runs`, async () => {

@@ -1,0 +1,47 @@
+/** The scenarios that `deno task bench` runs after its other measurements. */
+import { run as csvImport } from "./import_bench.ts";
+import { run as regions } from "./regions_bench.ts";
+import { run as restore } from "./restore_bench.ts";
+import { run as scans } from "./scans_bench.ts";
+import type { ScenarioOptions, ScenarioRow } from "./scenario.ts";
+import { run as sysbench } from "./sysbench_bench.ts";
+
+interface Scenario {
+  /** `--only` matches `scenario/NAME`. */
+  readonly name: string;
+  readonly title: string;
+  readonly run: (options: ScenarioOptions) => Promise<ScenarioRow[]>;
+}
+
+export interface ScenarioResult extends Omit<Scenario, "run"> {
+  readonly rows: readonly ScenarioRow[];
+  /** The error that ended the scenario, or null if it finished. */
+  readonly failure: string | null;
+}
+
+export const SCENARIOS: readonly Scenario[] = [
+  { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
+  { name: "scans", title: "Full-text queries and table scans", run: scans },
+  { name: "regions", title: "Nodes in different regions", run: regions },
+  { name: "restore", title: "Restore from the archive", run: restore },
+  { name: "import", title: "Import and export", run: csvImport },
+];
+
+/** Runs the selected scenarios in turn. A failure is recorded, so that it does not discard the rest of a long run. */
+export async function runScenarios(
+  only: RegExp,
+  options: ScenarioOptions,
+  onResult: (result: ScenarioResult) => void,
+): Promise<ScenarioResult[]> {
+  const results: ScenarioResult[] = [];
+  for (const { name, title, run } of SCENARIOS) {
+    if (!only.test(`scenario/${name}`)) continue;
+    try {
+      results.push({ name, title, rows: await run(options), failure: null });
+    } catch (error) {
+      results.push({ name, title, rows: [], failure: String(error) });
+    }
+    onResult(results.at(-1)!);
+  }
+  return results;
+}

@@ -1,6 +1,7 @@
 import { isCall } from "../base/call_statement.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { RecentMap } from "../base/recent_map.ts";
+import type { PagesJob } from "./messages.ts";
 
 /**
  * Classifies a statement by its expected duration. `short` queries are batched into one message. `long`
@@ -26,6 +27,19 @@ const TEXT_LENGTH_MAX = 1_000;
  * the same statement may be slow again with other parameters.
  */
 const DECAY = 0.05;
+
+/** Page jobs have no SQL, so these strings serve as their keys in `QueryCosts`. */
+export const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
+  read: "whole pages",
+  pack: "packed pages",
+  compare: "compared pages",
+  code: "pages with code",
+};
+/**
+ * Packing up to this many pages takes less than a millisecond, so such a job does not justify starting
+ * another executor.
+ */
+export const FEW_PAGES = 16;
 
 /** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
@@ -57,6 +71,11 @@ export class QueryCosts {
       return lane === "unknown" && isCall(sql) ? "short" : lane;
     }));
     return lanes.has("long") ? "long" : lanes.has("unknown") ? "unknown" : "short";
+  }
+
+  /** Returns the expected total time of the statements, or Infinity if one has not been measured. */
+  totalMs(texts: readonly string[]): Milliseconds {
+    return texts.reduce((sum, sql) => sum + (this.#milliseconds.get(sql) ?? Infinity), 0);
   }
 
   isSlow(sql: string): boolean {

@@ -7,6 +7,7 @@ import type { Clock, Disk, Random } from "../base/ports.ts";
 import { SegmentReader } from "../log/segment_reader.ts";
 import { copyBranch, copyPages } from "../pages/checkpoint_file.ts";
 import { planCheckpoint } from "../pages/checkpoint_plan.ts";
+import { OpenFiles } from "../pages/open_files.ts";
 import { type PageCorruption, PageCorruptionError } from "../pages/page_corruption.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
 import type {
@@ -30,6 +31,7 @@ import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
 import { isRequestError, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
+import { OpenSessions, SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { packResponses } from "./packed_results.ts";
 import { runPagesJob } from "./pages_job.ts";
 import { CallCounts } from "../sql/procedures/call_counts.ts";
@@ -42,6 +44,7 @@ import type { SessionLimits } from "../sql/session_limits.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { OpenWriters } from "./open_writers.ts";
+import { SeenSql } from "./seen_sql.ts";
 import { type CpuCounters, StatementCpu } from "./statement_cpu.ts";
 import { failedStep, type StepResults } from "./transaction_step.ts";
 
@@ -56,8 +59,8 @@ export interface ExecutorCoreOptions {
   /** Returns the id of the job to stop, or 0 for none. It is polled while a statement runs. */
   readonly jobToStop: (nowMs: Milliseconds) => number;
   readonly limits?: Partial<SessionLimits>;
-  /** See `OpenReadersOptions`. */
-  readonly sessionCountMax?: number | undefined;
+  /** Maximum memory of all reader and writer sessions. */
+  readonly sessionBytesMax?: number | undefined;
   /** Set if the node has a memory budget. */
   readonly keeper?: MemoryKeeper | undefined;
   /** Set when the executor shares its thread with other work. */
@@ -77,6 +80,12 @@ export interface ExecutorCoreOptions {
  * Other executors can then run them.
  */
 const RETURN_AFTER_MS = 10;
+
+/**
+ * Maximum number of page sources with open files, at two descriptors each. Reopening them takes microseconds.
+ * The main process needs its descriptors for clients.
+ */
+export const SOURCES_WITH_FILES_MAX = { executor: 64, mainThread: 16 };
 
 /** A file copy that fails with one of these error codes has corrupted nothing and can be retried. */
 const RETRYABLE_COPY_ERRORS: ReadonlySet<ErrorCode> = new Set(["data_damaged", "disk_full"]);
@@ -112,9 +121,14 @@ export class ExecutorCore {
   readonly #groups = new Map<GroupId, OpenGroup>();
   readonly #held: HeldResults;
   readonly #cpu: StatementCpu;
+  readonly #openFiles: OpenFiles;
+  readonly #sessions: OpenSessions;
+  readonly #seen = new SeenSql();
   readonly #code = new SharedCode();
   readonly #counts = new CallCounts();
   #runningJobId = 0;
+  /** The number of times that the running job has polled `#cancel`. */
+  #checkCount = 0;
   /**
    * `#waiting` holds the current message's queries that have not started yet. `#beganMs` is the start time of
    * the running query.
@@ -124,6 +138,7 @@ export class ExecutorCore {
   /** Sessions poll this while they run, to learn whether the current job must stop. */
   readonly #cancel = {
     isCancelled: (nowMs: Milliseconds): boolean => {
+      this.#checkCount++;
       this.#held.sendLate(nowMs);
       this.#returnWaiting(nowMs);
       this.#cpu.check(nowMs);
@@ -137,6 +152,8 @@ export class ExecutorCore {
       options.post(calls === undefined ? message : { ...message, calls });
     };
     this.#options = { ...options, post };
+    this.#openFiles = new OpenFiles(SOURCES_WITH_FILES_MAX[options.shared ? "mainThread" : "executor"]);
+    this.#sessions = new OpenSessions(options.sessionBytesMax ?? SESSION_BYTES_DEFAULT);
     this.#held = new HeldResults(options.clock, post);
     const counters = options.cpu ?? { processMs: () => options.clock.nowMs() };
     this.#cpu = new StatementCpu(counters, (cpuMs) => post({ kind: "cpu_used", cpuMs }));
@@ -157,6 +174,8 @@ export class ExecutorCore {
       cancel,
       disk,
       segments,
+      openFiles: this.#openFiles,
+      sessions: this.#sessions,
       onCorruption,
       stopsAtPages: shared !== undefined,
     };
@@ -175,6 +194,11 @@ export class ExecutorCore {
     return this.#groups.get(groupId)?.readers.session(id);
   }
 
+  /** Whether another session fits without displacing one. */
+  get hasSpace(): boolean {
+    return this.#sessions.hasSpace;
+  }
+
   async openReader({ groupId, id }: DatabaseKey): Promise<void> {
     await this.#groups.get(groupId)?.readers.open(id);
   }
@@ -191,8 +215,7 @@ export class ExecutorCore {
   /** Releases memory above the budget, or asks to be replaced if that fails. No statement may be running. */
   trimMemory(): void {
     const { keeper, clock, post } = this.#options;
-    const closeSessions = (): void => this.#groups.forEach(({ readers }) => readers.closeSessions());
-    if (keeper?.trim(clock.nowMs(), closeSessions)) post({ kind: "oversized" });
+    if (keeper?.trim(clock.nowMs(), () => this.#sessions.closeIdle())) post({ kind: "oversized" });
   }
 
   handle(message: MessageToExecutor): void | Promise<void> {
@@ -206,9 +229,11 @@ export class ExecutorCore {
         for (const update of message.updates) group.readers.update(update);
         return message.jobs.length === 0 ? undefined : this.#read(group, message);
       case "write":
-        return this.#write(group, message);
       case "transaction":
-        return this.#transaction(group, message);
+        if (needsNewSession(group, message)) {
+          return this.#options.post({ kind: "writer_closed", jobId: message.jobId });
+        }
+        return message.kind === "write" ? this.#write(group, message) : this.#transaction(group, message);
       case "close":
         return (message.session === "writer" ? group.writers : group.readers).close(message.databaseId);
       case "checkpoint":
@@ -230,12 +255,19 @@ export class ExecutorCore {
     this.#waiting = [...message.jobs];
     for (let job = this.#waiting.shift(); job !== undefined; job = this.#waiting.shift()) {
       this.#runningJobId = job.jobId;
+      this.#checkCount = 0;
       this.#cpu.start();
       const outcome = await this.#runRead(readers, disk, job, arrivedMs + job.runMsMax, this.#beganMs);
       this.#runningJobId = 0;
-      const cpuMs = this.#cpu.usedMs();
+      const usedMs = this.#cpu.usedMs();
       this.#cpu.suspend();
-      const foundSql = outcome.ok ? findInline(readers, message.groupId, job) : undefined;
+      // This also measures the session, which the query may have enlarged.
+      const session = readers.session(job.databaseId);
+      const foundSql = outcome.ok && session !== undefined
+        ? findInline(session, message.groupId, job, this.#seen.isWorthInspecting(job.sql))
+        : undefined;
+      if (outcome.ok) this.#seen.record(job.sql, foundSql !== undefined);
+      const cpuMs = outcome.ok ? this.#seen.costMs([job], this.#checkCount, usedMs) : usedMs;
       this.#held.add(job.jobId, cpuMs, outcome, foundSql);
       this.#beganMs = clock.nowMs();
       this.#held.sendLate(this.#beganMs);
@@ -329,6 +361,7 @@ export class ExecutorCore {
         throw new Error("The schema has changed");
       }
       shared?.guard.begin(countStatements(requests));
+      this.#checkCount = 0;
       this.#cpu.start();
       const { results, responses, replayed, bodies, systemTables, lackingCode, diedAt } = writers.runBatch(
         databaseId,
@@ -336,7 +369,10 @@ export class ExecutorCore {
         batchNumber,
         shared && isRequestError,
       );
-      const cpuMs = this.#cpu.usedMs();
+      const usedMs = this.#cpu.usedMs();
+      const cpuMs = shared === undefined && results.every(({ ok }) => ok)
+        ? this.#seen.costMs(requests.flatMap(({ statements }) => statements), this.#checkCount, usedMs)
+        : usedMs;
       const runMs = clock.nowMs() - beganMs;
       if (shared !== undefined && diedAt !== undefined) throw new Error("The session was lost");
       const isDone = results.length === requests.length;
@@ -371,7 +407,10 @@ export class ExecutorCore {
     results: readonly { readonly ok: boolean }[],
   ): InlineSql[] {
     const succeeded = requests.filter((_, i) => results[i]?.ok);
-    return writers.findInline(databaseId, succeeded).map((text) => ({ groupId, ...text }));
+    const found = writers.findInline(databaseId, succeeded, this.#seen.isWorthInspecting);
+    const ran = new Set(succeeded.flatMap(({ statements }) => statements.map(({ sql }) => sql)));
+    for (const sql of ran) this.#seen.record(sql, found.some((text) => text.sql === sql));
+    return found.map((text) => ({ groupId, ...text }));
   }
 
   /** Discards the whole batch and closes the session. */
@@ -499,6 +538,12 @@ export class ExecutorCore {
   }
 }
 
+/** Whether the work's session was closed to save memory. That never happens inside a transaction. */
+function needsNewSession({ writers }: OpenGroup, message: WriteMessage | TransactionMessage): boolean {
+  const isFirstStep = message.kind === "write" || message.step.kind === "begin";
+  return isFirstStep && !message.isNew && !writers.has(message.databaseId);
+}
+
 function countStatements(requests: WriteMessage["requests"]): number {
   let count = 0;
   for (const { statements } of requests) count += statements.length;
@@ -506,12 +551,13 @@ function countStatements(requests: WriteMessage["requests"]): number {
 }
 
 function findInline(
-  readers: OpenReaders,
+  session: ReaderSession,
   groupId: GroupId,
   { databaseId, sql }: ReadJob,
+  isKnown: boolean,
 ): InlineSql | undefined {
   try {
-    const schemaCookie = readers.session(databaseId)?.findInline(sql);
+    const schemaCookie = session.findInline(sql, isKnown);
     return schemaCookie === undefined ? undefined : { groupId, databaseId, sql, schemaCookie };
   } catch {
     // If EXPLAIN fails, assume that the statement is not safe to run inline.

@@ -6,15 +6,11 @@ import type { ScriptLimits } from "../sql/procedures/script_engine.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
 
 const MIB = 1024 * 1024;
-/** A SQLite instance with an empty page cache. */
-const SESSION_BYTES = 1.5 * MIB;
 /** A QuickJS runtime with a typical module. */
 const SCRIPT_BYTES = 8 * MIB;
 
 /** The limits of one executor under `--memory`. They are plain data, so that they can be sent to its process. */
 export interface ExecutorBudget {
-  /** Maximum number of reader sessions. The same limit applies separately to writer sessions. */
-  readonly sessionCountMax: number;
   readonly limits: Partial<SessionLimits>;
   readonly scripts: ScriptLimits;
   /** Maximum size of the JavaScript heap. */
@@ -30,7 +26,6 @@ export function executorBudget(shares: MemoryShares): ExecutorBudget {
   const part = (fraction: number, min: number, max: number): number =>
     clamp(statementBytes * fraction / MIB, min / MIB, max / MIB) * MIB;
   return {
-    sessionCountMax: clamp(openBytes / 2 / SESSION_BYTES, 2, 64),
     limits: {
       // A temporary b-tree fills its own page cache of about 16 MiB before it spills to a temporary file.
       heapBytesMax: part(1 / 3, 24 * MIB, LIMITS.engineHeapBytesMax),
@@ -54,8 +49,8 @@ export function cacheBytesMax(shares: MemoryShares): number {
   return Math.floor(openBytesPerProcess(shares) / 16);
 }
 
-/** The main process also opens databases, for inline statements. */
-function openBytesPerProcess({ openDatabaseBytes, executorCount }: MemoryShares): number {
+/** Returns the memory for one process's sessions. The main process has sessions too, for inline statements. */
+export function openBytesPerProcess({ openDatabaseBytes, executorCount }: MemoryShares): number {
   return Math.floor(openDatabaseBytes / (executorCount + 1));
 }
 

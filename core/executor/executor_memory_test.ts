@@ -89,16 +89,26 @@ Deno.test("the only executor is replaced too when it is oversized", async () => 
   strictEqual(await next, "next");
 });
 
-Deno.test("under a budget, an executor closes its oldest writer session unless that has a transaction", () => {
+Deno.test("under a budget, short statements get the last executor for as long as a longer query took", async () => {
   const bench = smallPool();
-  const executor = bench.reader(0);
-  bench.step(10, { kind: "begin" });
-  executor.finishStep();
-  // Unknown writes avoid an executor with a transaction, but unknown calls count as short.
-  for (let i = 0; i <= executorBudget(SHARES).sessionCountMax; i++) {
-    bench.write(11 + i, "CALL f()");
-    executor.finishWrite();
+  const first = bench.reader(0);
+  bench.write(11);
+  bench.reader(1).answer({ kind: "ready" });
+  const last = bench.reader(1);
+  bench.clock.advance(1_000);
+  first.answer({ kind: "cpu_used", cpuMs: 2_000 });
+  bench.write(12);
+  last.finishWrite();
+  const queries = [bench.read("medium"), bench.read("medium")];
+  bench.write(12);
+  bench.clock.advance(50);
+  last.finish();
+  for (let passedMs = 5; passedMs <= 50; passedMs += 5) {
+    strictEqual(last.reads.length, 1, `after ${passedMs} ms`);
+    bench.clock.advance(5);
+    last.finishWrite();
+    bench.write(12);
   }
-  const closed = executor.messages.flatMap((message) => message.kind === "close" ? [message.databaseId] : []);
-  deepStrictEqual(closed, [11]);
+  last.finish();
+  deepStrictEqual(await Promise.all(queries), ["medium", "medium"]);
 });

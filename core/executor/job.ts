@@ -104,8 +104,12 @@ export interface WriterJob {
   /** The schema version under which the work may run inline, or undefined if it needs an executor. */
   readonly schemaCookie: number | undefined;
   readonly settle: (outcome: WriteResults | TransactionResults | Error) => void;
+  /** Whether the work is a batch that is fast enough to share an executor's queue with other batches. */
+  mayJoinGroup: boolean;
   isOpening: boolean;
   isStopped: boolean;
+  /** Set on the placeholder that remains in an executor's queue after the work was taken back. */
+  readonly isRecalled?: boolean;
   /** Prevents log compaction while the job runs, because the session reads pages from the log. */
   hold?: LogHold;
 }

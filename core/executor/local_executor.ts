@@ -1,14 +1,16 @@
 import type { ErrorCode } from "../base/errors.ts";
 import type { GroupId, LogIndex, Milliseconds } from "../base/ids.ts";
-import type { Clock, Disk, EventSink, Random } from "../base/ports.ts";
-import { RecentMap } from "../base/recent_map.ts";
+import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import type { ExecutorCore, ExecutorCoreOptions } from "./executor_core.ts";
+import { InlineStatements } from "./inline_statements.ts";
 import type { InlineQuery } from "./job.ts";
 import type { InlineSql, MessageToExecutor, WriteRequestData, WriteResults } from "./messages.ts";
+import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { INLINE_SESSION_LIMITS, isRequestError, RunGuard } from "./run_guard.ts";
 import { type Executor, ExecutorSlot, type Segments } from "./slots.ts";
+import { TurnBudget } from "./turn_budget.ts";
 
 /** Options for running inline statements on the main thread. */
 export interface InlineWorkOptions {
@@ -16,30 +18,34 @@ export interface InlineWorkOptions {
   readonly load: () => Promise<(options: Omit<ExecutorCoreOptions, "engineFor">) => ExecutorCore>;
   /** The size of each session's SQLite page cache. */
   readonly cacheKib: number;
+  /** See `ExecutorCoreOptions`. */
+  readonly sessionBytesMax?: number | undefined;
 }
 
 export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly diskOf: (groupId: GroupId) => Disk;
   readonly clock: Clock;
+  readonly endOfTurn: EndOfTurn;
   readonly random: Random;
   readonly events: EventSink;
   readonly segments: (groupId: GroupId) => Segments;
   /** Receives the results of each batch, usually before `post` returns. */
   readonly onResults: (results: WriteResults) => void;
+  /** See `WriterClosed`. */
+  readonly onWriterClosed: (jobId: number) => void;
+  /** Called when writes that had to wait for the next turn may run. */
+  readonly onNextTurn: () => void;
 }
 
-/** Maximum number of remembered inline statements, which take about 1 MB at most. */
-const KNOWN_STATEMENTS_MAX = 1_000;
 /**
- * Maximum number of reader sessions on this thread. The same limit applies separately to writer sessions.
- * Each session needs a SQLite instance and a page cache.
+ * When the sessions have filled their memory, a new one displaces an old one at most this often. The databases
+ * that do not fit then use executors, instead of reopening their sessions on this thread for every request.
  */
-const DATABASES_MAX = 4;
-/**
- * After opening a session, this thread waits at least this long before it opens another. Opening a session
- * takes 3 ms, and many databases may compete for the few sessions on this thread.
- */
-const OPEN_EVERY_MS = 1_000;
+const DISPLACE_EVERY_MS = 100;
+/** The time charged to the turn for opening a session, which happens asynchronously and cannot be measured. */
+const OPEN_MS = 1;
+/** Up to this size, a database's page cache is cheap to refill, so its reader may move from an executor. */
+const ADOPTED_BYTES_MAX = 1024 * 1024;
 /**
  * Minimum time before a writer session that moved to an executor may return to the main thread. Every move
  * discards the session's page cache.
@@ -59,8 +65,9 @@ const STATEMENTS_MAX = 8;
 export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
-  /** Maps each inline statement to the schema version under which it may run inline. */
-  readonly #texts = new RecentMap<string, number>(KNOWN_STATEMENTS_MAX);
+  readonly turn: TurnBudget;
+  readonly #statements = new InlineStatements();
+  readonly #openingReaders = new Set<Database>();
   readonly #guard = new RunGuard();
   #core: ExecutorCore | undefined;
   #isLoading = false;
@@ -74,31 +81,38 @@ export class LocalExecutor implements Executor {
   constructor(options: LocalExecutorOptions) {
     this.#options = options;
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
+    this.turn = new TurnBudget(options.endOfTurn, options.onNextTurn);
   }
 
   /** Records statements that executors have reported as safe to run inline. */
   addInlineSql(texts: readonly InlineSql[] = []): void {
-    for (const { groupId, databaseId, sql, schemaCookie } of texts) {
-      this.#texts.set(keyOf(groupId, databaseId, sql), schemaCookie);
+    for (const text of texts) {
+      this.#statements.add(text);
       if (!this.#isLoading) void this.#load();
     }
   }
 
   async #load(): Promise<void> {
     this.#isLoading = true;
-    const { load, cacheKib, events, clock, onResults, ...others } = this.#options;
+    const { load, cacheKib, events, clock, onResults, onWriterClosed, diskOf, random, sessionBytesMax } =
+      this.#options;
     try {
       const makeCore = await load();
       if (this.#isStopped) return;
       this.#core = makeCore({
-        ...others,
+        diskOf,
+        random,
+        sessionBytesMax,
         clock,
         limits: { ...INLINE_SESSION_LIMITS, cacheKib },
         jobToStop: () => 0,
         shared: { guard: this.#guard, nextTurn: () => new Promise((next) => clock.after(0, next)) },
         // Corrupt pages are not reported here. The executor that retries the statement reads the same page
         // and reports it.
-        post: (message) => void (message.kind === "write_results" && onResults(message)),
+        post: (message) => {
+          if (message.kind === "write_results") onResults(message);
+          else if (message.kind === "writer_closed") onWriterClosed(message.jobId);
+        },
       });
     } catch (error) {
       events.event("short_statements_off", { error: String(error) });
@@ -106,7 +120,11 @@ export class LocalExecutor implements Executor {
   }
 
   post(message: MessageToExecutor): void {
+    if (message.kind !== "write") return void this.#core?.handle(message);
+    const { clock } = this.#options;
+    const beganMs = clock.nowMs();
     void this.#core?.handle(message);
+    this.turn.spend(clock.nowMs() - beganMs);
   }
 
   /** Inline statements finish too quickly to need stopping. */
@@ -122,12 +140,24 @@ export class LocalExecutor implements Executor {
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */
   read(database: Database, query: InlineQuery, viewIndex: LogIndex): EncodedFields | undefined {
-    const key = keyOf(database.groupId, database.id, query.sql);
-    const schemaCookie = this.#texts.get(key);
-    if (schemaCookie === undefined) return undefined;
+    const schemaCookie = this.#statements.schemaCookie(database, query.sql);
+    if (schemaCookie === undefined || this.turn.isSpent) return undefined;
+    const { clock } = this.#options;
+    const beganMs = clock.nowMs();
+    const fields = this.#read(database, query, viewIndex, schemaCookie);
+    this.turn.spend(clock.nowMs() - beganMs);
+    return fields;
+  }
+
+  #read(
+    database: Database,
+    query: InlineQuery,
+    viewIndex: LogIndex,
+    schemaCookie: number,
+  ): EncodedFields | undefined {
     const session = this.#core?.reader(database);
     if (session === undefined) {
-      if (this.#mayOpen) void this.#openReader(database);
+      if (this.#mayOpen && !this.#openingReaders.has(database)) void this.#openReader(database);
       return undefined;
     }
     try {
@@ -148,19 +178,49 @@ export class LocalExecutor implements Executor {
       return fields;
     } catch (error) {
       // The error is not reported here. An executor will rerun the query and report it.
-      if (!isRequestError(error as { code: ErrorCode })) this.#texts.delete(key);
+      if (!isRequestError(error as { code: ErrorCode })) this.#statements.delete(database, sql);
       return undefined;
     }
   }
 
+  /**
+   * Takes over the readers of small databases in which an executor has found an inline query. Otherwise, the
+   * executor would keep a second session for each, which it may never need again.
+   * @param from must still list the queries' jobs
+   */
+  adoptReaders(from: ExecutorSlot, found: readonly InlineSql[] = []): void {
+    for (const job of found.length === 0 ? [] : from.jobs) {
+      if (job.kind !== "query") continue;
+      const { database } = job.view;
+      const isFound = found.some(({ databaseId }) => databaseId === database.id);
+      // The executor no longer follows a database that was dropped or replaced while the query ran.
+      if (!isFound || !from.follows(database) || !this.#mayAdopt(database)) continue;
+      void this.#openReader(database);
+      from.forget(database);
+    }
+  }
+
+  #mayAdopt(database: Database): boolean {
+    const core = this.#core;
+    const isSmall = database.pageCount * database.pageSize <= ADOPTED_BYTES_MAX;
+    if (core === undefined || !isSmall || !core.hasSpace || this.turn.isSpent) return false;
+    return core.reader(database) === undefined && !this.#openingReaders.has(database);
+  }
+
   async #openReader(database: Database): Promise<void> {
     this.opens();
+    this.#openingReaders.add(database);
     const { clock } = this.#options;
     try {
-      while (!this.#follow(database)) await new Promise<void>((next) => clock.after(0, next));
+      while (!this.#follow(database)) {
+        await new Promise<void>((next) => clock.after(0, next));
+        if (!this.slot.follows(database)) return;
+      }
       await this.#core?.openReader(database);
     } catch (error) {
       this.#failed(database, error);
+    } finally {
+      this.#openingReaders.delete(database);
     }
   }
 
@@ -177,7 +237,7 @@ export class LocalExecutor implements Executor {
    */
   #follow(database: Database): boolean {
     const { slot } = this;
-    const cursor = slot.follow(database, DATABASES_MAX);
+    const cursor = slot.follow(database, this.#options.sessionBytesMax ?? SESSION_BYTES_DEFAULT);
     if (!cursor.isCurrent || !slot.knowsSegments(database.groupId)) {
       slot.post({ kind: "read", groupId: database.groupId, jobs: [], updates: [cursor.read()] });
     }
@@ -193,7 +253,7 @@ export class LocalExecutor implements Executor {
       // table, a dry run recompiles statements, and a bundle must be decoded.
       if (idempotencyKey !== undefined || isDry === true || bundle !== undefined) return undefined;
       for (const { sql } of statements) {
-        const cookie = this.#texts.get(keyOf(database.groupId, database.id, sql));
+        const cookie = this.#statements.schemaCookie(database, sql);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;
         if (++count > STATEMENTS_MAX) return undefined;
       }
@@ -204,22 +264,25 @@ export class LocalExecutor implements Executor {
   /** Whether a writer session may be opened on the main thread. */
   mayWrite(database: Database): boolean {
     const isAway = this.#options.clock.nowMs() < (this.#away.get(database) ?? 0);
-    return this.#core !== undefined && !isAway && !this.slot.isBusy && this.#mayOpen;
+    // A job of a closed session may still be opening it, and must not find a newer session.
+    const isOpening = this.slot.jobs.some((job) => job.kind === "writer" && job.database.id === database.id);
+    return !isAway && !isOpening && this.#mayOpen;
   }
 
-  /** The writer session that must be evicted before another one opens, if any. */
-  get surplusWriter(): Database | undefined {
-    const [oldest] = this.slot.writers;
-    return this.slot.writers.size >= DATABASES_MAX ? oldest : undefined;
+  /** Returns this thread's slot, or undefined if writes must wait for the next turn. */
+  get slotInTurn(): ExecutorSlot | undefined {
+    return this.turn.isSpent ? undefined : this.slot;
   }
 
   get #mayOpen(): boolean {
-    return this.#core !== undefined && this.#options.clock.nowMs() >= this.#nextOpenMs;
+    return this.#core !== undefined &&
+      (this.#core.hasSpace || this.#options.clock.nowMs() >= this.#nextOpenMs);
   }
 
   /** Records that a session is being opened, for rate limiting. */
   opens(): void {
-    this.#nextOpenMs = this.#options.clock.nowMs() + OPEN_EVERY_MS;
+    this.#nextOpenMs = this.#options.clock.nowMs() + DISPLACE_EVERY_MS;
+    this.turn.spend(OPEN_MS);
   }
 
   /**
@@ -227,13 +290,7 @@ export class LocalExecutor implements Executor {
    * @param failed a request that could not finish inline
    */
   sendAway(database: Database, failed?: WriteRequestData): void {
-    for (const { sql } of failed?.statements ?? []) {
-      this.#texts.delete(keyOf(database.groupId, database.id, sql));
-    }
+    for (const { sql } of failed?.statements ?? []) this.#statements.delete(database, sql);
     this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
   }
-}
-
-function keyOf(groupId: GroupId, databaseId: number, sql: string): string {
-  return `${groupId} ${databaseId} ${sql}`;
 }

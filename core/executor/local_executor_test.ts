@@ -19,7 +19,10 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     events: { event: (name) => events.push(name) },
     diskOf: () => new SimDisk({ seed: 1 }),
     segments: () => ({ version: 1, list: [] }),
+    endOfTurn: queueMicrotask,
     onResults: () => {},
+    onWriterClosed: () => {},
+    onNextTurn: () => {},
     cacheKib: 100,
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor: enginesOf() })),
   });
@@ -27,7 +30,7 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
   executor.addInlineSql([{ groupId: 0, databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
   const isOpen = async (): Promise<boolean> => {
     for (let i = 0; i < 100; i++) {
-      if (executor.read(database, QUERY) !== undefined) return true;
+      if (executor.read(database, QUERY, database.published) !== undefined) return true;
       clock.advance(100);
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
@@ -52,6 +55,8 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
   feed.publish(2);
   database.published = 2;
   fails = true;
-  deepStrictEqual([executor.read(database, QUERY), events], [undefined, ["short_session_failed"]]);
+  deepStrictEqual([executor.read(database, QUERY, database.published), events], [undefined, [
+    "short_session_failed",
+  ]]);
   executor.terminate();
 });

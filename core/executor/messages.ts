@@ -220,6 +220,12 @@ export interface ReadsReturned {
   readonly jobIds: readonly number[];
 }
 
+/** The job did not start, because the executor had closed its writer session to save memory. */
+export interface WriterClosed {
+  readonly kind: "writer_closed";
+  readonly jobId: number;
+}
+
 /**
  * A statement that the main thread may run inline (`inline_program.ts`). An executor reports each such
  * statement once, after running it.
@@ -347,6 +353,7 @@ export type MessageFromExecutor =
   & (
     | ReadResults
     | ReadsReturned
+    | WriterClosed
     | WriteResults
     | TransactionResults
     | JobDone

@@ -5,10 +5,12 @@ import type { Disk, Random } from "../base/ports.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
 import type { FeedUpdate } from "../pages/feed.ts";
 import { LogPageSource } from "../pages/log_page_source.ts";
+import type { OpenFiles } from "../pages/open_files.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { fileSource, type PageSource, storesUtf16 } from "../sql/page_source.ts";
 import type { PagesJob } from "./messages.ts";
+import type { OpenSession, OpenSessions } from "./open_sessions.ts";
 import { pagesWithCode } from "./pages_with_code.ts";
 import { ReaderSession } from "../sql/reader_session.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
@@ -26,15 +28,34 @@ export interface OpenReadersOptions extends ProcedureOptions {
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
   readonly segments: SegmentReader;
-  /** Maximum number of SQLite instances. If omitted, every followed database can have one. */
-  readonly sessionCountMax?: number | undefined;
+  readonly openFiles: OpenFiles;
+  readonly sessions: OpenSessions;
   /** Called for each corrupt page before the query that read it fails. */
   readonly onCorruption: (databaseId: DatabaseId, corruption: PageCorruption) => void;
 }
 
-interface OpenReader {
+/** A followed database. Closing it keeps the page index, so the next query can reopen the session. */
+class OpenReader implements OpenSession {
   readonly source: LogPageSource;
   session: ReaderSession | undefined;
+
+  constructor(source: LogPageSource) {
+    this.source = source;
+  }
+
+  memoryBytes(): number {
+    return this.session?.memoryBytes ?? 0;
+  }
+
+  isPinned(): boolean {
+    return false;
+  }
+
+  close(): void {
+    this.session?.close();
+    this.session = undefined;
+    this.source.close();
+  }
 }
 
 /**
@@ -44,8 +65,6 @@ interface OpenReader {
 export class OpenReaders {
   readonly #options: OpenReadersOptions;
   readonly #readers = new Map<DatabaseId, OpenReader>();
-  /** The readers that have a session, least recently used first. It is kept only if sessions are limited. */
-  readonly #recent = new Set<OpenReader>();
 
   constructor(options: OpenReadersOptions) {
     this.#options = options;
@@ -54,18 +73,18 @@ export class OpenReaders {
   update(update: FeedUpdate): void {
     const reader = this.#readers.get(update.databaseId);
     if (reader !== undefined) reader.source.update(update);
-    else this.#readers.set(update.databaseId, { source: this.newSource(update), session: undefined });
+    else this.#readers.set(update.databaseId, new OpenReader(this.newSource(update)));
   }
 
-  /** Returns the database's session if it is open and has not crashed. */
+  /** Returns the database's session if it is open and has not crashed. This may close other sessions. */
   session(databaseId: DatabaseId): ReaderSession | undefined {
     const reader = this.#readers.get(databaseId);
     if (reader?.session?.isDead) reader.session = undefined;
-    if (reader !== undefined && this.#recent.delete(reader)) this.#recent.add(reader);
+    if (reader?.session !== undefined) this.#options.sessions.use(reader);
     return reader?.session;
   }
 
-  /** Returns the database's session, creating a SQLite instance if necessary (2 to 3 ms). */
+  /** Returns the database's session, opening it if necessary. */
   async open(databaseId: DatabaseId): Promise<ReaderSession> {
     const known = this.session(databaseId);
     if (known !== undefined) return known;
@@ -74,24 +93,17 @@ export class OpenReaders {
     const { source } = reader;
     source.at = Infinity;
     const module = await this.#options.engineFor(storesUtf16(source));
-    const session = await ReaderSession.open({ ...this.#options, module, source });
-    const { sessionCountMax } = this.#options;
-    if (sessionCountMax !== undefined) {
-      this.#recent.delete(reader);
-      this.closeSessions(sessionCountMax - 1);
-      this.#recent.add(reader);
+    const { sessions } = this.#options;
+    const session = await ReaderSession.open({ ...this.#options, module, source, pool: sessions.pool });
+    // On the main thread, the database can be closed while its session opens.
+    if (this.#readers.get(databaseId) !== reader) {
+      session.close();
+      source.close();
+      return session;
     }
-    return reader.session = session;
-  }
-
-  /** Closes the least recently used sessions. Their databases stay followed, and reopen on the next query. */
-  closeSessions(keptCount = 0): void {
-    for (const reader of this.#recent) {
-      if (this.#recent.size <= keptCount) return;
-      this.#recent.delete(reader);
-      reader.session?.close();
-      reader.session = undefined;
-    }
+    reader.session = session;
+    sessions.use(reader);
+    return session;
   }
 
   /** Calls `use` with the database's pages as of an index. */
@@ -139,9 +151,9 @@ export class OpenReaders {
   close(databaseId: DatabaseId): void {
     const reader = this.#readers.get(databaseId);
     this.#readers.delete(databaseId);
-    if (reader !== undefined) this.#recent.delete(reader);
-    reader?.session?.close();
-    reader?.source.close();
+    if (reader === undefined) return;
+    this.#options.sessions.remove(reader);
+    reader.close();
   }
 
   closeAll(): void {
@@ -151,12 +163,13 @@ export class OpenReaders {
   /** @param update the first update that a feed cursor returned */
   newSource(update: FeedUpdate): LogPageSource {
     const { databaseId, file } = update;
-    const { disk, segments, onCorruption } = this.#options;
+    const { disk, segments, onCorruption, openFiles } = this.#options;
     const source = new LogPageSource(
       disk,
       segments,
       assertDefined(file, `the file of database ${databaseId}`),
       (corruption) => onCorruption(databaseId, corruption),
+      openFiles,
     );
     source.update(update);
     return source;

@@ -18,6 +18,7 @@ import type {
   WriteRequestData,
   WriteResults,
 } from "./messages.ts";
+import type { OpenSession, OpenSessions } from "./open_sessions.ts";
 import { packResponses } from "./packed_results.ts";
 import type { ProcedureOptions } from "../sql/procedures/procedures.ts";
 import type { SessionLimits } from "../sql/session_limits.ts";
@@ -34,17 +35,19 @@ export interface OpenWritersOptions extends ProcedureOptions {
   /** SQL functions in addition to SQLite's built-in functions. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
+  readonly sessions: OpenSessions;
   /** See `WriterSessionOptions`. */
   readonly stopsAtPages?: boolean;
 }
 
-interface OpenWriter {
+interface OpenWriter extends OpenSession {
   readonly source: LogPageSource;
   readonly session: WriterSession;
   /** The batches whose entries have not appeared in the feed yet, oldest first. */
   readonly unlocated: number[];
   /** The index of the last entry that appeared in the feed. */
   index: LogIndex;
+  hasTransaction: boolean;
 }
 
 export type BatchResults =
@@ -69,7 +72,7 @@ export class OpenWriters {
   }
 
   /**
-   * Opens a session (2 to 3 ms), replacing any existing session for the database.
+   * Opens a session, replacing any existing session for the database.
    * @param source must include all changes up to the end of the Raft log; closing the session also closes the
    * source
    * @returns false if the session was closed or superseded while it was opening
@@ -80,10 +83,11 @@ export class OpenWriters {
     try {
       const module = await this.#options.engineFor(storesUtf16(source));
       const { pageSize } = source;
-      const session = await WriterSession.open({ ...this.#options, module, pageSize, source });
+      const { pool } = this.#options.sessions;
+      const session = await WriterSession.open({ ...this.#options, module, pageSize, source, pool });
       if (this.#opening.get(databaseId) === source) {
         this.#opening.delete(databaseId);
-        this.#writers.set(databaseId, { source, session, unlocated: [], index: 0 });
+        this.#add(databaseId, source, session);
         return true;
       }
       session.close();
@@ -93,6 +97,21 @@ export class OpenWriters {
       source.close();
       throw error;
     }
+  }
+
+  #add(databaseId: DatabaseId, source: LogPageSource, session: WriterSession): void {
+    const writer: OpenWriter = {
+      source,
+      session,
+      unlocated: [],
+      index: 0,
+      hasTransaction: false,
+      memoryBytes: () => session.memoryBytes,
+      isPinned: () => writer.hasTransaction,
+      close: () => this.close(databaseId),
+    };
+    this.#writers.set(databaseId, writer);
+    this.#options.sessions.use(writer);
   }
 
   /**
@@ -111,7 +130,7 @@ export class OpenWriters {
     }
   }
 
-  /** Sets the session's size quota and whether it may create system tables. */
+  /** Sets the session's size quota, its WAL size and whether it may create system tables. */
   limit(
     { databaseId, sizeBytesMax, systemTablesRejection }: Pick<
       WriteMessage,
@@ -120,6 +139,7 @@ export class OpenWriters {
   ): void {
     const { session } = this.#writer(databaseId);
     session.limitSize(sizeBytesMax);
+    session.limitWal(this.#options.sessions.walBytesMax(this.#writers.size));
     session.rejectSystemTables(systemTablesRejection);
   }
 
@@ -152,6 +172,7 @@ export class OpenWriters {
       return { results, responses, replayed, bodies: [], diedAt: batch.diedAt ?? -1 };
     }
     const bodies = this.#encode(writer, databaseId, batchNumber, batch);
+    this.#options.sessions.use(writer);
     const lackingCode = findLackingCode(results, opened);
     return { results, responses, replayed, bodies, systemTables: batch.systemTables, lackingCode };
   }
@@ -159,26 +180,31 @@ export class OpenWriters {
   runStep(message: TransactionMessage): StepResults {
     const { databaseId } = message;
     const writer = this.#writer(databaseId);
-    return runTransactionStep(
+    const results = runTransactionStep(
       writer.session,
       message,
       (batch) => this.#encode(writer, databaseId, message.batchNumber, batch),
     );
+    writer.hasTransaction = results.isOpen;
+    if (!results.died) this.#options.sessions.use(writer);
+    return results;
   }
 
   /**
    * Returns the statements in `requests` that may run inline from now on. Pass only requests that succeeded.
    * If inspecting a statement crashes the session, the session is closed.
+   * @param isKnown whether to inspect a statement after its first run in this session
    */
   findInline(
     databaseId: DatabaseId,
     requests: readonly Pick<WriteJob, "statements">[],
+    isKnown: (sql: string) => boolean,
   ): Omit<InlineSql, "groupId">[] {
     const session = this.#writers.get(databaseId)?.session;
     const found: string[] = [];
     try {
       for (const { statements } of requests) {
-        for (const { sql } of statements) if (session?.canRunInline(sql)) found.push(sql);
+        for (const { sql } of statements) if (session?.canRunInline(sql, isKnown(sql))) found.push(sql);
       }
     } catch {
       // If EXPLAIN fails, assume that the statement is not safe to run inline.
@@ -201,8 +227,10 @@ export class OpenWriters {
     this.#opening.delete(databaseId);
     const writer = this.#writers.get(databaseId);
     this.#writers.delete(databaseId);
-    writer?.session.close();
-    writer?.source.close();
+    if (writer === undefined) return;
+    this.#options.sessions.remove(writer);
+    writer.session.close();
+    writer.source.close();
   }
 
   closeAll(): void {

@@ -20,7 +20,7 @@ import type {
 } from "./messages.ts";
 import { CallCounts } from "../sql/procedures/call_counts.ts";
 import { CodeDelivery, type FindCode } from "./code_delivery.ts";
-import { QueryCosts } from "./costs.ts";
+import { FEW_PAGES, QueryCosts, WHOLE_PAGES } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
 import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
 import {
@@ -40,8 +40,10 @@ import type { ActiveStatement } from "./active_statement.ts";
 import { type InlineWorkOptions, LocalExecutor, type LocalExecutorOptions } from "./local_executor.ts";
 import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
-import { executorBudget } from "./executor_memory.ts";
+import { openBytesPerProcess } from "./executor_memory.ts";
+import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { ExecutorShares } from "./executor_shares.ts";
+import { ShortSlice } from "./short_slice.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import type { Quarantine } from "./quarantine.ts";
 import { ExecutorSlot, ExecutorSlots, EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
@@ -54,7 +56,7 @@ export interface PoolOptions {
    * running slow statements.
    */
   readonly executorCount: number;
-  /** The shares of `--memory`, which limit the number of executors and their writer sessions. */
+  /** The shares of `--memory`, which limit the number of executors and the databases that they follow. */
   readonly memory?: MemoryShares | undefined;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
@@ -105,19 +107,6 @@ export function executorCountMax(executorCount: number): number {
 /** The interval between checks of busy executors and waiting jobs. */
 const CHECK_MS = 10;
 
-/** Page jobs have no SQL, so these strings serve as their keys in `QueryCosts`. */
-const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
-  read: "whole pages",
-  pack: "packed pages",
-  compare: "compared pages",
-  code: "pages with code",
-};
-/**
- * Packing up to this many pages takes less than a millisecond, so such a job does not justify starting
- * another executor.
- */
-const FEW_PAGES = 16;
-
 /**
  * The main thread's interface to the executors that run queries, writes and file jobs. It replaces executors
  * that hang or crash, and runs inline statements on the main thread.
@@ -151,17 +140,23 @@ export class SqlPool {
       executorCount,
       (name) => makeSlot(name, false),
       memory?.executorCount,
+      memory && new ShortSlice(options.clock),
     );
     this.#files = new FilePool({ clock: options.clock, makeSlot });
     // One executor is reserved for writes.
     this.#shares = new ExecutorShares(executorCount - 1);
     if (options.inlineWork !== undefined) {
-      const onResults = (results: WriteResults): void => this.#writers.onWriteResults(local.slot, results);
-      const local: LocalExecutor = new LocalExecutor({ ...options, ...options.inlineWork, onResults });
+      const local: LocalExecutor = new LocalExecutor({
+        ...options,
+        ...options.inlineWork,
+        onResults: (results) => this.#writers.onWriteResults(local.slot, results),
+        onWriterClosed: (jobId) => this.#writers.onClosed(local.slot, jobId),
+        onNextTurn: () => this.#dispatch(),
+      });
       this.#local = local;
     }
-    const sessionCountMax = memory === undefined ? Infinity : executorBudget(memory).sessionCountMax;
-    const deps = { ...options, sessionCountMax, newJobId: () => this.#newJobId(), local: this.#local };
+    const sessionBytesMax = memory === undefined ? SESSION_BYTES_DEFAULT : openBytesPerProcess(memory);
+    const deps = { ...options, sessionBytesMax, newJobId: () => this.#newJobId(), local: this.#local };
     // Readers and writers keep separate cost estimates, because the same SQL may take very different times as
     // a query and as a write.
     this.#readers = new ReaderPool(deps, this.#executors, new QueryCosts(memory !== undefined));
@@ -398,6 +393,7 @@ export class SqlPool {
     const now = this.#options.clock.nowMs();
     this.#readers.rejectLate(now);
     this.#shares.rejectLate(now);
+    this.#writers.recallBlocked(now);
     for (const slot of this.#slots) {
       if (slot.isHung(now)) this.#lose(slot, "did not stop at its time limit", true);
       else if (slot.idleMs(now) > this.#idleMsMax(slot)) this.#retire(slot);
@@ -489,6 +485,7 @@ export class SqlPool {
   #onMessage(slot: ExecutorSlot, message: MessageFromExecutor): void {
     if (this.#stopped || slot.isLost) return;
     if (message.calls !== undefined) this.calls.addAll(message.calls);
+    if (message.kind === "read_results" || message.kind === "write_results") this.#executors.onResults(slot);
     switch (message.kind) {
       case "ready":
         slot.ready(this.#options.clock.nowMs());
@@ -497,6 +494,7 @@ export class SqlPool {
         return this.#dispatch();
       case "read_results":
         this.#local?.addInlineSql(message.inlineSql);
+        this.#local?.adoptReaders(slot, message.inlineSql);
         this.#readers.onResults(slot, message);
         return this.#dispatch();
       case "reads_returned":
@@ -508,6 +506,9 @@ export class SqlPool {
         // Queries and writes alternate. After a write batch, waiting queries have priority. After queries,
         // waiting writes have priority.
         this.#readers.dispatch();
+        return this.#dispatch();
+      case "writer_closed":
+        this.#writers.onClosed(slot, message.jobId);
         return this.#dispatch();
       case "transaction_results":
         this.#writers.onTransactionResults(slot, message);
@@ -555,7 +556,7 @@ export class SqlPool {
   #lose(slot: ExecutorSlot, reason: string, isHung = false): void {
     if (this.#stopped || slot.isLost) return;
     slot.isLost = true;
-    const works = slot.isReady ? slot.jobs.flatMap(worksOf) : [];
+    const works = slot.isReady ? slot.runningJobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
     // The kill may be delayed only if the executor is hung and was running a single statement. An executor

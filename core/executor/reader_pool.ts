@@ -18,6 +18,8 @@ export interface ReaderPoolDeps {
   readonly endOfTurn: EndOfTurn;
   readonly slow: SlowStatements;
   readonly newJobId: () => number;
+  /** The memory for the sessions of one executor. */
+  readonly sessionBytesMax: number;
 }
 
 /** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
@@ -27,11 +29,6 @@ const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, u
  * sent to another executor.
  */
 const GATHER_MS = 1;
-/**
- * Maximum number of databases that an executor keeps open for reading. Each needs a SQLite instance of about
- * 1.5 MB.
- */
-const OPEN_DATABASES_MAX = 64;
 
 /** Queues queries and sends them to executors in batches, grouped by expected duration. */
 export class ReaderPool {
@@ -272,7 +269,9 @@ export class ReaderPool {
     const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
     const databases = new Set(reads.map(({ view }) => view.database));
     for (const { otherViews } of reads) otherViews?.forEach(({ database }) => databases.add(database));
-    const updates = [...databases].flatMap((database) => slot.follow(database, OPEN_DATABASES_MAX).readAll());
+    const updates = [...databases].flatMap((database) =>
+      slot.follow(database, this.#deps.sessionBytesMax).readAll()
+    );
     slot.begin(started, lane, nowMs);
     // This executor may be busy for a while, so start another. The exception is an executor that is only
     // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000

@@ -7,6 +7,7 @@ import type { ReadLane } from "./costs.ts";
 import type { Job } from "./job.ts";
 import type { MessageFromExecutor, MessageToExecutor } from "./messages.ts";
 import type { Work } from "./quarantine.ts";
+import type { ShortSlice } from "./short_slice.ts";
 
 /** The log's segments, and a version number that changes whenever the segments change. */
 export interface Segments {
@@ -51,13 +52,20 @@ const NEW_MS: Milliseconds = 1_000;
 /** Maximum startup time. Startup can take seconds on an overloaded machine. */
 const START_MS_MAX = 30_000;
 
+/** The estimated memory of a followed database's page index: a fixed part, and a part for each page version. */
+const INDEX_BYTES = { fixed: 2_048, perVersion: 64 };
+/** The databases of one message of queries are always followed, whatever their size. */
+const FOLLOWED_MIN = 64;
+
 /** The main thread's record of one executor: its open databases, its jobs and their deadlines. */
 export class ExecutorSlot {
   readonly name: string;
   readonly #start: () => Executor;
   #executor: Executor | undefined;
   /** The executor's feed position for each database it reads, least recently used first. */
-  readonly #cursors = new Map<Database, FeedCursor>();
+  readonly #cursors = new Map<Database, { readonly cursor: FeedCursor; bytes: number }>();
+  /** The estimated memory of the executor's page indexes for those databases. */
+  #indexBytes = 0;
   readonly #segments: (groupId: GroupId) => Segments;
   /** The version of each group's segment list that was last sent to the executor. */
   readonly #segmentsVersions = new Map<GroupId, number>();
@@ -119,20 +127,32 @@ export class ExecutorSlot {
 
   /**
    * Returns the feed cursor for a database that the executor is about to read.
-   * @param countMax the maximum number of open databases
+   * @param sessionBytesMax the executor's limit for sessions. Page indexes may take a sixteenth as much, beyond
+   * which the least recently read databases are forgotten.
    */
-  follow(database: Database, countMax: number): FeedCursor {
-    const cursor = this.#cursors.get(database) ?? new FeedCursor(database, "published");
+  follow(database: Database, sessionBytesMax: number): FeedCursor {
+    const followed = this.#cursors.get(database) ??
+      { cursor: new FeedCursor(database, "published"), bytes: 0 };
+    const { publishedEnd, begin } = database.feed;
+    const bytes = INDEX_BYTES.fixed + INDEX_BYTES.perVersion * (publishedEnd - begin);
+    this.#indexBytes += bytes - followed.bytes;
+    followed.bytes = bytes;
     this.#cursors.delete(database);
-    this.#cursors.set(database, cursor);
-    const [oldest] = this.#cursors.keys();
-    if (this.#cursors.size > countMax && oldest !== undefined) this.forget(oldest);
-    return cursor;
+    this.#cursors.set(database, followed);
+    while (this.#indexBytes > sessionBytesMax / 16 && this.#cursors.size > FOLLOWED_MIN) {
+      this.forget(this.#cursors.keys().next().value!);
+    }
+    return followed.cursor;
+  }
+
+  follows(database: Database): boolean {
+    return this.#cursors.has(database);
   }
 
   /** Closes the executor's reader session for a database. */
   forget(database: Database): void {
     const { groupId, id: databaseId } = database;
+    this.#indexBytes -= this.#cursors.get(database)?.bytes ?? 0;
     if (!this.#cursors.delete(database)) return;
     this.post({ kind: "close", groupId, databaseId, session: "reader" });
   }
@@ -152,6 +172,15 @@ export class ExecutorSlot {
   /** The executor's current jobs. Queries run sequentially. */
   get jobs(): Job[] {
     return Array.from(this.#jobs.values(), ({ job }) => job);
+  }
+
+  /**
+   * The jobs that may be running now. An executor holds back query results, but reports each write as soon as it
+   * ends, so only the first write can be running.
+   */
+  get runningJobs(): Job[] {
+    const { jobs } = this;
+    return jobs[0]?.kind === "writer" ? [jobs[0]] : jobs;
   }
 
   runs(jobId: number): boolean {
@@ -193,6 +222,12 @@ export class ExecutorSlot {
     if (wasIdle) this.#watch(jobs[0]?.jobId ?? 0, nowMs);
   }
 
+  /** Restarts the timing when a write ends and the next one in its group begins. */
+  beginNext(nowMs: Milliseconds): void {
+    this.beganMs = nowMs;
+    this.checkCount = 0;
+  }
+
   /** Marks the executor as slow and lowers its priority. */
   lowerPriority(): void {
     this.isSlow = true;
@@ -216,6 +251,12 @@ export class ExecutorSlot {
   cancelJob(jobId: number): void {
     this.#cancelled.add(jobId);
     this.#showCancelled();
+  }
+
+  /** Replaces a job that the executor has already received. */
+  replaceJob(jobId: number, job: Job): void {
+    const started = this.#jobs.get(jobId);
+    if (started !== undefined) this.#jobs.set(jobId, { ...started, job });
   }
 
   isCancelled(jobId: number): boolean {
@@ -300,6 +341,7 @@ export class ExecutorSlots {
   /** Maximum number of executors of all kinds, which only a memory budget limits. */
   readonly #countMax: number;
   readonly #slots: ExecutorSlot[] = [];
+  readonly #slice: ShortSlice | undefined;
   #lastNumber = 0;
   /**
    * Set if an executor failed to start and the next attempt is not due yet. Meanwhile, work waits for the
@@ -307,7 +349,13 @@ export class ExecutorSlots {
    */
   isStartPaused = false;
 
-  constructor(count: number, makeSlot: (name: string) => ExecutorSlot, countMax = Infinity) {
+  constructor(
+    count: number,
+    makeSlot: (name: string) => ExecutorSlot,
+    countMax = Infinity,
+    slice?: ShortSlice,
+  ) {
+    this.#slice = slice;
     this.#count = count;
     this.#countMax = countMax;
     this.#makeSlot = makeSlot;
@@ -350,6 +398,7 @@ export class ExecutorSlots {
     );
     const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
     if (normal.length > 1 && taken + 1 >= normal.length) return [];
+    if (normal.length === 1 && this.isFull && this.#slice?.isRunning) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
     // As a last resort, use an executor that has an open transaction rather than wait forever.
     return normal.length > 0 || this.#isAnotherComing()
@@ -391,6 +440,11 @@ export class ExecutorSlots {
       // executor, where they would load the module again. Every call would then repeat this cycle.
       if (++slot.checkCount >= SLOW_CHECKS && !slot.isLoading) this.lowerPriority(slot);
     }
+  }
+
+  /** Must be called before the jobs that the results belong to are removed from the slot. */
+  onResults({ isSlow, lane, beganMs }: ExecutorSlot): void {
+    if (!isSlow) this.#slice?.onResults(lane === "short", beganMs);
   }
 
   /** Handles an executor's report of its running statement's CPU time. */

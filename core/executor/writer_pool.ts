@@ -4,7 +4,7 @@ import type { Clock } from "../base/ports.ts";
 import type { Database } from "../pages/database.ts";
 import { FeedCursor } from "../pages/feed.ts";
 import type { QueryCosts } from "./costs.ts";
-import { ExecutorLost, type Running, type WriterJob, type WriterWork } from "./job.ts";
+import { ExecutorLost, type Job, type Running, type WriterJob, type WriterWork } from "./job.ts";
 import type { LocalExecutor } from "./local_executor.ts";
 import type { TransactionResults, WriteResults } from "./messages.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
@@ -16,8 +16,6 @@ export interface WriterPoolDeps {
   readonly quarantine: Quarantine;
   /** Runs inline statements on the main thread. */
   readonly local?: LocalExecutor | undefined;
-  /** Maximum number of writer sessions per executor, not counting those with an open transaction. */
-  readonly sessionCountMax: number;
 }
 
 type Results = WriteResults | TransactionResults;
@@ -37,9 +35,16 @@ interface Session {
 
 /**
  * How long a write waits if its session's executor is busy. After that, the session is reopened in another
- * executor. Reopening takes 3 ms.
+ * executor.
  */
 const MOVE_MS = 5;
+/**
+ * Waiting batches that are known to be fast go to an executor together, which saves a wakeup of both processes
+ * for each. These limits keep the group about as short as one message of queries.
+ */
+const GROUP = { countMax: 16, batchMsMax: 2 };
+/** If a batch runs this long, the batches behind it in its group are taken back for other executors. */
+const RECALL_MS = 10;
 
 /**
  * Schedules work on writer sessions. A session normally stays in one executor. It moves when that executor is
@@ -52,6 +57,9 @@ export class WriterPool {
   readonly #sessions = new Map<Database, Session>();
   /** The waiting jobs, at most one per database. */
   readonly #waiting = new Map<Database, WriterJob>();
+  /** The executors that received fast batches during the current `dispatch`, and how many. */
+  readonly #groups = new Map<ExecutorSlot, number>();
+  #startDepth = 0;
   /** The number of writes run inline. */
   inlineCount = 0;
 
@@ -74,19 +82,24 @@ export class WriterPool {
     const schemaCookie = work.kind === "write" && !isOnProbation
       ? local?.schemaOf(database, work.requests)
       : undefined;
+    const texts = sqlOf(work);
+    const mayJoinGroup = work.kind === "write" && !isOnProbation &&
+      work.requests.every(({ bundle }) => bundle === undefined) &&
+      (schemaCookie !== undefined || this.#costs.totalMs(texts) <= GROUP.batchMsMax);
     const job: WriterJob = {
       kind: "writer",
       jobId: this.#deps.newJobId(),
       database,
       work,
-      lane: schemaCookie === undefined ? this.#costs.laneOfWrites(sqlOf(work)) : "short",
+      lane: schemaCookie === undefined ? this.#costs.laneOfWrites(texts) : "short",
       schemaCookie,
       settle: (later) => settle(later),
+      mayJoinGroup,
       isOpening: false,
       isStopped: false,
     };
     this.#waiting.set(database, job);
-    this.dispatch();
+    this.#startAll([job]);
     if (outcome !== undefined && !(outcome instanceof Error)) {
       return { results: outcome as R, stop: () => {} };
     }
@@ -105,9 +118,43 @@ export class WriterPool {
 
   /** Sends waiting jobs to available executors. */
   dispatch(): void {
-    if (this.#waiting.size === 0) return;
-    for (const job of [...this.#waiting.values()]) this.#tryToStart(job);
-    if (this.#waiting.size > 0) this.#slots.startAnother();
+    if (this.#waiting.size > 0) this.#startAll([...this.#waiting.values()]);
+  }
+
+  #startAll(jobs: readonly WriterJob[]): void {
+    // `beforeOpen` can reenter this method. The groups stay open until the outermost call ends.
+    this.#startDepth++;
+    try {
+      for (const job of jobs) this.#tryToStart(job);
+    } finally {
+      if (--this.#startDepth === 0 && this.#groups.size > 0) this.#groups.clear();
+    }
+    // Writes that wait for the main thread's next turn need no executor.
+    if (this.#waiting.size > 0 && !this.#deps.local?.turn.isSpent) this.#slots.startAnother();
+  }
+
+  /** Takes back the batches that are queued behind a batch that turned out to be slow. */
+  recallBlocked(nowMs: Milliseconds): void {
+    for (const slot of [...this.#slots.all]) {
+      if (!slot.isBusy || !slot.isReady || nowMs - slot.beganMs < RECALL_MS) continue;
+      const blocked = slot.jobs.slice(1).filter((job) => this.#isCurrent(slot, job));
+      if (blocked.length === 0) continue;
+      if (this.#slots.forWrite("short").length === 0) this.#slots.startAnother();
+      else for (const job of blocked) this.#recall(slot, job);
+    }
+  }
+
+  /** The executor may still run the batch, but that has no effect because its pages are never proposed. */
+  #recall(slot: ExecutorSlot, job: WriterJob): void {
+    slot.replaceJob(job.jobId, { ...job, isRecalled: true, settle: () => {} });
+    job.mayJoinGroup = false;
+    this.#closeSession(job.database);
+    this.#waiting.set(job.database, job);
+  }
+
+  /** Whether one of the executor's jobs belongs to a writer session that is still open. */
+  #isCurrent(slot: ExecutorSlot, job: Job): job is WriterJob {
+    return job.kind === "writer" && this.#sessions.get(job.database)?.slot === slot;
   }
 
   #tryToStart(job: WriterJob): void {
@@ -136,22 +183,28 @@ export class WriterPool {
    * Chooses an executor for the job, or returns undefined if the job must wait. If the database's session is
    * in a different executor, the session moves to the chosen one.
    */
-  #slotFor({ database, lane, schemaCookie }: WriterJob): ExecutorSlot | undefined {
+  #slotFor({ database, lane, schemaCookie, mayJoinGroup }: WriterJob): ExecutorSlot | undefined {
     const { local, clock } = this.#deps;
     const session = this.#sessions.get(database);
     let home = session?.slot;
     if (local !== undefined && home === local.slot) {
-      if (schemaCookie !== undefined && schemaCookie === session?.schemaCookie) return home;
+      if (schemaCookie !== undefined && schemaCookie === session?.schemaCookie) return local.slotInTurn;
       local.sendAway(database);
       home = undefined;
-    } else if (schemaCookie !== undefined && local?.mayWrite(database)) return local.slot;
+    } else if (schemaCookie !== undefined && local?.mayWrite(database)) return local.slotInTurn;
     if (home?.transactions.has(database)) return home.isBusy ? undefined : home;
     const free = lane === "long" ? this.#slots.forLong() : this.#slots.forWrite(lane);
+    const groups = mayJoinGroup ? this.#openGroups() : [];
     if (home !== undefined) {
-      if (free.includes(home)) return home;
+      if (free.includes(home) || groups.includes(home)) return home;
       if (home.isBusy && !home.isSlow && clock.nowMs() - home.beganMs < MOVE_MS) return undefined;
     }
-    return free.toSorted((a, b) => a.writers.size - b.writers.size)[0];
+    return groups[0] ?? free.toSorted((a, b) => a.writers.size - b.writers.size)[0];
+  }
+
+  /** Returns the executors whose group has space for another batch. */
+  #openGroups(): ExecutorSlot[] {
+    return [...this.#groups].flatMap(([slot, count]) => count < GROUP.countMax && !slot.isLost ? [slot] : []);
   }
 
   #start(slot: ExecutorSlot, job: WriterJob): void {
@@ -169,6 +222,9 @@ export class WriterPool {
     const runMsMax = Math.min(runMsOf(work), LIMITS.requestMsMax);
     slot.begin([{ jobId, job, runMsMax }], lane, this.#deps.clock.nowMs());
     if (lane !== "short") this.#slots.startAnother();
+    if (job.mayJoinGroup && slot !== this.#deps.local?.slot) {
+      this.#groups.set(slot, (this.#groups.get(slot) ?? 0) + 1);
+    }
     const updates = session.cursor.readAll();
     const { groupId, id: databaseId } = database;
     const isNew = known === undefined;
@@ -184,14 +240,7 @@ export class WriterPool {
   #newSession(slot: ExecutorSlot, { database, schemaCookie }: WriterJob): Session {
     const { local } = this.#deps;
     const isLocal = slot === local?.slot;
-    if (isLocal && local !== undefined) {
-      const surplus = local.surplusWriter;
-      if (surplus !== undefined) this.#closeSession(surplus);
-      local.opens();
-    } else if (slot.writers.size - slot.transactions.size >= this.#deps.sessionCountMax) {
-      const oldest = slot.writers.values().find((writer) => !slot.transactions.has(writer));
-      if (oldest !== undefined) this.#closeSession(oldest);
-    }
+    if (isLocal) local?.opens();
     const cursor = new FeedCursor(database, "tip");
     const session = { slot, cursor, schemaCookie: isLocal ? schemaCookie : undefined, onLost: undefined };
     this.#sessions.set(database, session);
@@ -200,13 +249,23 @@ export class WriterPool {
 
   /**
    * Removes a finished job and releases its hold on the log.
-   * @returns the job
+   * @returns the job, unless it was recalled
    */
   #ended(slot: ExecutorSlot, jobId: number): WriterJob | undefined {
     const job = slot.finishJob(jobId);
     if (job?.kind !== "writer") return undefined;
-    if (job?.hold !== undefined) job.database.releaseLog(job.hold);
-    return job;
+    if (job.hold !== undefined) job.database.releaseLog(job.hold);
+    if (slot.isBusy) slot.beginNext(this.#deps.clock.nowMs());
+    return job.isRecalled ? undefined : job;
+  }
+
+  /** Requeues a job whose session must be reopened. See `WriterClosed`. */
+  onClosed(slot: ExecutorSlot, jobId: number): void {
+    const job = this.#ended(slot, jobId);
+    if (job === undefined || !this.#isCurrent(slot, job)) return;
+    this.#leave(job.database, slot);
+    this.#waiting.set(job.database, job);
+    if (slot === this.#deps.local?.slot) this.#startAll([job]);
   }
 
   onWriteResults(slot: ExecutorSlot, results: WriteResults): void {
@@ -263,9 +322,12 @@ export class WriterPool {
 
   /** Forgets the sessions of a lost executor and fails the work that depended on them. */
   onExecutorLost(slot: ExecutorSlot): void {
-    const running = slot.jobs.find((job) => job.kind === "writer");
-    if (running !== undefined) this.#ended(slot, running.jobId);
-    running?.settle(new ExecutorLost(slot.isReady));
+    const sent = slot.jobs.filter((job) => job.kind === "writer");
+    // The rest of a group never started.
+    const [running] = sent;
+    for (const job of sent) {
+      this.#ended(slot, job.jobId)?.settle(new ExecutorLost(slot.isReady && job === running));
+    }
     for (const database of slot.writers) {
       const session = this.#sessions.get(database);
       const waiting = this.#waiting.get(database);

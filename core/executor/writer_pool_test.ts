@@ -331,3 +331,68 @@ Deno.test("SqlPool keeps a session in place during a slow module load, and gives
   executor.answer({ kind: "cpu_used", cpuMs: 1_000 });
   strictEqual(executor.isEvictable, true, "the call's own CPU time still counts");
 });
+
+/** Returns a pool whose first executor has received the writes of databases 11, 12 and 13 as one group. */
+function withGroup(executorCount: number): PoolFixture {
+  const bench = new PoolFixture(executorCount);
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  bench.clock.advance(1_000);
+  bench.write(10);
+  for (const databaseId of [11, 12, 13]) bench.write(databaseId, "unknown");
+  for (let i = 0; i < 4; i++) executor.finishWrite();
+  strictEqual(executor.writes.length, 4, "writes of unknown cost are sent one at a time");
+  for (const databaseId of [10, 11, 12, 13]) bench.write(databaseId);
+  executor.finishWrite();
+  deepStrictEqual(executor.writes.slice(5).map(({ databaseId }) => databaseId), [11, 12, 13]);
+  bench.opened.length = 0;
+  return bench;
+}
+
+Deno.test("SqlPool sends at most sixteen fast writes to an executor together", () => {
+  const bench = new PoolFixture(1);
+  const executor = bench.reader(0);
+  executor.answer({ kind: "ready" });
+  bench.clock.advance(1_000);
+  bench.write(10);
+  executor.finishWrite();
+  for (let i = 0; i < 30; i++) bench.write(11 + i);
+  executor.finishWrite();
+  strictEqual(executor.writes.length, 2 + 16);
+});
+
+Deno.test("SqlPool blames only the running write of a group when the executor is lost", async () => {
+  const bench = withGroup(1);
+  bench.reader(0).finishWrite({}, 11);
+  bench.reader(0).die("crashed", true);
+  await settle();
+  deepStrictEqual(bench.lost, [[12, true], [13, false]]);
+  deepStrictEqual(bench.quarantine.ended().map(({ database }) => database), ["database-12"]);
+});
+
+Deno.test("SqlPool recalls the writes behind a slow one, and ignores their first results", async () => {
+  const bench = withGroup(2);
+  const [first, second] = [bench.reader(0), bench.reader(1)];
+  await settle();
+  bench.finished.length = 0;
+  second.answer({ kind: "ready" });
+  bench.clock.advance(10);
+  second.finishWrite({ runMs: 2 });
+  deepStrictEqual(bench.opened, [12, 13]);
+  for (const databaseId of [11, 12, 13]) first.finishWrite({ runMs: 1 }, databaseId);
+  second.finishWrite({ runMs: 2 });
+  await settle();
+  deepStrictEqual(bench.finished, [[12, 2], [11, 1], [13, 2]]);
+});
+
+Deno.test("SqlPool reopens a writer session that the executor closed, unless the pool closed it too", () => {
+  const bench = withGroup(1);
+  const executor = bench.reader(0);
+  bench.pool.closeWriter(bench.database(12));
+  for (const { jobId } of executor.writes.slice(-3)) executor.answer({ kind: "writer_closed", jobId });
+  deepStrictEqual(executor.writes.slice(8).map(({ databaseId, isNew }) => [databaseId, isNew]), [
+    [11, true],
+    [13, true],
+  ]);
+  deepStrictEqual(bench.opened, [11, 13]);
+});

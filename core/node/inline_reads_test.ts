@@ -212,35 +212,6 @@ Deno.test("inline queries stay correct across checkpoints and after the database
   });
 });
 
-Deno.test("the main thread keeps four databases open for reading, and replaces at most one per second", async () => {
-  await withRows(async (cluster, read) => {
-    const names = ["a", "b", "c", "d", "e"];
-    for (const database of names) {
-      const write = (sql: string) => cluster.finish(cluster.write(1, sql, { database }));
-      await write("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
-      await write(`INSERT INTO t VALUES (1, '${database}')`);
-      await cluster.untilInline(1, "reads", () => read(BY_ID, [1], { database }));
-    }
-    const places = async () => {
-      const found: string[] = [];
-      for (const database of names) {
-        const before = shortReads(cluster);
-        deepStrictEqual(await read(BY_ID, [1], { database }), [[database]]);
-        if (shortReads(cluster) > before) found.push(database);
-      }
-      return found.join("");
-    };
-    const first = await places();
-    strictEqual(first.length, 4);
-    ok(first.endsWith("e"), first);
-    for (let round = 0; round < 10; round++) strictEqual(await places(), first);
-    await cluster.advance(1_000);
-    await places();
-    const second = await places();
-    ok(second.length === 4 && second !== first, second);
-  });
-});
-
 /** Returns the rows if node 1 responds synchronously, or undefined if it returns a promise. */
 function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[][] | undefined {
   const response = cluster.node(1).query({

@@ -223,40 +223,6 @@ Deno.test("an inline write that reads a corrupt page falls back to an executor a
   }, { size: 3 });
 });
 
-Deno.test("the main thread keeps four writer sessions, and replaces at most one per second", async () => {
-  await withTable(async (cluster) => {
-    const insert = (database: string) => {
-      const statements = [{ sql: "INSERT INTO t VALUES (?)", parameters: [1] }];
-      return cluster.finish(cluster.write(1, "", { database, statements }));
-    };
-    const names = ["a", "b", "c", "d", "e"];
-    let rows = 0;
-    for (const database of names) {
-      await cluster.finish(cluster.write(1, "CREATE TABLE t (v)", { database }));
-      rows += await cluster.untilInline(1, "writes", () => insert(database));
-    }
-    const places = async () => {
-      const found: string[] = [];
-      for (const database of names) if (await isShort(cluster, () => insert(database))) found.push(database);
-      rows += names.length;
-      return found.join("");
-    };
-    const first = await places();
-    ok(first.length === 4 && first.endsWith("e"), first);
-    for (let round = 0; round < 5; round++) strictEqual(await places(), first);
-    await cluster.advance(1_000);
-    await places();
-    const second = await places();
-    ok(second.length === 4 && second !== first, second);
-    let found = 0;
-    for (const database of names) {
-      const [[count]] = await cluster.rows(1, "SELECT COUNT(*) FROM t", { database }) as [[number]];
-      found += count;
-    }
-    strictEqual(found, rows);
-  });
-});
-
 Deno.test("a slow write moves the session to an executor for ten seconds", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);

@@ -4,6 +4,7 @@ import { crc32 } from "../codec/crc32.ts";
 import type { SegmentReader } from "../log/segment_reader.ts";
 import { nameOfDatabaseFile } from "./checkpoint_meta.ts";
 import type { DatabaseFile, FeedUpdate } from "./feed.ts";
+import { type FileHolder, OpenFiles } from "./open_files.ts";
 import { type CorruptPlace, type PageCorruption, PageCorruptionError } from "./page_corruption.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { PageSumReader } from "./page_sums.ts";
@@ -13,25 +14,31 @@ import { RecentChanges } from "./recent_changes.ts";
  * Reads the pages of one database at one index, from the log or else from the `.db` file. It consumes the
  * database's feed and reads the files directly. Pages are verified against their checksums.
  */
-export class LogPageSource {
+export class LogPageSource implements FileHolder {
   readonly #disk: Disk;
   readonly #segments: SegmentReader;
   #database: DatabaseFile;
   readonly #pages = new PageIndex();
   readonly #recent = new RecentChanges();
   readonly #onCorruption: (corruption: PageCorruption) => void;
+  readonly #openFiles: OpenFiles;
   #file: DiskFile | undefined;
   #sums: PageSumReader | undefined;
   /** The index to read at. Readers set it to their view's index, and the writer leaves it at the tip. */
   at: LogIndex = Infinity;
 
-  /** @param onCorruption called for each corrupt page before `readPage` throws */
+  /**
+   * @param onCorruption called for each corrupt page before `readPage` throws
+   * @param openFiles shared by all sources on the thread
+   */
   constructor(
     disk: Disk,
     segments: SegmentReader,
     database: DatabaseFile,
     onCorruption: (corruption: PageCorruption) => void = () => {},
+    openFiles: OpenFiles = new OpenFiles(1),
   ) {
+    this.#openFiles = openFiles;
     this.#disk = disk;
     this.#onCorruption = onCorruption;
     this.#segments = segments;
@@ -48,7 +55,7 @@ export class LogPageSource {
 
   update({ file, versions, keepFrom }: FeedUpdate): void {
     if (file !== undefined) {
-      this.#closeFile();
+      this.close();
       this.#database = file;
       this.#pages.checkpointed(file.index, file.pageCount);
       this.#recent.checkpointed(file.index, file.pageCount);
@@ -84,7 +91,15 @@ export class LogPageSource {
   }
 
   close(): void {
-    this.#closeFile();
+    this.#openFiles.close(this);
+    this.#sums = undefined;
+  }
+
+  /** See `FileHolder`. The cached checksums are kept. */
+  closeFiles(): void {
+    this.#file?.close();
+    this.#file = undefined;
+    this.#sums?.closeFile();
   }
 
   /**
@@ -97,6 +112,7 @@ export class LogPageSource {
       into.fill(0);
       return;
     }
+    this.#openFiles.use(this);
     this.#file ??= this.#disk.openFile(path, "read");
     const read = this.#file.readAt(into, (pageNumber - 1) * this.pageSize);
     if (read < into.length) into.fill(0, read);
@@ -114,12 +130,5 @@ export class LogPageSource {
     const corruption: PageCorruption = { ...place, pageNumber, at: this.at, expected };
     this.#onCorruption(corruption);
     throw new PageCorruptionError(corruption);
-  }
-
-  #closeFile(): void {
-    this.#file?.close();
-    this.#file = undefined;
-    this.#sums?.close();
-    this.#sums = undefined;
   }
 }

@@ -110,9 +110,14 @@ export class PageSumReader {
 
   /** Closes the file and clears the cache. The next `get` reopens it. */
   close(): void {
+    this.closeFile();
+    this.#blocks.clear();
+  }
+
+  /** Closes the file but keeps the cache. */
+  closeFile(): void {
     this.#file?.close();
     this.#file = undefined;
-    this.#blocks.clear();
   }
 }
 

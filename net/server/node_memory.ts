@@ -1,6 +1,7 @@
 /** Sizes a node's pools and caches from its options and from the container's memory limit. */
 import { divideMemory, MEMORY_BYTES_MIN, type MemoryShares } from "../../core/base/memory_budget.ts";
-import { cacheBytesMax } from "../../core/executor/executor_memory.ts";
+import { cacheBytesMax, openBytesPerProcess } from "../../core/executor/executor_memory.ts";
+import { SESSION_BYTES_DEFAULT } from "../../core/executor/open_sessions.ts";
 import { EXTRA_MAX } from "../../core/executor/slots.ts";
 import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
 import type { NodeTuning } from "./serve_options.ts";
@@ -39,4 +40,22 @@ export function poolSizes(
     readerCount: readers ?? Math.min(readerCount, shares.executorCount),
     cacheBytes: cacheBytes === DEFAULT_SESSION_LIMITS.cacheKib * 1024 ? smallCache : cacheBytes,
   };
+}
+
+/**
+ * Returns the memory for the open databases of each process. Without `--memory`, a container's limit lowers the
+ * default, but there is always space for several full page caches.
+ * @param sizes the result of `poolSizes`
+ */
+export function sessionBytesOf(
+  options: Pick<NodeTuning, "memory" | "readers">,
+  { readerCount, cacheBytes }: ReturnType<typeof poolSizes>,
+  containerBytes: number | undefined,
+): number {
+  const budget = memorySharesOf(options);
+  if (budget !== undefined) return openBytesPerProcess(budget);
+  const fitting = containerBytes === undefined
+    ? Infinity
+    : openBytesPerProcess(divideMemory(Math.max(containerBytes, MEMORY_BYTES_MIN), readerCount + 1));
+  return Math.max(Math.min(SESSION_BYTES_DEFAULT, fitting), 16 * cacheBytes);
 }

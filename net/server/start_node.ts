@@ -28,7 +28,7 @@ import { scriptFile } from "../../core/sql/procedures/script_file.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import { SQL_ADDITIONS } from "./sql_additions.ts";
 import { advertisedAddresses, isOwnAddress } from "./advertised_addresses.ts";
-import { memorySharesOf, poolSizes } from "./node_memory.ts";
+import { memorySharesOf, poolSizes, sessionBytesOf } from "./node_memory.ts";
 import { openArchive } from "./open_archive.ts";
 import {
   OLDER_DIRECTORY_MARK,
@@ -328,7 +328,9 @@ async function nodeOptions(
   const shown = { secrets: options.clusterSecrets, tls, allowOldMembers: options.allowOldMembers };
   const memory = memorySharesOf(options);
   const budget = memory && executorBudget(memory);
-  const { readerCount, cacheBytes } = poolSizes(options, containerMemoryBytes());
+  const containerBytes = containerMemoryBytes();
+  const { readerCount, cacheBytes } = poolSizes(options, containerBytes);
+  const sessionBytesMax = sessionBytesOf(options, { readerCount, cacheBytes }, containerBytes);
   const cacheKib = Math.floor(cacheBytes / 1024);
   const disk = new DenoDisk(options.dataDirectory);
   await recognizeFirstRelease(disk, events);
@@ -354,13 +356,14 @@ async function nodeOptions(
       countMax: executorCountMax(readerCount + 1),
       dataDirectory: options.dataDirectory,
       limits: { ...budget?.limits, cacheKib },
+      sessionBytesMax,
       budget,
       engine,
       engineFiles: engineFiles(),
       scriptFile: scriptFile(),
       log: [options.logLevel, options.logFormat],
     }),
-    inlineWork: inlineWork(engine, cacheKib),
+    inlineWork: { ...inlineWork(engine, cacheKib), sessionBytesMax },
     readerCount,
     memory,
     electionTimeoutMs: options.electionTimeoutMs,

@@ -105,6 +105,8 @@ interface ExecutorSite {
   readonly disturb?: (() => Promise<void> | void) | undefined;
   /** The procedure engine. If omitted, it is loaded on first use, which takes real time. */
   readonly scripts?: ScriptEngine | undefined;
+  /** See `ExecutorCoreOptions`. */
+  readonly sessionBytesMax?: number | undefined;
   /** Whether the statement crashes its executor. */
   readonly isDeadly?: ((statement: Statement) => boolean) | undefined;
 }
@@ -126,6 +128,8 @@ export type NodeTuning = Partial<
   > & {
     /** Whether the disks are case-insensitive. */
     foldsCase: boolean;
+    /** The memory for the sessions of each executor and of the main thread. */
+    sessionBytesMax: number;
   }
 >;
 
@@ -221,6 +225,7 @@ export class NodeCluster {
     let isAlive = true;
     const { clock } = this.network;
     const raftAddress = this.wanted.get(id)?.raftAddress ?? addressOf(id);
+    const { sessionBytesMax } = this.#tuning;
     return openNode({
       disk,
       clock,
@@ -249,8 +254,12 @@ export class NodeCluster {
         if (transport === undefined) throw new NodeError("no_leader", `Cannot reach ${to}`);
         return await transport.serve(0, method, body);
       },
-      startExecutor: startExecutor({ ...shell, isDeadly: (statement) => this.isDeadly(statement) }, clock),
-      inlineWork: INLINE_WORK,
+      startExecutor: startExecutor({
+        ...shell,
+        sessionBytesMax,
+        isDeadly: (statement) => this.isDeadly(statement),
+      }, clock),
+      inlineWork: { ...INLINE_WORK, sessionBytesMax },
       readerCount: 2,
       endOfTurn: queueMicrotask,
       electionTimeoutMs: 500,
@@ -403,6 +412,7 @@ export function startExecutor(
       diskOf: (groupId) => site.groupDisks?.get(groupId) ?? site.disk,
       clock,
       limits,
+      sessionBytesMax: site.sessionBytesMax,
       scripts: site.scripts ?? scripts,
       random: new SeededRandom(site.id),
       jobToStop: () => jobToStop,
@@ -425,7 +435,9 @@ export function startExecutor(
           return core.handle(copy);
         });
         if (site.disturb !== undefined) work = work.then(site.disturb);
-        work = work.catch((error) => {
+        work = work.catch(async (error) => {
+          // Like a process's pipe, deliver the messages that were sent before the crash.
+          await new Promise((resolve) => setImmediate(resolve));
           if (!isAlive) return;
           isAlive = false;
           onDied(`failed: ${error}`, isCulprit);

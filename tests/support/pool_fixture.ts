@@ -46,9 +46,11 @@ export class ScriptedExecutor {
     return this.messages.filter((message) => message.kind === "write");
   }
 
-  /** Responds to the latest write. */
-  finishWrite(ending: Partial<WriteResults> = {}): void {
-    const { jobId, databaseId } = this.writes.at(-1)!;
+  /** Responds to the latest write, or to the latest write to one database. */
+  finishWrite(ending: Partial<WriteResults> = {}, to?: number): void {
+    const { jobId, databaseId } = this.writes.findLast((write) =>
+      write.databaseId === (to ?? write.databaseId)
+    )!;
     const nothing = {
       responses: packResponses([]),
       replayed: [],
@@ -113,6 +115,8 @@ export class PoolFixture {
   readonly opened: number[] = [];
   /** The work that was lost when an executor crashed. */
   readonly lost: [databaseId: number, isCulprit: boolean][] = [];
+  /** The writes that returned results, in order. */
+  readonly finished: [databaseId: number, runMs: number][] = [];
   readonly fatal: string[] = [];
   readonly quarantine = new Quarantine({ clock: this.clock, events: { event: () => {} }, report: () => {} });
   readonly pool: SqlPool;
@@ -223,8 +227,11 @@ export class PoolFixture {
     return { beforeOpen: () => void this.opened.push(databaseId) };
   }
 
-  #watch(databaseId: number, { results }: Running<unknown>): void {
-    Promise.resolve(results).catch(({ isCulprit }: ExecutorLost) => this.lost.push([databaseId, isCulprit]));
+  #watch(databaseId: number, { results }: Running<WriteResults | TransactionResults>): void {
+    Promise.resolve(results).then(
+      (value) => value.kind === "write_results" && this.finished.push([databaseId, value.runMs]),
+      ({ isCulprit }: ExecutorLost) => this.lost.push([databaseId, isCulprit]),
+    );
   }
 
   /** Returns the newest executor that received a write for the database. */

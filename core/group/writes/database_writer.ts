@@ -19,31 +19,41 @@ import {
 import { Reservation } from "./reservation.ts";
 import type { HeldWriter, ToNote, WriteLockHolder, WriterDeps } from "./write_lock_holder.ts";
 
-/** Maximum number of open writer sessions. Each is a SQLite instance of about 1.5 MB plus its page cache. */
-const OPEN_MAX = 64;
+/**
+ * Maximum number of writers, beyond which idle ones are closed. A writer takes about 1 KB. Its session takes
+ * far more, but each executor limits the memory of its own sessions.
+ */
+const OPEN_MAX = 16_384;
 
-/** An LRU cache of database writers. */
+/** An LRU cache of database writers. Iteration skips idle writers, because it happens on every commit. */
 export class DatabaseWriters implements Iterable<DatabaseWriter> {
   readonly #deps: WriterDeps;
   /** Ordered from least to most recently used. */
   readonly #open = new Map<DatabaseId, DatabaseWriter>();
+  /** The writers that received a request since they were last seen idle. */
+  readonly #active = new Set<DatabaseWriter>();
 
   constructor(deps: WriterDeps) {
     this.#deps = deps;
   }
 
-  [Symbol.iterator](): Iterator<DatabaseWriter> {
-    return this.#open.values();
+  *[Symbol.iterator](): Iterator<DatabaseWriter> {
+    for (const writer of this.#active) {
+      if (writer.isIdle) this.#active.delete(writer);
+      else yield writer;
+    }
   }
 
   find(databaseId: DatabaseId): DatabaseWriter | undefined {
     return this.#open.get(databaseId);
   }
 
+  /** The caller must add its request to the writer before it yields. */
   open(database: Database): DatabaseWriter {
     const writer = this.#open.get(database.id) ?? new DatabaseWriter(database, this.#deps);
     this.#open.delete(database.id);
     this.#open.set(database.id, writer);
+    this.#active.add(writer);
     if (this.#open.size > OPEN_MAX) this.#closeIdle(writer);
     return writer;
   }

@@ -30,6 +30,8 @@ export interface ExecutorSettings {
   /** Path of the JavaScript engine that runs procedures. */
   readonly scriptFile: string;
   readonly limits: Partial<SessionLimits>;
+  /** See `ExecutorCoreOptions`. */
+  readonly sessionBytesMax?: number | undefined;
   /** Set if the node has a memory budget. */
   readonly budget?: ExecutorBudget | undefined;
   /** The node's log settings. Executors use the same settings and share its standard error. */

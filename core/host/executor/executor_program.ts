@@ -53,7 +53,7 @@ export async function runExecutor(
     cpu: cpuCounters(sleptMs),
     jobToStop: stopWord.look,
     limits: given.limits,
-    sessionCountMax: budget?.sessionCountMax,
+    sessionBytesMax: given.sessionBytesMax,
     keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax),
     scripts: scriptsOf(
       given.scriptFile,

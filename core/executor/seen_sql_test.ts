@@ -1,0 +1,20 @@
+import { deepStrictEqual } from "node:assert/strict";
+import { CHECKS_MAX } from "./run_guard.ts";
+import { SeenSql } from "./seen_sql.ts";
+
+Deno.test("SeenSql asks for an inspection after one run in any database, until one fails", () => {
+  const seen = new SeenSql();
+  const asked = [false, false, true, false].map((isApproved) => {
+    seen.record("q", isApproved);
+    return seen.isWorthInspecting("q");
+  });
+  deepStrictEqual(asked, [true, false, true, true]);
+});
+
+Deno.test("SeenSql discounts the CPU time only of inline SQL that did little work", () => {
+  const seen = new SeenSql();
+  seen.record("inline", true);
+  seen.record("other", false);
+  const costOf = (sql: string, checkCount: number): number => seen.costMs([{ sql }], checkCount, 9);
+  deepStrictEqual([costOf("inline", 1), costOf("inline", CHECKS_MAX + 1), costOf("other", 1)], [0.5, 9, 9]);
+});

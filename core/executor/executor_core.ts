@@ -261,11 +261,12 @@ export class ExecutorCore {
       this.#runningJobId = 0;
       const usedMs = this.#cpu.usedMs();
       this.#cpu.suspend();
-      // This also measures the session, which the query may have enlarged.
       const session = readers.session(job.databaseId);
       const foundSql = outcome.ok && session !== undefined
         ? findInline(session, message.groupId, job, this.#seen.isWorthInspecting(job.sql))
         : undefined;
+      // Measure the session again, because the query and its inspection may have enlarged it.
+      readers.session(job.databaseId);
       if (outcome.ok) this.#seen.record(job.sql, foundSql !== undefined);
       const cpuMs = outcome.ok ? this.#seen.costMs([job], this.#checkCount, usedMs) : usedMs;
       this.#held.add(job.jobId, cpuMs, outcome, foundSql);

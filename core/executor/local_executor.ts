@@ -175,6 +175,8 @@ export class LocalExecutor implements Executor {
       const job = { sql, parameters, deadlineMs, format, rowShape, viewIndex, schemaCookie, wallMs };
       const { fields } = session.query(job);
       this.readCount++;
+      // Measure the session again, because the query may have enlarged it.
+      this.#core?.reader(database);
       return fields;
     } catch (error) {
       // The error is not reported here. An executor will rerun the query and report it.

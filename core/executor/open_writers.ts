@@ -210,6 +210,8 @@ export class OpenWriters {
       // If EXPLAIN fails, assume that the statement is not safe to run inline.
       if (session?.isDead) this.close(databaseId);
     }
+    // The inspection may have enlarged the session.
+    if (this.has(databaseId)) this.#options.sessions.use(this.#writer(databaseId));
     if (found.length === 0 || session === undefined || session.isDead) return [];
     const schemaCookie = session.schemaCookie();
     return found.map((sql) => ({ databaseId, sql, schemaCookie }));

@@ -33,15 +33,15 @@ async function callRows(options: ScenarioOptions): Promise<ScenarioRow[]> {
   return [await transactionRate(cluster, options.seconds), ...await callCosts(cluster, options.smoke)];
 }
 
-/** Runs the statements in one libSQL session, each in its own request. */
+/** Runs the statements in one libSQL session, each in its own request. The last one also closes the session. */
 async function session(node: NodeProcess, statements: readonly string[]): Promise<void> {
   let baton: string | null = null;
-  for (
-    const request of [...statements.map((sql) => ({ type: "execute", stmt: { sql } })), { type: "close" }]
-  ) {
-    const response: PipelineResponse = await post(node, "v2/pipeline", { baton, requests: [request] });
+  for (const [at, sql] of statements.entries()) {
+    const close = at === statements.length - 1 ? [{ type: "close" }] : [];
+    const requests = [{ type: "execute", stmt: { sql } }, ...close];
+    const response: PipelineResponse = await post(node, "v2/pipeline", { baton, requests });
     if (response.results[0]?.type !== "ok") {
-      throw new Error(`${JSON.stringify(request)} failed on ${node.name}: ${JSON.stringify(response)}`);
+      throw new Error(`${sql} failed on ${node.name}: ${JSON.stringify(response)}`);
     }
     baton = response.baton;
   }

@@ -94,7 +94,7 @@ const MERGED_KEEP_MS = 2_500;
 /** Weights that are added to the random weights in every run. */
 const ALWAYS: Partial<Record<Operation, number>> = { put: 4, get: 3, append: 4, list: 2 };
 
-export type ArchivePlan = Required<Omit<ArchiveOptions, "store" | "sites">>;
+export type ArchivePlan = Required<Omit<ArchiveOptions, "store" | "sites" | "uploadsMax">>;
 
 /**
  * The configuration of one run, generated from its seed. Each run enables different features, because one

@@ -24,6 +24,12 @@ export async function withCopy<T>(
   }
 }
 
+/** Matches every compound SELECT. A false match costs only time and temporary space. */
+const COMPOUND = /\b(?:UNION|INTERSECT|EXCEPT)\b/i;
+
+const queryFailed = (cause: unknown): Error =>
+  new Error(`Cannot run the query: ${messageOf(cause)}`, { cause });
+
 export class CopiedDatabase implements Disposable {
   readonly #db: DatabaseSync;
 
@@ -44,25 +50,45 @@ export class CopiedDatabase implements Disposable {
         rows: inChunks(statement.iterate(...params) as Iterable<unknown> as Iterable<SqlRowArray>),
       };
     } catch (cause) {
-      throw new Error(`Cannot run the query: ${messageOf(cause)}`, { cause });
+      throw queryFailed(cause);
     }
   }
 
   /**
    * Like `query`, but preserves text that contains NUL, which the driver would truncate. This requires a
-   * subquery, so a statement such as PRAGMA runs unchanged.
+   * subquery, so a statement such as PRAGMA runs unchanged. A copy can run only one compound SELECT.
    */
   exactQuery(sql: string): ChunkedResult {
     const plain = this.query(sql);
     const [statement] = statementsOf(sql);
     if (statement === undefined || !/^(?:SELECT|WITH|VALUES)$/.test(statement.keyword)) return plain;
     const names = plain.columns.map((_, i) => `c${i}`);
-    // OFFSET prevents SQLite from flattening the subquery, which would evaluate each expression several times.
-    const { rows } = this.query(
-      `WITH sqlite_exported (${names}) AS (SELECT * FROM (${statement.text}\n) LIMIT -1 OFFSET 0)
-       SELECT ${names.map(escaped)} FROM sqlite_exported`,
-    );
-    return { columns: plain.columns, rows: unescaped(rows) };
+    // The trailing comment ends any comment that the statement leaves open.
+    const source = `${statement.text}\n/**/`;
+    const select = `SELECT ${names.map(escaped)}`;
+    if (!COMPOUND.test(source)) {
+      // OFFSET prevents SQLite from flattening the subquery, which would evaluate each expression several times.
+      const subquery = `SELECT * FROM (${source}) LIMIT -1 OFFSET 0`;
+      const { rows } = this.query(
+        `WITH sqlite_exported (${names}) AS (${subquery}) ${select} FROM sqlite_exported`,
+      );
+      return { columns: plain.columns, rows: unescaped(rows) };
+    }
+    // As a subquery, a compound SELECT would convert the integers in a column that starts out as REAL.
+    this.#run(`CREATE TEMP TABLE walraft_exported (${names})`);
+    this.#run(`INSERT INTO temp.walraft_exported ${source}`);
+    return {
+      columns: plain.columns,
+      rows: unescaped(this.query(`${select} FROM temp.walraft_exported`).rows),
+    };
+  }
+
+  #run(sql: string): void {
+    try {
+      this.#db.prepare(sql).run();
+    } catch (cause) {
+      throw queryFailed(cause);
+    }
   }
 
   all(sql: string, params: readonly string[] = []): SqlRowArray[] {

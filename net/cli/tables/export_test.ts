@@ -112,3 +112,17 @@ Deno.test("a query on a local copy returns large rows one at a time", () => {
   const { rows } = copy.exactQuery("SELECT zeroblob(100000) FROM json_each('[1, 2, 3]')");
   deepEqual(Array.from(rows, ({ length }) => length), [1, 1, 1]);
 });
+
+Deno.test("a compound query on a local copy keeps the type of each value", () => {
+  using copy = new CopiedDatabase(":memory:");
+  copy.all("CREATE TEMP TABLE t AS SELECT CAST(1.5 AS REAL) AS a");
+  const { rows } = copy.exactQuery(
+    `SELECT a, char(97, 0, 98) FROM t UNION ALL SELECT 9007199254740993, 'c' ORDER BY a DESC`,
+  );
+  deepEqual([...rows].flat(), [[9007199254740993n, "c"], [1.5, "a\0b"]]);
+});
+
+Deno.test("a query on a local copy may end in an unterminated comment", () => {
+  using copy = new CopiedDatabase(":memory:");
+  deepEqual([...copy.exactQuery("SELECT 1 /* comment").rows], [[[1n]]]);
+});

@@ -16,6 +16,10 @@ export class RecentChanges {
   /** At least the current page count. Overestimating it only discards a cache unnecessarily. */
   #pageCount = 0;
 
+  get versionCount(): number {
+    return this.#versions.length / 2;
+  }
+
   /** Records a checkpoint. A feed skips checkpointed versions, so earlier changes may be missing. */
   checkpointed(index: LogIndex, pageCount: number): void {
     this.#forgetThrough(index);
@@ -32,10 +36,8 @@ export class RecentChanges {
       this.#pageCount = pageCount;
       this.#versions.push(index, versions[at + Field.pageNumber] as number);
     }
-    const surplus = this.#versions.length - 2 * RECENT_VERSIONS_MAX;
-    if (surplus < 2 * RECENT_VERSIONS_MAX) return;
-    this.#forgetThrough(this.#versions[surplus - 2] as number);
-    this.#versions = this.#versions.slice(surplus);
+    const surplus = this.versionCount - RECENT_VERSIONS_MAX;
+    if (surplus >= RECENT_VERSIONS_MAX) this.#forgetThrough(this.#versions[2 * (surplus - 1)] as number);
   }
 
   /**
@@ -55,5 +57,8 @@ export class RecentChanges {
 
   #forgetThrough(index: LogIndex): void {
     this.#completeAfter = Math.max(this.#completeAfter, index);
+    let end = 0;
+    while (end < this.#versions.length && (this.#versions[end] as number) <= index) end += 2;
+    if (end > 0) this.#versions = this.#versions.slice(end);
   }
 }

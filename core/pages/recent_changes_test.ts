@@ -48,6 +48,13 @@ Deno.test("RecentChanges forgets old entries, and never returns an incomplete li
   ok(longest >= RECENT_VERSIONS_MAX - 3 && longest < 2 * RECENT_VERSIONS_MAX, String(longest));
 });
 
+Deno.test("RecentChanges releases the versions that a checkpoint makes useless", () => {
+  const recent = new RecentChanges();
+  for (let index = 1; index <= 100; index++) recent.add(entry(index, 9, [1, 2, 3]));
+  recent.checkpointed(99, 9);
+  deepStrictEqual([recent.versionCount, recent.between(99, 100)?.sort()], [3, [1, 2, 3]]);
+});
+
 class CountingSource extends LogPageSource {
   reads = 0;
 

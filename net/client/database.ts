@@ -149,7 +149,7 @@ export class Database {
   /**
    * Like `query`, but passes the bytes of the JSON response to a sink instead of holding them in memory. Each
    * attempt calls `openSink` and starts again from the first byte. The response is complete only if the call
-   * resolves. An error from the sink fails the attempt with `network_error`.
+   * resolves. An error from the sink ends the call without a retry. The call does not update `lastIndex`.
    */
   async queryInto(
     text: SqlText<object>,

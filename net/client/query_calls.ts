@@ -38,7 +38,34 @@ export async function queryInto(
   options: QueryOptions,
   openSink: () => ChunkSink,
 ): Promise<void> {
-  await target.runner.run({ ...toCall(target, statement, options), openSink });
+  // The runner would take a failure of the sink for a network error, and retry the query on another node.
+  const ended = new AbortController();
+  const { signal } = options;
+  const cancel = (): void => ended.abort(signal?.reason);
+  if (signal?.aborted) cancel();
+  signal?.addEventListener("abort", cancel);
+  let failure: { readonly error: unknown } | undefined;
+  const fail = (error: unknown): never => {
+    failure = { error };
+    ended.abort();
+    throw error;
+  };
+  const openWatchedSink = (): ChunkSink => {
+    try {
+      const sink = openSink();
+      return (chunk) => new Promise<void>((resolve) => resolve(sink(chunk))).catch(fail);
+    } catch (error) {
+      return fail(error);
+    }
+  };
+  try {
+    const call = toCall(target, statement, { ...options, signal: ended.signal });
+    await target.runner.run({ ...call, openSink: openWatchedSink });
+  } catch (error) {
+    throw failure === undefined ? error : failure.error;
+  } finally {
+    signal?.removeEventListener("abort", cancel);
+  }
 }
 
 const levelOf = ({ defaults }: QueryTarget, { level, asOf }: QueryOptions) =>

@@ -457,3 +457,18 @@ Deno.test("in a browser, a CORS rejection is distinguished from an unreachable n
     return true;
   });
 });
+
+Deno.test("queryInto rejects with the error of its sink, and does not retry", async () => {
+  const full = new Error("The disk is full");
+  const fail = (): never => {
+    throw full;
+  };
+  for (const openSink of [fail, () => fail, () => () => Promise.reject(full)]) {
+    await using node = new ScriptedNode(() => answer(READ));
+    await using other = new ScriptedNode(() => answer(READ));
+    const client = new Client([node.url, other.url], { attemptsMax: 2 });
+    const result = client.database("main").queryInto("SELECT 1", openSink, { level: "stale" });
+    await assert.rejects(result, (error) => error === full);
+    assert.equal(node.seen(QUERY).length + other.seen(QUERY).length, 1);
+  }
+});

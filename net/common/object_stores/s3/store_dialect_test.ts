@@ -74,10 +74,10 @@ Deno.test("objectUrl() follows the addressing style where the bucket can be part
 Deno.test("readDialect() reads the addressing style and recognizes Google Cloud Storage", () => {
   const none = () => undefined;
   const virtual = (name: string) => name === "AWS_S3_ADDRESSING_STYLE" ? "virtual" : undefined;
-  assert.deepEqual(readDialect(none, "https://s3.example", "vhost"), {});
-  assert.deepEqual(readDialect(virtual, "https://s3.example", "path"), { addressing: "virtual" });
-  assert.deepEqual(readDialect(none, "https://storage.googleapis.com", "auto"), { isGoogle: true });
-  assert.throws(() => readDialect(() => "host", undefined, undefined), /"host" is invalid/);
+  assert.deepEqual(readDialect(none, "https://s3.example"), {});
+  assert.deepEqual(readDialect(virtual, "https://s3.example"), { addressing: "virtual" });
+  assert.deepEqual(readDialect(none, "https://storage.googleapis.com"), { isGoogle: true });
+  assert.throws(() => readDialect(() => "host", undefined), /"host" is invalid/);
 });
 
 Deno.test("encryptionHeaders() rejects Google Cloud Storage and an endpoint that would expose the key", () => {

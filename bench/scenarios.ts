@@ -4,6 +4,7 @@ import { run as regions } from "./regions_bench.ts";
 import { run as restore } from "./restore_bench.ts";
 import { run as scans } from "./scans_bench.ts";
 import type { ScenarioOptions, ScenarioRow } from "./scenario.ts";
+import { run as spread } from "./spread_bench.ts";
 import { run as sysbench } from "./sysbench_bench.ts";
 
 interface Scenario {
@@ -20,6 +21,7 @@ export interface ScenarioResult extends Omit<Scenario, "run"> {
 }
 
 export const SCENARIOS: readonly Scenario[] = [
+  { name: "spread", title: "Many small databases", run: spread },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
   { name: "regions", title: "Nodes in different regions", run: regions },

@@ -59,6 +59,11 @@ interface Chunk {
  * latency, and the limit bounds memory.
  */
 const CHUNKS_IN_FLIGHT_MAX = LIMITS.snapshotDatabasesAtOnceMax;
+/**
+ * The maximum after a failed attempt. All chunks in flight must arrive within one call's timeout, which the
+ * full window may exceed on a slow link.
+ */
+const RETRY_CHUNKS_IN_FLIGHT_MAX = 4;
 
 /**
  * Downloads a snapshot from the leader into staged files. Pages that this node already has, including pages
@@ -67,11 +72,14 @@ const CHUNKS_IN_FLIGHT_MAX = LIMITS.snapshotDatabasesAtOnceMax;
  */
 export class SnapshotFetch {
   readonly #deps: SnapshotFetchDeps;
+  readonly #chunksInFlightMax: number;
   sentPages = 0;
   keptPages = 0;
 
-  constructor(deps: SnapshotFetchDeps) {
+  /** @param attempt 1 for the first attempt to fetch this snapshot */
+  constructor(deps: SnapshotFetchDeps, attempt: number) {
     this.#deps = deps;
+    this.#chunksInFlightMax = attempt === 1 ? CHUNKS_IN_FLIGHT_MAX : RETRY_CHUNKS_IN_FLIGHT_MAX;
   }
 
   /**
@@ -99,7 +107,7 @@ export class SnapshotFetch {
       const name = needsId ? `${database.name}~${databaseId}` : database.name;
       staged.push({ databaseId, name, pageSize, pageCount, index, hasSums: true });
     };
-    const groups = Map.groupBy(databases, concurrencyFor);
+    const groups = Map.groupBy(databases, (database) => concurrencyFor(database, this.#chunksInFlightMax));
     for (const [concurrency, group] of [...groups].sort(([a], [b]) => b - a)) {
       await forEachConcurrently(group, concurrency, bring);
     }
@@ -141,7 +149,7 @@ export class SnapshotFetch {
         // Prevent an unhandled rejection. The error surfaces when this chunk is awaited.
         done.catch(() => {});
         inFlight.push(done);
-        if (inFlight.length >= CHUNKS_IN_FLIGHT_MAX) await inFlight.shift();
+        if (inFlight.length >= this.#chunksInFlightMax) await inFlight.shift();
       }
       await Promise.all(inFlight);
       file.truncate(pageCount * pageSize);
@@ -205,9 +213,11 @@ function ambiguousNames(databases: readonly SnapshotDatabase[]): Set<string> {
 }
 
 /** Returns how many databases of this size can be fetched concurrently. */
-function concurrencyFor({ pageCount, pageSize }: SnapshotDatabase): number {
-  const chunks = Math.max(1, Math.ceil(pageCount * pageSize / LIMITS.snapshotChunkBytesMax));
-  return Math.max(1, Math.floor(CHUNKS_IN_FLIGHT_MAX / chunks));
+function concurrencyFor({ pageCount, pageSize }: SnapshotDatabase, chunksInFlightMax: number): number {
+  const chunks = Math.ceil(pageCount * pageSize / LIMITS.snapshotChunkBytesMax);
+  return chunks <= 1
+    ? LIMITS.snapshotDatabasesAtOnceMax
+    : Math.max(1, Math.floor(chunksInFlightMax / chunks));
 }
 
 function readStaged(

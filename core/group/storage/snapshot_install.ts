@@ -83,7 +83,7 @@ export class SnapshotInstall {
     const leader = driver.leader;
     for (let attempt = 1; !this.#stopped && driver.leader === leader && leader !== 0; attempt++) {
       try {
-        const manifest = await this.#fetch(leader, snapshot.index);
+        const manifest = await this.#fetch(leader, snapshot.index, attempt);
         if (this.#stopped) return;
         return await this.#changeOver(manifest);
       } catch (error) {
@@ -97,7 +97,7 @@ export class SnapshotInstall {
     driver.schedule();
   }
 
-  #fetch(leader: NodeId, atLeast: LogIndex): Promise<Manifest> {
+  #fetch(leader: NodeId, atLeast: LogIndex, attempt: number): Promise<Manifest> {
     const { disk, events, calls, nodeId } = this.#deps;
     const snapshot = new SnapshotFetch({
       disk,
@@ -106,7 +106,7 @@ export class SnapshotInstall {
       call: (method, request) => calls.to(leader, method, request),
       isCurrent: (database) => this.#isCurrent(database),
       ownPages: (database) => this.#ownPages(database),
-    });
+    }, attempt);
     return snapshot.fetch(atLeast, false);
   }
 

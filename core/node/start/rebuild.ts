@@ -61,7 +61,7 @@ export async function rebuild(
       if (await repair.run((index) => askForEntry(options, address, index))) {
         return events.event("log_repaired", { address });
       }
-      const manifest = await fetchFrom(options, address, corruption.highestIndex);
+      const manifest = await fetchFrom(options, address, corruption.highestIndex, attempt);
       await writeManifest(disk, manifest);
       await placeSnapshot(disk, hardState, manifest);
       events.event("log_rebuilt", { index: manifest.metadata.index, databases: manifest.staged.length });
@@ -95,7 +95,12 @@ async function askForEntry({ callOnce }: RebuildOptions, address: string, index:
   return decodeResponse<"log_entry">(await callOnce(address, "log_entry", request, CALL_MS_MAX));
 }
 
-function fetchFrom(options: RebuildOptions, address: string, atLeast: number): Promise<Manifest> {
+function fetchFrom(
+  options: RebuildOptions,
+  address: string,
+  atLeast: number,
+  attempt: number,
+): Promise<Manifest> {
   const { disk, events, callOnce, nodeId } = options;
   const checkpoints = new Map(readCheckpoints(disk).map((own) => [own.databaseId, own]));
   const snapshot = new SnapshotFetch({
@@ -111,7 +116,7 @@ function fetchFrom(options: RebuildOptions, address: string, atLeast: number): P
       );
     },
     ownPages: ({ id, pageSize }) => filePages(disk, checkpoints.get(id), pageSize),
-  });
+  }, attempt);
   return snapshot.fetch(atLeast, true);
 }
 

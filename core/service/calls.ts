@@ -48,6 +48,8 @@ export interface ObjectKind {
    * the call is made automatically.
    */
   readonly end?: string;
+  /** Whether this `end` call reports its error to the caller. By default, the error is ignored. */
+  readonly mayEndFail?: (state: Readonly<Record<string, unknown>>, given: readonly unknown[]) => boolean;
   /**
    * Whether a call has released the object.
    * @param answer the result of the call, or undefined if the call failed
@@ -130,6 +132,10 @@ const FUNCTION: ObjectKind = {
 
 const isOver = ({ isOpen }: Transaction | PageWriter): boolean => !isOpen;
 
+/** See `Transaction.rollback`. */
+const mayEndFail: NonNullable<ObjectKind["mayEndFail"]> = ({ isProvisional }, [timeoutMs]) =>
+  isProvisional === true && timeoutMs !== undefined;
+
 const NODE: Members<NodeService> = {
   nodeId: "property",
   clusterId: "property",
@@ -144,7 +150,7 @@ const NODE: Members<NodeService> = {
   query: READS,
   write: CHANGES,
   writeOutcome: READS,
-  beginTransaction: { gives: { kind: { members: TRANSACTION, end: "rollback", isOver } } },
+  beginTransaction: { gives: { kind: { members: TRANSACTION, end: "rollback", mayEndFail, isOver } } },
   activity: READS,
   cancel: READS,
   changeIndex: READS,

@@ -174,7 +174,11 @@ class ObjectChannel {
 
   #methodOf(remote: Remote, name: string, call: Call): Method {
     if (name !== remote.kind.end) return (...given) => this.#ask(remote, name, call, given);
-    return (...given) => this.#ask(remote, name, call, given).catch(() => undefined);
+    return (...given) => {
+      const mayFail = remote.end === undefined && remote.kind.mayEndFail?.(remote.state, given) === true;
+      const response = this.#ask(remote, name, call, given);
+      return mayFail ? response : response.catch(() => undefined);
+    };
   }
 
   async #ask(remote: Remote, name: string, call: Call, given: readonly unknown[]): Promise<unknown> {

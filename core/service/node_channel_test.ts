@@ -123,6 +123,20 @@ Deno.test("a transaction that the node ended fails with the same error on every 
   await cluster.close();
 });
 
+Deno.test("a rollback that cannot confirm provisional results fails in the other process too", async () => {
+  const cluster = await NodeCluster.start(2);
+  const { remote } = await usedFromElsewhere(cluster.node(1));
+  await cluster.finish(remote.write(statement("CREATE TABLE t (a)")));
+  const transaction = await cluster.finish(
+    remote.beginTransaction("main", { access: "write", timeoutMs: 1_000, isPipelined: true }),
+  );
+  cluster.network.link(1, 2).drop = () => true;
+  await cluster.finish(transaction.run({ sql: "INSERT INTO t VALUES (1)", parameters: [] }, RESPONSE));
+  await rejects(cluster.finish(transaction.rollback(100)), /could not be confirmed/);
+  await cluster.finish(transaction.rollback(100));
+  await cluster.close();
+});
+
 Deno.test("backups and uploads cross the pipe in chunks, and end when the reader stops", async () => {
   const cluster = await NodeCluster.start(1);
   const { remote, served } = await usedFromElsewhere(cluster.node(1));

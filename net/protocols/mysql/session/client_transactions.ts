@@ -291,8 +291,11 @@ export class ClientTransactions {
 
   async end(statement: typeof COMMIT): Promise<void> {
     this.#savepoints = undefined;
-    if (this.session.hasTransaction) await this.session.run(statement, []);
-    this.#withSettings(this.session);
+    try {
+      if (this.session.hasTransaction) await this.session.run(statement, []);
+    } finally {
+      this.#withSettings(this.session);
+    }
   }
 
   /** @throws MysqlFailure if the transaction is read-only, or the client locked the database for reading */

@@ -130,11 +130,11 @@ export const LIMITS = {
    */
   transactionRereadMsMax: 5_000,
   /**
-   * How long a transaction that follows a conflict can block other writers before its first write. They are
-   * delayed by less than MySQL's shortest lock wait timeout, 1 s.
+   * How long a transaction that follows a conflict can block other writers before its first write. This
+   * covers a few round trips between distant regions.
    */
   reservationMsDefault: 500,
-  /** The value that `reservationMsDefault` doubles up to if retries keep failing. It is below MySQL's default lock wait timeout. */
+  /** Maximum duration of a reservation, which doubles with each failed retry. It is below MySQL's default lock wait timeout. */
   reservationMsMax: 4_000,
   /** How long a write waits behind queued reservations of the write lock before it overtakes them. */
   reservationOvertakeMs: 250,

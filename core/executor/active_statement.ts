@@ -26,6 +26,8 @@ export interface ActiveStatement {
   readonly state: ActivityState;
   /** The `subject` of the statement that holds the write lock. */
   readonly waitsFor?: object | undefined;
+  /** See `Activity.isReservation`. */
+  readonly isReservation?: true | undefined;
   /** When the statement arrived. */
   readonly sinceMs: Milliseconds;
   readonly stateSinceMs: Milliseconds;

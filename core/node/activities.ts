@@ -57,6 +57,7 @@ export class Activities {
       state: each.state,
       tokenId: each.tokenId,
       waitsFor: idOf(bySubject.get(each.waitsFor)),
+      ...each.isReservation && { isReservation: true },
       ms: nowMs - each.sinceMs,
       stateMs: nowMs - each.stateSinceMs,
       sql: textWithoutValues(each.sql),

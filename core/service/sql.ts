@@ -287,6 +287,8 @@ export interface Activity {
   readonly state: ActivityState;
   /** The id of the statement that holds the write lock. For a batch of writes, it is the first write's id. */
   readonly waitsFor?: string | undefined;
+  /** Set for a reservation (see `TransactionRunOptions.reserveMs`). Canceling it does not end its transaction. */
+  readonly isReservation?: true | undefined;
   /** The id of the client's token. Undefined for the `--token` admin and when authentication is disabled. */
   readonly tokenId?: string | undefined;
   /** The time since the statement arrived. */

@@ -23,3 +23,24 @@ Deno.test("when two connections alternate writes, the waiter times out and the l
     second.close();
   });
 });
+
+Deno.test("waiting for another connection's reservation does not cause a lock wait timeout", async () => {
+  await withClient(async (first, port) => {
+    const second = await PacketClient.connect(port);
+    await second.logIn("anyone");
+    await first.run("CREATE TABLE a (i INT)", "INSERT INTO a VALUES (0)");
+    await second.run("SET SESSION innodb_lock_wait_timeout = 1");
+    // The reservation doubles with each conflict, and outlasts the timeout in the last round.
+    for (let round = 0; round < 4; round++) {
+      await first.run("BEGIN", "SELECT i FROM a");
+      // NOWAIT revokes the earlier reservations, which keeps the test short.
+      if (round < 3) await second.run("SELECT i FROM a FOR UPDATE NOWAIT");
+      await second.run("UPDATE a SET i = i + 1");
+      const conflicted = await first.query("UPDATE a SET i = 0");
+      strictEqual("error" in conflicted && conflicted.error, 1213);
+      await first.run("ROLLBACK");
+    }
+    strictEqual(await first.value("SELECT i FROM a"), "4");
+    second.close();
+  });
+});

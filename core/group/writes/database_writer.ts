@@ -136,10 +136,16 @@ export class DatabaseWriter implements HeldWriter {
       throw new NodeError("timeout", message);
     }
     this.#queue.add(pending);
-    if (noWait) this.#queue.overtakeReservations();
+    const nowMs = this.deps.clock.nowMs();
+    // A request does not wait for a reservation that could use up more than half of the request's timeout.
+    const waitMsMax = noWait ? 0 : isReservation(pending) ? Infinity : (pending.deadlineMs - nowMs) / 2;
+    const isTooLong = (other: Pending): boolean => isReservation(other) && other.holdMs > waitMsMax;
+    if (waitMsMax < LIMITS.reservationMsMax && Iterator.from(this.#queue).some(isTooLong)) {
+      this.#queue.overtakeReservations();
+    }
     if (holder instanceof Reservation) {
-      if (noWait) holder.release();
-      else holder.expire(this.deps.clock.nowMs(), false);
+      if (isTooLong(holder.pending)) holder.release();
+      else holder.expire(nowMs, false);
     }
     this.#pumpSoon();
   }
@@ -294,7 +300,7 @@ function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHold
   return first.holder === undefined ? new OpenTransaction(first, writer) : new MountedWriter(first, writer);
 }
 
-/** A FIFO queue of the writes, transactions and mounts that wait for one database's write lock. */
+/** The requests that wait for one database's write lock. The queue is FIFO, except that reservations can be overtaken. */
 class WaitingWrites implements Iterable<Pending> {
   readonly #database: string;
   #waiting: Pending[] = [];

@@ -129,6 +129,13 @@ export function describePending(
   const [kind, sql] = isWrite(pending)
     ? ["write", textOf(pending.request.statements)] as const
     : ["transaction", pending.holder === undefined ? "BEGIN" : `MOUNTED BY "${pending.holder}"`] as const;
-  const what = { subject: pending, activityId, tokenId, kind, sql };
+  const what = {
+    subject: pending,
+    activityId,
+    tokenId,
+    kind,
+    sql,
+    isReservation: isReservation(pending) || undefined,
+  };
   return { ...what, ...how, sinceMs: pending.queuedMs, stateSinceMs, cancel };
 }

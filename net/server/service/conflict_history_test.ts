@@ -5,7 +5,7 @@ import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { CREATE_QUOTAS } from "../../../core/base/quota_table.ts";
-import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { AS_ROWS, SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { statementsOf } from "../../common/sql_text.ts";
@@ -233,6 +233,23 @@ test("NOWAIT takes the write lock from reservations immediately", async (site, c
   await site.run(other, "BEGIN");
   await cluster.finish(other.lock({ timeoutMs: 100, noWait: true, signal: new AbortController().signal }));
   await site.run(other, `${INCREMENT}; COMMIT`);
+  strictEqual(await cluster.finish(read), 3);
+});
+
+test("a write with a short timeout takes the write lock from reservations", async (site, cluster) => {
+  const [holder, queued] = [await site.conflicted(), await site.conflicted()];
+  await site.run(holder, `BEGIN; ${READ}`);
+  const read = run(queued, `BEGIN; ${READ}`);
+  await cluster.advance(50);
+  const statements = [{ sql: INCREMENT, parameters: [] }];
+  const write = {
+    database: "main",
+    kind: "execute",
+    statements,
+    ...AS_ROWS,
+    timeoutMs: HOLD_MS / 2,
+  } as const;
+  await cluster.finish(cluster.node(site.id).write(write));
   strictEqual(await cluster.finish(read), 3);
 });
 

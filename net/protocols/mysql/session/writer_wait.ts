@@ -56,10 +56,14 @@ export async function withinWait<Response>(
 async function endWait({ node, database, activityId, timeMs }: WriterWait): Promise<Milliseconds> {
   try {
     const { activities } = await node.activity(database);
-    // A write may run preliminary queries before it waits for the lock. This search skips those queries,
-    // because their activity id is different or missing.
-    const waiting = activities.find(({ id, state }) => id === activityId && state === "waits_for_writer");
+    // A write may run preliminary queries before it waits for the lock. This search skips those queries and
+    // their reservation.
+    const waiting = activities.find(({ id, state, isReservation }) =>
+      id === activityId && state === "waits_for_writer" && !isReservation
+    );
     if (waiting === undefined) return POLL_MS;
+    // A reservation gives way within seconds, so waiting for one cannot deadlock.
+    if (activities.some(({ id, isReservation }) => isReservation && id === waiting.waitsFor)) return POLL_MS;
     if (waiting.stateMs + SLACK_MS < timeMs) return timeMs - waiting.stateMs;
     await node.cancel(database, activityId);
     return 0;

@@ -18,7 +18,7 @@ const SHORT_MS_MAX = 1;
  */
 const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
-const SLOW_MS_MIN = 100;
+export const SLOW_MS_MIN = 100;
 /** These limits on the number and length of remembered statements bound the cache at about 1 MB. */
 const STATEMENTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;

@@ -10,7 +10,7 @@ export interface OpenSession {
 
 /** The limit per process without `--memory`. It holds readers and writers for over 1,000 small databases. */
 export const SESSION_BYTES_DEFAULT = 512 * 1024 * 1024;
-/** More instances would not fit in the CPU cache, so swapping a session into one costs no more. */
+/** Further instances would not fit in the CPU cache, so using one would cost as much as a swap. */
 const INSTANCES_MAX = 64;
 /** Even the smallest WAL holds a few commits between its checkpoints. */
 const WAL_BYTES_MIN = 24 * 1024;

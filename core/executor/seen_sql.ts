@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../base/ids.ts";
 import { RecentMap } from "../base/recent_map.ts";
+import { SLOW_MS_MIN } from "./costs.ts";
 import { CHECKS_MAX } from "./run_guard.ts";
 
 /** These limits on the number and length of remembered SQL strings bound the memory at about 1 MB. */
@@ -34,7 +35,8 @@ export class SeenSql {
    * Returns the CPU time to report for successful statements. If they run inline elsewhere and polled for
    * cancellation only a few times, they did little work. Any further time went into loading a new session's
    * schema, or into V8's background threads. Reporting it would queue this SQL behind longer statements in
-   * every database.
+   * every database. A slow run is always reported in full, because in this database the same SQL may reach a
+   * view or trigger that spends seconds in one function call.
    */
   costMs(
     statements: readonly { readonly sql: string }[],
@@ -42,7 +44,7 @@ export class SeenSql {
     usedMs: Milliseconds,
   ): Milliseconds {
     const littleMs = statements.length * LITTLE_WORK_MS;
-    if (usedMs <= littleMs || checkCount > CHECKS_MAX) return usedMs;
+    if (usedMs <= littleMs || usedMs >= SLOW_MS_MIN || checkCount > CHECKS_MAX) return usedMs;
     return statements.length > 0 && statements.every(({ sql }) => this.#states.get(sql) === "inline")
       ? littleMs
       : usedMs;

@@ -18,3 +18,9 @@ Deno.test("SeenSql discounts the CPU time only of inline SQL that did little wor
   const costOf = (sql: string, checkCount: number): number => seen.costMs([{ sql }], checkCount, 9);
   deepStrictEqual([costOf("inline", 1), costOf("inline", CHECKS_MAX + 1), costOf("other", 1)], [0.5, 9, 9]);
 });
+
+Deno.test("SeenSql reports the full CPU time of a slow statement that polled only a few times", () => {
+  const seen = new SeenSql();
+  seen.record("inline", true);
+  deepStrictEqual(seen.costMs([{ sql: "inline" }], 1, 3_000), 3_000);
+});

@@ -254,7 +254,7 @@ export class WriterPool {
   #ended(slot: ExecutorSlot, jobId: number): WriterJob | undefined {
     const job = slot.finishJob(jobId);
     if (job?.kind !== "writer") return undefined;
-    if (job?.hold !== undefined) job.database.releaseLog(job.hold);
+    if (job.hold !== undefined) job.database.releaseLog(job.hold);
     if (slot.isBusy) slot.beginNext(this.#deps.clock.nowMs());
     return job.isRecalled ? undefined : job;
   }

@@ -248,6 +248,8 @@ export class WritePath {
       this.#log.requireLeadership();
       const database = this.catalog.forWrite(name, false);
       if (database === undefined || this.#isStopped) return undefined;
+      // A failed first write drops its database only if nothing else waits for the lock.
+      if (this.catalog.isUnused(database)) return undefined;
       const writer = this.#writers.open(database);
       const reservation = new Reservation(writer, options);
       writer.add(reservation.pending);

@@ -281,6 +281,21 @@ test("a reservation uses no write quota, and a mount does not make its query fai
   await rejects(site.run(second, INCREMENT), { code: "rate_limited" });
 });
 
+test(
+  "a reservation does not keep a database that a rolled-back transaction created",
+  async (site, cluster) => {
+    const [session, creator, leader] = [await site.conflicted(), site.connect(), cluster.node(1)];
+    await cluster.finish(leader.dropDatabase("main", 10_000));
+    await site.run(creator, "BEGIN IMMEDIATE");
+    const read = run(session, "BEGIN; SELECT 1");
+    await cluster.advance(50);
+    await site.run(creator, "ROLLBACK");
+    await cluster.finish(read);
+    await site.run(session, "COMMIT");
+    deepStrictEqual(await cluster.finish(leader.listDatabases("linearizable")), []);
+  },
+);
+
 test("a transaction with a reservation keeps reading after a leader change", async (site, cluster) => {
   const session = await site.conflicted();
   await site.run(session, `BEGIN; ${READ}`);

@@ -309,7 +309,9 @@ export class RemoteTransaction implements Transaction {
   }
 
   #read(response: TransactionResponse): TransactionResponse {
-    if (!response.isOpen) this.#isOpen = false;
+    // After a provisional result, the next call must reach the leader, which reports the failed confirmation.
+    const isUnreported = response.isProvisional === true && response.fields !== undefined;
+    if (!response.isOpen && !isUnreported) this.#isOpen = false;
     if (response.error !== undefined) throw fromErrorRecord(response.error);
     return response;
   }

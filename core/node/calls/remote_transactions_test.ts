@@ -152,3 +152,20 @@ Deno.test("a kept write lock that stays idle while another writer waits is relea
     await cluster.finish((await cluster.finish(waiting)).rollback());
     await rejects(cluster.finish(run(held, INSERT)), { message: /it was idle/ });
   }));
+
+Deno.test("RemoteTransaction fails a rollback if the leader ended the transaction with a provisional result", () =>
+  withFollower(async (cluster) => {
+    const { handlers } = cluster.node(1).member;
+    const { transaction: handle } = handlers;
+    // The confirmation fails before the leader sends the statement's result.
+    handlers.transaction = async (call, ...rest) => {
+      const response = await handle(call, ...rest);
+      if (call.step !== "run") return response;
+      await handle({ step: "rollback", id: call.id }, ...rest);
+      return { ...response, isOpen: false, isProvisional: true };
+    };
+    const options = { access: "write", isPipelined: true, timeoutMs: 5_000 } as const;
+    const transaction = await cluster.finish(cluster.node(2).beginTransaction("main", options));
+    await cluster.finish(run(transaction, INSERT));
+    await rejects(cluster.finish(transaction.rollback(5_000)), /could not be confirmed/);
+  }));

@@ -134,6 +134,7 @@ Deno.test("a transaction's first write revalidates its inline queries", async ()
   const update = "UPDATE t SET v = 7 WHERE id = ?";
   await rejects(fixture.value(stale, 3, update), { code: "transaction_conflict" });
   await fixture.value(valid, 3, update);
+  strictEqual(fixture.inlineCount, before + 6, "both transactions rerun their two queries inline");
   strictEqual(await fixture.value(valid, 3), 7, "a query after the write sees it");
   await fixture.cluster.finish(valid.rollback());
 });

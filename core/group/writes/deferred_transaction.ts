@@ -251,7 +251,10 @@ export class DeferredTransaction implements Transaction {
     try {
       if (now.database === database && now.index === index) return;
       const untilMs = clock.nowMs() + LIMITS.transactionRereadMsMax;
-      const isSame = await this.#seen.areSame((query) => pool.read(now, { ...query, deadlineMs: untilMs }));
+      const isSame = await this.#seen.areSame(async (query) =>
+        pool.readInline(now.database, query, now.index) ??
+          await pool.read(now, { ...query, deadlineMs: untilMs })
+      );
       if (!isSame) throw conflict();
     } finally {
       now.close();

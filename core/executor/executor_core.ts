@@ -10,21 +10,22 @@ import { planCheckpoint } from "../pages/checkpoint_plan.ts";
 import { OpenFiles } from "../pages/open_files.ts";
 import { type PageCorruption, PageCorruptionError } from "../pages/page_corruption.ts";
 import { checkDatabaseFile } from "../sql/check_file.ts";
-import type {
-  BranchMessage,
-  CheckFileMessage,
-  CheckpointMessage,
-  InlineSql,
-  JobDone,
-  MessageFromExecutor,
-  MessageToExecutor,
-  Outcome,
-  ReadJob,
-  ReadMessage,
-  TransactionMessage,
-  UnpackMessage,
-  WriteMessage,
-  WriteResults,
+import {
+  beginsTransaction,
+  type BranchMessage,
+  type CheckFileMessage,
+  type CheckpointMessage,
+  type InlineSql,
+  type JobDone,
+  type MessageFromExecutor,
+  type MessageToExecutor,
+  type Outcome,
+  type ReadJob,
+  type ReadMessage,
+  type TransactionMessage,
+  type UnpackMessage,
+  type WriteMessage,
+  type WriteResults,
 } from "./messages.ts";
 import { runDiffJob } from "./diff_job.ts";
 import type { MemoryKeeper } from "./executor_memory.ts";
@@ -541,7 +542,7 @@ export class ExecutorCore {
 
 /** Whether the work's session was closed to save memory. That never happens inside a transaction. */
 function needsNewSession({ writers }: OpenGroup, message: WriteMessage | TransactionMessage): boolean {
-  const isFirstStep = message.kind === "write" || message.step.kind === "begin";
+  const isFirstStep = message.kind === "write" || beginsTransaction(message.step);
   return isFirstStep && !message.isNew && !writers.has(message.databaseId);
 }
 

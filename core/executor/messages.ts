@@ -133,6 +133,8 @@ export type TransactionStep =
   | { readonly kind: "begin"; readonly client?: ClientState | undefined }
   | {
     readonly kind: "run";
+    /** Set if the transaction had no `begin` step, and therefore begins with this statement. */
+    readonly begin?: { readonly client?: ClientState | undefined } | undefined;
     readonly statement: Statement;
     readonly isDescribed?: boolean | undefined;
     readonly format: ResultFormat;
@@ -142,6 +144,10 @@ export type TransactionStep =
   }
   | { readonly kind: "commit" }
   | { readonly kind: "rollback" };
+
+export function beginsTransaction(step: TransactionStep): boolean {
+  return step.kind === "begin" || (step.kind === "run" && step.begin !== undefined);
+}
 
 export interface TransactionMessage extends WriterMessage {
   readonly kind: "transaction";

@@ -323,6 +323,22 @@ export class SqlPool {
     return running;
   }
 
+  /**
+   * Schedules a database's writer session as if a transaction had begun in it, without sending a message. The
+   * transaction's first statement must then carry `begin`.
+   * @param onLost see `TransactionWork`
+   * @returns false unless the session is open in an idle executor. The caller must then send a `begin` step.
+   */
+  pinWriter(database: Database, onLost: () => void): boolean {
+    return this.#writers.pin(database, onLost);
+  }
+
+  /** Undoes `pinWriter` for a transaction that ended without a statement. */
+  unpinWriter(database: Database): void {
+    this.#writers.unpin(database);
+    this.#dispatch();
+  }
+
   /** Runs one step of an interactive transaction. */
   transaction(database: Database, work: TransactionWork): Running<TransactionResults> {
     const running = this.#writers.send<TransactionResults>(database, work);

@@ -20,6 +20,11 @@ export function runTransactionStep(
   { step, batchNumber }: Pick<TransactionMessage, "step" | "batchNumber">,
   encode: (batch: Pick<WriteBatch, "pages" | "pageCount">) => Uint8Array[],
 ): StepResults {
+  try {
+    if (step.kind === "run" && step.begin !== undefined) session.beginTransaction(step.begin.client);
+  } catch (error) {
+    return failedStep(error);
+  }
   // The buffer is allocated on every call because it is transferred to another thread.
   let fields: EncodedFields = { format: "json", count: 0, bytes: new Uint8Array(0) };
   let bodies: Uint8Array[] = [];

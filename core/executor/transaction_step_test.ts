@@ -94,6 +94,21 @@ Deno.test("a multi-step transaction emits its pages once, at commit", async () =
   assert.deepEqual([steps.isOpen, steps.bodies], [false, 0], "nothing was written");
 });
 
+Deno.test("a statement can begin its transaction with the client's state", async () => {
+  const steps = await Steps.open();
+  steps.step({
+    kind: "run",
+    begin: { client: { foreignKeys: true, lastInsertRowid: 7, changes: 0 } },
+    statement: { sql: "INSERT INTO t VALUES (last_insert_rowid(), 'x')", parameters: [] },
+    format: "json",
+    rowShape: "arrays",
+    runMsMax: 1_000,
+  });
+  assert.deepEqual([steps.isOpen, await steps.ids()], [true, []]);
+  steps.commit();
+  assert.deepEqual(await steps.ids(), [7]);
+});
+
 Deno.test("a statement rejected after it ran changes nothing, and the transaction continues", async () => {
   const steps = await Steps.open({ resultRowsMax: 2 });
   steps.begin();

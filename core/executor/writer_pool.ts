@@ -6,7 +6,7 @@ import { FeedCursor } from "../pages/feed.ts";
 import type { QueryCosts } from "./costs.ts";
 import { ExecutorLost, type Job, type Running, type WriterJob, type WriterWork } from "./job.ts";
 import type { LocalExecutor } from "./local_executor.ts";
-import type { TransactionResults, WriteResults } from "./messages.ts";
+import { beginsTransaction, type TransactionResults, type WriteResults } from "./messages.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
 import type { Quarantine } from "./quarantine.ts";
 
@@ -71,6 +71,19 @@ export class WriterPool {
 
   isWaiting(database: Database): boolean {
     return this.#waiting.has(database);
+  }
+
+  /** See `SqlPool.pinWriter`. */
+  pin(database: Database, onLost: () => void): boolean {
+    const session = this.#sessions.get(database);
+    if (session === undefined || !this.#slots.forWrite("short").includes(session.slot)) return false;
+    session.slot.transactions.add(database);
+    session.onLost = onLost;
+    return true;
+  }
+
+  unpin(database: Database): void {
+    this.#sessions.get(database)?.slot.transactions.delete(database);
   }
 
   send<R extends Results>(database: Database, work: WriterWork): Running<R> {
@@ -214,7 +227,7 @@ export class WriterPool {
     const session = known ?? this.#newSession(slot, job);
     slot.writers.delete(database);
     slot.writers.add(database);
-    if (work.kind === "transaction" && work.step.kind === "begin") {
+    if (work.kind === "transaction" && beginsTransaction(work.step)) {
       slot.transactions.add(database);
       session.onLost = work.onLost;
     }

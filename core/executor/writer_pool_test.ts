@@ -128,6 +128,37 @@ Deno.test("SqlPool keeps potentially slow work off an executor with an open tran
   for (const query of queries) await rejects(query, { code: "stopping" });
 });
 
+Deno.test("SqlPool pins only a session in an idle executor, and treats it as an open transaction", async () => {
+  const bench = await PoolFixture.withAll();
+  const database = bench.database(11);
+  let lostCount = 0;
+  const pin = (): boolean => bench.pool.pinWriter(database, () => lostCount++);
+  strictEqual(pin(), false, "there is no session");
+  bench.write(11);
+  const kept = bench.writerOf(11)!;
+  strictEqual(pin(), false, "the executor is busy");
+  kept.finishWrite();
+  strictEqual(pin(), true);
+  const queries = ["a", "b", "c"].map((sql) => bench.read(sql));
+  strictEqual(kept.reads.length, 0);
+  kept.die("died");
+  strictEqual(lostCount, 1);
+  bench.pool.stop();
+  for (const query of queries) await rejects(query, { code: "stopping" });
+});
+
+Deno.test("SqlPool no longer reports the loss of a session that was unpinned", async () => {
+  const bench = await PoolFixture.withAll();
+  let lostCount = 0;
+  bench.write(11);
+  const kept = bench.writerOf(11)!;
+  kept.finishWrite();
+  strictEqual(bench.pool.pinWriter(bench.database(11), () => lostCount++), true);
+  bench.pool.unpinWriter(bench.database(11));
+  kept.die("died");
+  strictEqual(lostCount, 0);
+});
+
 Deno.test("SqlPool keeps long queries off a low-priority executor with an open transaction", async () => {
   const bench = await PoolFixture.withAll();
   bench.step(11, { kind: "begin" });

@@ -24,6 +24,9 @@ export class WriterFixture {
   rejection: NodeError | undefined;
   /** Whether the writer has a session. Proposed entries are appended to the log before a new session opens. */
   hasSession = false;
+  /** Whether an open session can be pinned, so that a transaction skips its `begin` step. */
+  mayPin = false;
+  isPinned = false;
   /** The error to return when proposed entries are appended. */
   appendRejection: NodeError | undefined;
   /** Called when proposed entries are appended. */
@@ -60,6 +63,8 @@ export class WriterFixture {
       readPages: (_view, _first, count) => Promise.resolve(new Uint8Array(512 * count)),
       write: (_database, work) => this.#run<WriteResults, WriteWork>(this.sent, work),
       isWriterWaiting: () => false,
+      pinWriter: () => this.isPinned = this.hasSession && this.mayPin,
+      unpinWriter: () => void (this.isPinned = false),
       transaction: (_database, work) => this.#run<TransactionResults, TransactionWork>(this.steps, work),
       code: { bring: () => Promise.resolve(false) },
       closeWriter: () => {

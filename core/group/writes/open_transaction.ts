@@ -47,6 +47,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
    * is open.
    */
   #isCommitted = false;
+  /** Whether the `begin` step was skipped and no statement has begun the SQLite transaction yet. */
+  #isBeginPending = false;
   #phase: "beginning" | "open" | "over" = "beginning";
   #running: RunningStep | undefined;
   /** Whether a client call is in progress. */
@@ -64,6 +66,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #committedIndex: LogIndex | undefined;
   #entered: EntryAt | undefined;
   readonly #over = Promise.withResolvers<void>();
+  readonly #onSessionLost = (): void => this.#onLost(new ExecutorLost(false));
 
   constructor(pending: PendingTransaction, writer: HeldWriter) {
     this.#pending = pending;
@@ -81,7 +84,11 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   begin(): void {
-    this.#send({ kind: "begin", client: this.#pending.client });
+    const { database, deps: { pool } } = this.#writer;
+    // Skipping the `begin` step saves a round trip to the executor while the write lock is held.
+    this.#isBeginPending = this.#pending.keepsLock !== true && pool.pinWriter(database, this.#onSessionLost);
+    if (this.#isBeginPending) this.#onBegun();
+    else this.#send({ kind: "begin", client: this.#pending.client });
   }
 
   async run(statement: Statement, options: TransactionRunOptions): Promise<EncodedFields> {
@@ -120,6 +127,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     return await this.#call(timeoutMs, async (deadlineMs) => {
       if (this.#isCommitted) return { index: await this.#seen(deadlineMs) };
+      if (this.#isBeginPending) {
+        this.#finish(notOpen("it was committed"), true);
+        return { index: await this.#seen(deadlineMs) };
+      }
       const outcome = await this.#step({ kind: "commit" });
       if (this.#entered !== undefined) return { index: await this.#replicated(this.#entered, deadlineMs) };
       const index = await this.#seen(deadlineMs);
@@ -184,8 +195,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
    * Runs a step and retries it if the executor lacked a module's code. The retry is safe because the failed
    * step changed nothing.
    */
-  async #runStep(step: TransactionStep): Promise<Outcome<EncodedFields>> {
-    const outcome = await this.#step(step);
+  async #runStep(step: TransactionStep & { kind: "run" }): Promise<Outcome<EncodedFields>> {
+    const begin = this.#isBeginPending ? { client: this.#pending.client } : undefined;
+    this.#isBeginPending = false;
+    const outcome = await this.#step(begin === undefined ? step : { ...step, begin });
     const { database: { groupId }, deps: { pool } } = this.#writer;
     const mayRunAgain = !outcome.ok && await pool.code.bring(groupId, outcome.error) && this.isOpen;
     return mayRunAgain ? await this.#runStep(step) : outcome;
@@ -205,7 +218,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       kind: "transaction",
       step,
       ...this.#writer.sessionWork(),
-      onLost: () => this.#onLost(new ExecutorLost(false)),
+      onLost: this.#onSessionLost,
     });
     running.stop = stop;
     // Ignore the results if the transaction was lost in the meantime.
@@ -257,9 +270,10 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#end !== undefined) this.#rollBack(this.#end);
   }
 
-  #onBegun(outcome: Outcome<EncodedFields>): void {
+  /** @param outcome undefined if the `begin` step was skipped */
+  #onBegun(outcome?: Outcome<EncodedFields>): void {
     try {
-      valueOf(outcome);
+      if (outcome !== undefined) valueOf(outcome);
       this.#start = new StartingState(this.#writer.deps);
     } catch (error) {
       const failure = toNodeError(error);
@@ -307,7 +321,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#phase === "over") return;
     this.#end ??= reason;
     if (this.#running !== undefined) this.#running.stop();
-    else if (this.#isCommitted) this.#finish(undefined, true);
+    else if (this.#isCommitted || this.#isBeginPending) this.#finish(undefined, true);
     else this.#send({ kind: "rollback" });
   }
 
@@ -317,6 +331,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     this.#over.resolve();
     const { database, deps: { pool } } = this.#writer;
     if (!isSessionIntact) pool.closeWriter(database);
+    else if (this.#isBeginPending) pool.unpinWriter(database);
     this.#writer.leave();
   }
 

@@ -2,6 +2,7 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { WriterFixture } from "../../../tests/support/writer_fixture.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { beginsTransaction } from "../../executor/messages.ts";
 import { packResponses } from "../../executor/packed_results.ts";
 import type { Transaction } from "../../service/sql.ts";
 
@@ -59,6 +60,49 @@ Deno.test("OpenTransaction holds the write lock exclusively, in queue order", as
   await bench.answer();
   bench.commit();
   await Promise.all([running, rest[0], rest[2]]);
+});
+
+/** Begins a transaction in the session that an uncommitted batch left open. */
+async function pinned(): Promise<{ bench: WriterFixture; transaction: Transaction }> {
+  const bench = new WriterFixture();
+  bench.mayPin = true;
+  void bench.write("a");
+  const begun = bench.begin();
+  await bench.answer();
+  return { bench, transaction: await begun };
+}
+
+Deno.test("OpenTransaction begins with its first statement if the session is already open", async () => {
+  const { bench, transaction } = await pinned();
+  await responded(bench, transaction);
+  await responded(bench, transaction);
+  const rolledBack = transaction.rollback();
+  await bench.respondToStep();
+  await rolledBack;
+  deepStrictEqual(bench.stepKinds, ["run", "run", "rollback"]);
+  deepStrictEqual(bench.steps.map(({ step }) => beginsTransaction(step)), [true, false, false]);
+});
+
+Deno.test("OpenTransaction rolls back without a step if no statement has begun it", async () => {
+  const { bench, transaction } = await pinned();
+  strictEqual(bench.isPinned, true);
+  await transaction.rollback();
+  deepStrictEqual([bench.stepKinds, bench.isPinned, bench.writer.isIdle], [[], false, true]);
+});
+
+Deno.test("OpenTransaction confirms its starting state on a commit without statements (promise 2)", async () => {
+  const { bench, transaction } = await pinned();
+  let hasResponded = false;
+  const committed = transaction.commit(1_000).finally(() => (hasResponded = true));
+  await settle();
+  deepStrictEqual([hasResponded, bench.stepKinds, bench.isPinned, bench.writer.isIdle], [
+    false,
+    [],
+    false,
+    true,
+  ]);
+  bench.commit();
+  deepStrictEqual([await committed, bench.confirmedCount], [{ index: 1 }, 1]);
 });
 
 Deno.test("OpenTransaction returns nothing, not even errors, until its starting state is confirmed (promises 1, 2)", async () => {

@@ -21,9 +21,12 @@ export interface WriterDeps {
     LeaderLog,
     "proposePages" | "isFull" | "appendProposed" | "tip" | "termAt" | "committed" | "confirmed" | "hasSpace"
   >;
-  readonly pool: Pick<SqlPool, "write" | "transaction" | "closeWriter" | "isWriterWaiting" | "readPages"> & {
-    readonly code: Pick<CodeDelivery, "bring">;
-  };
+  readonly pool:
+    & Pick<
+      SqlPool,
+      "write" | "transaction" | "pinWriter" | "unpinWriter" | "closeWriter" | "isWriterWaiting" | "readPages"
+    >
+    & { readonly code: Pick<CodeDelivery, "bring"> };
   readonly slow: SlowStatements;
   readonly quarantine: Pick<Quarantine, "admit" | "exonerate">;
   readonly clock: Clock;

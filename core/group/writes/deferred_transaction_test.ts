@@ -69,15 +69,16 @@ Deno.test("SeenResults discards oversized reads and treats them as changed", asy
 Deno.test("DeferredTransaction does not report another write's unknown outcome as its own (promise 5)", async () => {
   let rollbacks = 0;
   const writer = { rollback: () => Promise.resolve(void rollbacks++) } as unknown as Transaction;
-  const view = { database: {}, index: 1, close: () => {} };
+  const view = { database: {}, index: 1, requireRetained: () => {}, close: () => {} };
   const reads = {
     reach: () => Promise.resolve(),
     copied: () => Promise.resolve(),
     openView: () => view,
   } as unknown as ReadPath;
-  const pool = { read: () => Promise.resolve(rows("1")) } as unknown as SqlPool;
+  const pool = { readInline: () => undefined, read: () => Promise.resolve(rows("1")) } as unknown as SqlPool;
   const writes = {
     beginTransaction: () => Promise.resolve(writer),
+    isPublished: () => false,
     barrier: () => Promise.reject(new NodeError("commit_unknown", "no majority")),
   } as unknown as WritePath;
   const transaction = new DeferredTransaction("main", { access: "deferred" }, {

@@ -4,14 +4,11 @@ import type { PackedPages } from "../archive/ltx/packed_pages.ts";
 import { fromErrorRecord, NodeError } from "../base/errors.ts";
 import type { GroupId, Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
-import type { MemoryShares } from "../base/memory_budget.ts";
-import type { Clock, EndOfTurn, EventSink } from "../base/ports.ts";
 import { fromBytes } from "../codec/frames.ts";
 import type { BranchOrder, CheckpointOrder } from "../pages/checkpoint_plan.ts";
 import type { Database, View } from "../pages/database.ts";
 import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
-  CorruptPageReport,
   MessageFromExecutor,
   PagesJob,
   TransactionResults,
@@ -19,7 +16,7 @@ import type {
   WriteResults,
 } from "./messages.ts";
 import { CallCounts } from "../sql/procedures/call_counts.ts";
-import { CodeDelivery, type FindCode } from "./code_delivery.ts";
+import { CodeDelivery } from "./code_delivery.ts";
 import { FEW_PAGES, QueryCosts, WHOLE_PAGES } from "./costs.ts";
 import type { DatabaseFile, DiffJobSide, EncodedDiff } from "./diff_job.ts";
 import { FILE_EXECUTOR_COUNT, FilePool } from "./file_pool.ts";
@@ -35,48 +32,18 @@ import {
 } from "./job.ts";
 import type { Difference } from "./pages_job.ts";
 import { type PagesWithCode, withoutMissing } from "./pages_with_code.ts";
+import type { PoolOptions } from "./pool_options.ts";
 import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "./active_statement.ts";
-import { type InlineWorkOptions, LocalExecutor, type LocalExecutorOptions } from "./local_executor.ts";
+import { LocalExecutor } from "./local_executor.ts";
 import type { DiffTask } from "../sql/diff/diff_types.ts";
 import type { EncodedFields } from "../sql/values.ts";
 import { openBytesPerProcess } from "./executor_memory.ts";
 import { SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
 import { ExecutorShares } from "./executor_shares.ts";
 import { ShortSlice } from "./short_slice.ts";
-import type { SlowStatements } from "./slow_statements.ts";
-import type { Quarantine } from "./quarantine.ts";
-import { ExecutorSlot, ExecutorSlots, EXTRA_MAX, type Segments, type StartExecutor } from "./slots.ts";
+import { ExecutorSlot, ExecutorSlots, EXTRA_MAX } from "./slots.ts";
 import { WriterPool } from "./writer_pool.ts";
-
-export interface PoolOptions {
-  readonly start: StartExecutor;
-  /**
-   * The number of executors for short statements. Additional executors may start while some of these are
-   * running slow statements.
-   */
-  readonly executorCount: number;
-  /** The shares of `--memory`, which limit the number of executors and the databases that they follow. */
-  readonly memory?: MemoryShares | undefined;
-  readonly clock: Clock;
-  readonly endOfTurn: EndOfTurn;
-  readonly events: EventSink;
-  readonly slow: SlowStatements;
-  readonly quarantine: Quarantine;
-  readonly segments: (groupId: GroupId) => Segments;
-  /** Returns a database's executor quota, or undefined if it has none. */
-  readonly executorPercent?: (database: Database) => number | undefined;
-  /** Looks up shared module code. If omitted, each database must store its own code. */
-  readonly findCode?: FindCode;
-  /**
-   * Called when an executor reads a corrupt page, possibly several times for one page. The operation that
-   * read it has failed.
-   */
-  readonly onCorruptPage?: (report: CorruptPageReport) => void;
-  readonly onFatal: (message: string) => void;
-  /** Enables inline statements on the calling thread. Without it, executors run every statement. */
-  readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
-}
 
 /** How long an idle executor is kept. An executor uses 50 MiB, and a replacement can start within 200 ms. */
 const IDLE_MS_MAX = 30_000;

@@ -5,8 +5,8 @@ import type { PagesJob } from "./messages.ts";
 
 /**
  * Classifies a statement by its expected duration. `short` queries are batched into one message. `long`
- * queries are sent one at a time and are never allowed to occupy all executors. `unknown` queries have not
- * been measured yet.
+ * queries are sent alone or in small groups, and are never allowed to occupy all executors. `unknown` queries
+ * have not been measured yet.
  */
 export type ReadLane = "short" | "unknown" | "long";
 
@@ -41,9 +41,15 @@ export const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
  */
 export const FEW_PAGES = 16;
 
+interface Cost {
+  readonly estimateMs: Milliseconds;
+  /** The time of the latest run. */
+  readonly lastMs: Milliseconds;
+}
+
 /** Estimates the cost of a statement from earlier runs of the same SQL text. */
 export class QueryCosts {
-  readonly #milliseconds = new RecentMap<string, Milliseconds>(STATEMENTS_MAX);
+  readonly #costs = new RecentMap<string, Cost>(STATEMENTS_MAX);
   readonly #areExecutorsScarce: boolean;
 
   /**
@@ -54,8 +60,13 @@ export class QueryCosts {
     this.#areExecutorsScarce = areExecutorsScarce;
   }
 
+  /** Returns undefined if the statement has not been measured. */
+  estimateMs(sql: string): Milliseconds | undefined {
+    return this.#costs.get(sql)?.estimateMs;
+  }
+
   laneOf(sql: string, shortMsMax = SHORT_MS_MAX): ReadLane {
-    const milliseconds = this.#milliseconds.get(sql);
+    const milliseconds = this.estimateMs(sql);
     if (milliseconds === undefined) return "unknown";
     if (milliseconds <= shortMsMax) return "short";
     return this.#areExecutorsScarce && milliseconds < SLOW_MS_MIN ? "unknown" : "long";
@@ -75,16 +86,23 @@ export class QueryCosts {
 
   /** Returns the expected total time of the statements, or Infinity if one has not been measured. */
   totalMs(texts: readonly string[]): Milliseconds {
-    return texts.reduce((sum, sql) => sum + (this.#milliseconds.get(sql) ?? Infinity), 0);
+    return texts.reduce((sum, sql) => sum + (this.estimateMs(sql) ?? Infinity), 0);
   }
 
+  /**
+   * Whether the statement should start at low priority. Only its latest run counts, because the estimate stays
+   * high after one outlier, and each run would then demote another executor. If executors are scarce, the
+   * estimate counts, because a slow statement must not take the last executor.
+   */
   isSlow(sql: string): boolean {
-    return (this.#milliseconds.get(sql) ?? 0) >= SLOW_MS_MIN;
+    const { estimateMs = 0, lastMs = 0 } = this.#costs.get(sql) ?? {};
+    return (this.#areExecutorsScarce ? estimateMs : lastMs) >= SLOW_MS_MIN;
   }
 
   record(sql: string, milliseconds: Milliseconds): void {
     if (sql.length > TEXT_LENGTH_MAX) return;
-    const before = this.#milliseconds.get(sql) ?? 0;
-    this.#milliseconds.set(sql, Math.max(milliseconds, before + (milliseconds - before) * DECAY));
+    const before = this.estimateMs(sql) ?? 0;
+    const estimateMs = Math.max(milliseconds, before + (milliseconds - before) * DECAY);
+    this.#costs.set(sql, { estimateMs, lastMs: milliseconds });
   }
 }

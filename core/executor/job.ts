@@ -85,6 +85,8 @@ export class ExecutorLost extends Error {
 export interface QueryJob {
   readonly kind: "query";
   readonly lane: ReadLane;
+  /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
+  readonly expectedMs: Milliseconds | undefined;
   readonly job: Omit<ReadJob, "runMsMax">;
   readonly tokenId: string | undefined;
   readonly queuedMs: Milliseconds;

@@ -11,7 +11,7 @@ import { unpackResponses } from "./packed_results.ts";
 import type { SlowStatements } from "./slow_statements.ts";
 import { statementSize } from "../sql/statement_size.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
-import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
+import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
 
 export interface ReaderPoolDeps {
   readonly clock: Clock;
@@ -23,7 +23,12 @@ export interface ReaderPoolDeps {
 }
 
 /** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
-const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 1 };
+const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 8 };
+/**
+ * Maximum estimated time of the long queries in one message. Beyond this, the cost of a message is negligible
+ * compared with the queries.
+ */
+const LONG_MESSAGE_MS_MAX = 10;
 /**
  * How long new short queries wait for an executor that is already running short queries. After that, they are
  * sent to another executor.
@@ -81,11 +86,14 @@ export class ReaderPool {
       };
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
-      const lane = isOnProbation || query.diff !== undefined ? "long" : this.#costs.laneOf(query.sql);
+      const isAlone = isOnProbation || query.diff !== undefined;
+      const lane = isAlone ? "long" : this.#costs.laneOf(query.sql);
+      const isEstimated = lane === "long" && !isAlone && query.pages === undefined;
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
         lane,
+        expectedMs: isEstimated ? this.#costs.estimateMs(query.sql) : undefined,
         job,
         tokenId,
         queuedMs,
@@ -110,8 +118,11 @@ export class ReaderPool {
     });
   }
 
-  #ended({ job, view, queuedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
-    if (!slot.isNew) this.#costs.record(job.sql, cpuMs);
+  #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    // A cold run overstates the cost, so it may lower the estimate but not raise it.
+    const isCold = slot.isNew || (slot.isCold && !slot.warmQueries.get(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
+    if (!isCold || cpuMs < (expectedMs ?? 0)) this.#costs.record(job.sql, cpuMs);
+    if (expectedMs !== undefined) slot.warmQueries.set(job.sql, true);
     if (job.pages !== undefined) return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
@@ -175,7 +186,7 @@ export class ReaderPool {
     const again: QueryJob[] = [];
     for (const read of reads) {
       if (slot.isCancelled(read.job.jobId)) read.settle(cancelled());
-      else if (!isCulprit) again.push({ ...read, lane: "long" });
+      else if (!isCulprit) again.push({ ...read, lane: "long", expectedMs: undefined });
       else {
         const code = this.#deps.clock.nowMs() >= read.deadlineMs ? "timeout" : "engine_failed";
         read.settle(new NodeError(code, `Query failed: its executor ${reason} and was replaced`));
@@ -263,7 +274,8 @@ export class ReaderPool {
   }
 
   #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds): void {
-    const reads = this.#waiting.take(lane, READS_PER_MESSAGE_MAX[lane]).filter(isReadable);
+    const countMax = lane === "long" ? this.#longCount() : READS_PER_MESSAGE_MAX[lane];
+    const reads = this.#waiting.take(lane, countMax).filter(isReadable);
     if (reads.length === 0) return;
     const started = reads.map((job) => ({ job, jobId: job.job.jobId, runMsMax: job.deadlineMs - nowMs }));
     const jobs = started.map(({ job, runMsMax }): ReadJob => ({ ...job.job, runMsMax }));
@@ -273,12 +285,29 @@ export class ReaderPool {
       slot.follow(database, this.#deps.sessionBytesMax).readAll()
     );
     slot.begin(started, lane, nowMs);
-    // This executor may be busy for a while, so start another. The exception is an executor that is only
+    // This executor may be busy for a while, so keep spares. The exception is an executor that is only
     // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
     // pages.
-    if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.startAnother();
+    if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.keepSpares();
+    const isFirstRun = ({ job, expectedMs }: QueryJob): boolean =>
+      expectedMs !== undefined && !slot.warmQueries.get(job.sql);
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
+    else slot.isCold = reads.some(isFirstRun);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
+  }
+
+  /**
+   * Returns how many of the oldest long queries go into the next message. They must belong to one database, so
+   * that a wrong estimate delays no other database, and each executor gets only its share of the queue.
+   */
+  #longCount(): number {
+    const share = Math.ceil(this.#waiting.lengthOf("long") / this.#slots.all.length);
+    const reads = this.#waiting.oldest("long", Math.min(share, READS_PER_MESSAGE_MAX.long));
+    let totalMs = 0;
+    const end = reads.findIndex(({ expectedMs = Infinity, view }) =>
+      (totalMs += expectedMs) > LONG_MESSAGE_MS_MAX || view.database !== reads[0]!.view.database
+    );
+    return end < 0 ? reads.length : Math.max(1, end);
   }
 
   /** @returns true if the query was still queued, or false if its executor has to stop it */
@@ -341,6 +370,10 @@ export class ReadQueue<
 
   lengthOf(lane: ReadLane): number {
     return this.#lanes[lane].length;
+  }
+
+  oldest(lane: ReadLane, countMax: number): T[] {
+    return this.#lanes[lane].slice(0, countMax);
   }
 
   push(read: T): void {

@@ -1,5 +1,6 @@
 import { assert } from "../base/assert.ts";
 import type { GroupId, Milliseconds } from "../base/ids.ts";
+import { RecentMap } from "../base/recent_map.ts";
 import type { SegmentInfo } from "../log/segment_table.ts";
 import type { Database } from "../pages/database.ts";
 import { FeedCursor } from "../pages/feed.ts";
@@ -57,6 +58,9 @@ const INDEX_BYTES = { fixed: 2_048, perVersion: 64 };
 /** The databases of one message of queries are always followed, whatever their size. */
 const FOLLOWED_MIN = 64;
 
+/** The number of long queries that an executor is remembered to have run. */
+const WARM_QUERIES_MAX = 64;
+
 /** The main thread's record of one executor: its open databases, its jobs and their deadlines. */
 export class ExecutorSlot {
   readonly name: string;
@@ -87,6 +91,10 @@ export class ExecutorSlot {
   checkCount = 0;
   /** Whether the executor is loading a procedure's module. */
   isLoading = false;
+  /** The SQL of the long queries that the executor ran most recently. */
+  readonly warmQueries = new RecentMap<string, true>(WARM_QUERIES_MAX);
+  /** Whether the current message has a query that was not slow elsewhere and is new to this executor. */
+  isCold = false;
   /** The lane and start time of the current message. */
   lane: ReadLane | undefined;
   beganMs: Milliseconds = -Infinity;
@@ -193,6 +201,11 @@ export class ExecutorSlot {
     return nowMs - (this.#idleSinceMs ??= nowMs);
   }
 
+  /** Restarts the idle timeout. */
+  keepAlive(): void {
+    this.#idleSinceMs = undefined;
+  }
+
   get isReady(): boolean {
     return this.readyMs < Infinity;
   }
@@ -214,6 +227,7 @@ export class ExecutorSlot {
   begin(jobs: readonly StartedJob[], lane: ReadLane, nowMs: Milliseconds): void {
     const wasIdle = !this.isBusy;
     this.#idleSinceMs = undefined;
+    this.isCold = false;
     this.lane = lane;
     this.beganMs = nowMs;
     this.checkCount = 0;
@@ -312,6 +326,11 @@ const SLOW_CPU_MS = 100;
  */
 const SLOW_CPU_MS_LENIENT = 1_000;
 /**
+ * Replaces `SLOW_CPU_MS` for a cold run, which uses unoptimized code and an empty page cache. A cold run of a
+ * 22 ms table scan took 125 ms.
+ */
+export const SLOW_CPU_MS_COLD = 300;
+/**
  * An executor counts as stalled if it spends this many checks on one message. Checks are 10 ms apart. A
  * stalled executor may be waiting for a CPU core or a disk, or may be inside one long operation. It keeps its
  * priority and sessions, but the pool may start another executor. Counting checks instead of elapsed time
@@ -325,6 +344,8 @@ const STALLED_CHECKS = 100;
 const SLOW_CHECKS = 500;
 /** Maximum number of additional executors, for slow statements and open transactions. */
 export const EXTRA_MAX = 16;
+/** One spare executor serves short statements, and the other takes the next statement that may be slow. */
+const SPARE_COUNT = 2;
 
 function isStalled({ isBusy, checkCount }: ExecutorSlot): boolean {
   return isBusy && checkCount >= STALLED_CHECKS;
@@ -430,6 +451,18 @@ export class ExecutorSlots {
   }
 
   /**
+   * Keeps spare executors available while another begins work that may be slow. Starting an executor and
+   * warming it up takes about 0.5 s of CPU time, so idle ones are kept alive rather than replaced.
+   */
+  keepSpares(): void {
+    const spares = this.#slots.filter((slot) =>
+      slot.isReady && !slot.isSlow && !slot.isInTransaction && this.#isIdle(slot)
+    );
+    for (const spare of spares.slice(0, SPARE_COUNT)) spare.keepAlive();
+    if (spares.length < SPARE_COUNT) this.startAnother();
+  }
+
+  /**
    * Increments the check count of each busy executor, and lowers the priority of any that has been busy too
    * long.
    */
@@ -450,7 +483,8 @@ export class ExecutorSlots {
   /** Handles an executor's report of its running statement's CPU time. */
   onCpuUsed(slot: ExecutorSlot, cpuMs: Milliseconds): void {
     const isLenient = slot.lane === "short" || slot.isNew;
-    if (slot.isBusy && cpuMs >= (isLenient ? SLOW_CPU_MS_LENIENT : SLOW_CPU_MS)) this.lowerPriority(slot);
+    const slowMs = isLenient ? SLOW_CPU_MS_LENIENT : slot.isCold ? SLOW_CPU_MS_COLD : SLOW_CPU_MS;
+    if (slot.isBusy && cpuMs >= slowMs) this.lowerPriority(slot);
   }
 
   /** Lowers an executor's priority, unless too many executors already run at low priority. */

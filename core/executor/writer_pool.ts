@@ -234,7 +234,7 @@ export class WriterPool {
     job.hold = database.holdLog({ holdsFrom: database.oldestPosition ?? Infinity });
     const runMsMax = Math.min(runMsOf(work), LIMITS.requestMsMax);
     slot.begin([{ jobId, job, runMsMax }], lane, this.#deps.clock.nowMs());
-    if (lane !== "short") this.#slots.startAnother();
+    if (lane !== "short") this.#slots.keepSpares();
     if (job.mayJoinGroup && slot !== this.#deps.local?.slot) {
       this.#groups.set(slot, (this.#groups.get(slot) ?? 0) + 1);
     }

@@ -252,13 +252,22 @@ export class PoolFixture {
     return this.executors.findLast(({ messages }) => messages.some((message) => message.kind === kind))!;
   }
 
-  view(): View {
-    return this.store.find("main")!.openView();
+  /** Adds an empty database to the page store. */
+  create(name: string): void {
+    this.#append(encodeCreate({ name, staged: false, pageSize: 512, wallMs: 0 }));
+    this.store.publish(this.#index);
   }
 
-  async read(sql: string, options: { signal?: AbortSignal; deadlineMs?: number } = {}): Promise<string> {
+  view(name = "main"): View {
+    return this.store.find(name)!.openView();
+  }
+
+  async read(
+    sql: string,
+    { database, ...options }: { signal?: AbortSignal; deadlineMs?: number; database?: string } = {},
+  ): Promise<string> {
     const query = { sql, parameters: [], format: "json", rowShape: "arrays", deadlineMs: 60_000 } as const;
-    const fields = await this.pool.read(this.view(), { ...query, ...options });
+    const fields = await this.pool.read(this.view(database), { ...query, ...options });
     return new TextDecoder().decode(fields.bytes);
   }
 }

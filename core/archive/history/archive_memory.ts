@@ -90,8 +90,13 @@ export class ArchiveMemory {
     this.#notedIndex = index;
   }
 
+  /**
+   * A node that becomes leader right after joining may not know the previous leader's site, and may mistake
+   * that node for a copy. Such a conflict ends when the site turns out to be a member's.
+   */
   get conflict(): Conflict | undefined {
-    return this.#conflict;
+    const site = this.#conflict?.site;
+    return site !== undefined && this.isMemberSite(site) ? undefined : this.#conflict;
   }
 
   set conflict(conflict: Conflict | undefined) {

@@ -31,6 +31,8 @@ export interface Conflict {
   /** The `key` of the owner note that was current when the conflict was found. */
   readonly owner: string;
   readonly problem: string;
+  /** The site of the other writer, if the only evidence is that an unknown node was writing. */
+  readonly site?: Site | undefined;
 }
 
 export function encodeLocalRecord(record: LocalRecord): Uint8Array {

@@ -8,7 +8,7 @@ import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { ArchiveMemory } from "../history/archive_memory.ts";
 import type { HistoryMark, Verdict } from "../history/own_history.ts";
-import type { Sites } from "../history/site.ts";
+import type { Site, Sites } from "../history/site.ts";
 import type { ObjectStore } from "../object_store.ts";
 import { acquireArchive, type Owner, readOwner, TAKEOVER_COMMAND, wasOwner } from "../owners.ts";
 import {
@@ -121,15 +121,16 @@ export class Admission {
   }
 
   /**
-   * Records a conflict. The conflict lasts until a new owner note is written.
+   * Records a conflict. The conflict lasts until a new owner note is written, or until `site` is known to
+   * belong to a member.
    * @returns the error to throw
    */
-  stop(owner: Owner, reason: string): ArchiveInUse {
+  stop(owner: Owner, reason: string, site?: Site): ArchiveInUse {
     const { store, memory } = this.#deps;
     const problem =
       `Cannot write to ${store.name}: ${reason}. If this cluster is the one to keep, stop the other one and run ` +
       `"${TAKEOVER_COMMAND}", which deletes nothing. If this cluster is a copy, give it another --archive`;
-    memory.conflict = { owner: owner.key, problem };
+    memory.conflict = { owner: owner.key, problem, site };
     this.#watched = undefined;
     return new ArchiveInUse(problem);
   }
@@ -181,7 +182,11 @@ export class Admission {
     const where =
       `node ${writer.nodeId} of cluster ${owner.clusterId} in ${writer.site.path} on ${writer.site.host}`;
     const inUse = (): ArchiveInUse =>
-      this.stop(owner, `${where} was writing to it while this cluster ran, so one of them is a copy`);
+      this.stop(
+        owner,
+        `${where} was writing to it while this cluster ran, so one of them is a copy`,
+        writer.site,
+      );
     if (isReleased) {
       if (this.#watched !== undefined) throw inUse();
       return false;

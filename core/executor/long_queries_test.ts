@@ -53,13 +53,15 @@ Deno.test("SqlPool demotes no further executor once a query with one slow run is
   strictEqual(demotedCount(bench), 1);
 });
 
-Deno.test("SqlPool tolerates only an executor's first slow run of a query that is fast elsewhere", async () => {
+Deno.test("SqlPool tolerates only an executor's first three slow runs of a query that is fast elsewhere", async () => {
   const bench = await withBusyExecutor();
-  const [cold, response] = send(bench, "scan");
-  cold.answer({ kind: "cpu_used", cpuMs: 200 });
-  cold.cpuMs = 250;
-  cold.finish();
-  await response;
+  const cold = await run(bench, "scan", 250);
+  for (let i = 0; i < 2; i++) {
+    const [, response] = send(bench, "scan");
+    cold.answer({ kind: "cpu_used", cpuMs: 200 });
+    cold.finish();
+    await response;
+  }
   strictEqual(send(bench, "scan")[0], cold);
   strictEqual(demotedCount(bench), 0);
   cold.answer({ kind: "cpu_used", cpuMs: 100 });

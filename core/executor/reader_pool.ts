@@ -120,9 +120,9 @@ export class ReaderPool {
 
   #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
     // A cold run overstates the cost, so it may lower the estimate but not raise it.
-    const isCold = slot.isNew || (slot.isCold && !slot.warmQueries.get(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
+    const isCold = slot.isNew || (slot.isCold && !slot.isWarmFor(job.sql) && cpuMs < SLOW_CPU_MS_COLD);
     if (!isCold || cpuMs < (expectedMs ?? 0)) this.#costs.record(job.sql, cpuMs);
-    if (expectedMs !== undefined) slot.warmQueries.set(job.sql, true);
+    if (expectedMs !== undefined) slot.countRun(job.sql);
     if (job.pages !== undefined) return;
     this.#deps.slow.ended("query", view.database.name, job.sql, queuedMs, slot.beganMs);
   }
@@ -289,10 +289,10 @@ export class ReaderPool {
     // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
     // pages.
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.keepSpares();
-    const isFirstRun = ({ job, expectedMs }: QueryJob): boolean =>
-      expectedMs !== undefined && !slot.warmQueries.get(job.sql);
+    const isColdRun = ({ job, expectedMs }: QueryJob): boolean =>
+      expectedMs !== undefined && !slot.isWarmFor(job.sql);
     if (lane === "long" && jobs.some(({ sql }) => this.#costs.isSlow(sql))) this.#slots.lowerPriority(slot);
-    else slot.isCold = reads.some(isFirstRun);
+    else slot.isCold = reads.some(isColdRun);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }
 

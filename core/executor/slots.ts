@@ -60,6 +60,8 @@ const FOLLOWED_MIN = 64;
 
 /** The number of long queries that an executor is remembered to have run. */
 const WARM_QUERIES_MAX = 64;
+/** V8 optimizes code in the background, so on a busy machine several runs of a query are cold. */
+const COLD_RUNS = 3;
 
 /** The main thread's record of one executor: its open databases, its jobs and their deadlines. */
 export class ExecutorSlot {
@@ -91,8 +93,8 @@ export class ExecutorSlot {
   checkCount = 0;
   /** Whether the executor is loading a procedure's module. */
   isLoading = false;
-  /** The SQL of the long queries that the executor ran most recently. */
-  readonly warmQueries = new RecentMap<string, true>(WARM_QUERIES_MAX);
+  /** The run counts of the long queries that the executor ran most recently, by SQL. */
+  readonly #runs = new RecentMap<string, number>(WARM_QUERIES_MAX);
   /** Whether the current message has a query that was not slow elsewhere and is new to this executor. */
   isCold = false;
   /** The lane and start time of the current message. */
@@ -199,6 +201,14 @@ export class ExecutorSlot {
   idleMs(nowMs: Milliseconds): Milliseconds {
     if (this.isBusy || this.#executor === undefined) this.#idleSinceMs = undefined;
     return nowMs - (this.#idleSinceMs ??= nowMs);
+  }
+
+  countRun(sql: string): void {
+    this.#runs.set(sql, (this.#runs.get(sql) ?? 0) + 1);
+  }
+
+  isWarmFor(sql: string): boolean {
+    return (this.#runs.get(sql) ?? 0) >= COLD_RUNS;
   }
 
   /** Restarts the idle timeout. */

@@ -14,7 +14,7 @@ Deno.test("openArchive() returns the store with its settings, and nothing withou
   const { store, sites, ...rest } = archive!;
   assert.equal(store.name, "/srv/archive");
   assert.ok(sites !== undefined);
-  assert.deepEqual(rest, { everyMs: 60_000, keepMs: 604_800_000, requestsPerSecond: 5 });
+  assert.deepEqual(rest, { everyMs: 60_000, keepMs: 604_800_000, requestsPerSecond: 5, uploadsMax: 16 });
   assert.deepEqual((await openArchive(options(SERVE, "serve --data d"), deps)).options, {});
 });
 

@@ -46,7 +46,7 @@ const TARGET_WIDTH = 80;
 const RATIO_MAX = 2;
 /** The number of characters that fit to the left of a target bar. */
 const LABEL_LENGTH_MAX = 88;
-const DETAIL_LENGTH_MAX = 104;
+const DETAIL_LENGTH_MAX = 92;
 
 const STYLE = `
   text { font: 13px system-ui, sans-serif; fill: #1f2328; }

@@ -32,7 +32,7 @@ const GROUPS: readonly Group[] = [
 
 /**
  * Draws one panel per kind of workload, comparing walraft with the baselines from the same run. The
- * scenarios follow, with each result drawn against its target.
+ * scenario results that have a target follow, each drawn against that target.
  */
 export function rateChart(
   lines: readonly BenchLine[],
@@ -44,7 +44,7 @@ export function rateChart(
   return barChart(
     title,
     [
-      ...panels.filter(({ bars }) => bars.length > 0),
+      ...panels.filter(({ bars }) => bars.some(({ series }) => series === "own")),
       ...scenarios.map(targetPanel).filter(({ targets }) => targets.length > 0),
     ],
     foot,
@@ -55,9 +55,11 @@ function targetPanel({ title, rows, failure }: ScenarioResult): TargetPanel {
   if (failure !== null) {
     return { title, targets: [{ label: "The scenario failed", detail: failure, isMet: false }] };
   }
-  const targets = rows.map(({ workload, measured, target, ratio, isMet }) => ({
+  const targets = rows.filter(({ isMet }) => isMet !== null).map((
+    { workload, measured, target, ratio, isMet },
+  ) => ({
     label: workload,
-    detail: /\w/.test(target) ? `${measured} (target: ${target})` : measured,
+    detail: `${measured} (target: ${target})`,
     ratio,
     isMet,
   }));
@@ -67,7 +69,7 @@ function targetPanel({ title, rows, failure }: ScenarioResult): TargetPanel {
 function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
   const chosen = new Map<string, BenchLine>();
   for (const line of lines) {
-    if (!group.workloads.includes(line.workload) || !isDurable(line.system)) continue;
+    if (!group.workloads.includes(line.workload) || !isCharted(line.system)) continue;
     const key = `${line.system}/${line.workload}`;
     const before = chosen.get(key);
     if (before === undefined || isBetter(line, before)) chosen.set(key, line);
@@ -79,12 +81,9 @@ function barsOf(group: Group, lines: readonly BenchLine[]): Bar[] {
   }));
 }
 
-/**
- * Whether the system keeps its commits after a power failure. Results that are not durable are not
- * comparable, so they appear in the table but not in the chart.
- */
-function isDurable(system: string): boolean {
-  return !system.endsWith(" NORMAL");
+/** Results without durable commits, and results of the `--before` version, appear only in the tables. */
+function isCharted(system: string): boolean {
+  return !/ (?:NORMAL|before)$/.test(system);
 }
 
 /**
@@ -105,6 +104,6 @@ function label(line: BenchLine, withTitle: boolean): string {
 }
 
 function seriesOf(system: string): Series {
-  if (system === "walraft") return "own";
+  if (system.startsWith("walraft")) return "own";
   return system.startsWith("node:sqlite") ? "native" : "other";
 }

@@ -1,7 +1,7 @@
-import { deepStrictEqual, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { rateChart } from "./rate_chart.ts";
 
-Deno.test("rateChart() shows met, missed, unjudged and failed scenarios", () => {
+Deno.test("rateChart() shows met, missed and failed scenarios, and omits unjudged ones", () => {
   const row = { measured: "1 < 2", target: "3" };
   const rows = [
     { ...row, workload: "far ahead", ratio: 9, isMet: true },
@@ -13,5 +13,6 @@ Deno.test("rateChart() shows met, missed, unjudged and failed scenarios", () => 
     { name: "b", title: "B", rows: [], failure: "Error: no port" },
   ]);
   deepStrictEqual(Array.from(svg.matchAll(/<rect class="(\w+)"/g), ([, kind]) => kind), ["met", "missed"]);
-  match(svg, /9\.00× met[^]*0\.99× missed[^]*no peer.*1 &lt; 2 \(target: 3\)[^]*Error: no port.*missed/);
+  match(svg, /9\.00× met[^]*1 &lt; 2 \(target: 3\)[^]*0\.99× missed[^]*Error: no port.*missed/);
+  doesNotMatch(svg, /no peer/);
 });

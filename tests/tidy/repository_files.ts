@@ -21,7 +21,7 @@ export async function repositoryFiles(): Promise<RepositoryFiles> {
       const path = `${directory}${entry.name}`;
       if (entry.isDirectory && !SKIPPED_DIRECTORIES.has(path)) await walk(`${path}/`);
       // Images are listed, without their contents, because Markdown pages link to them.
-      if (entry.isFile && path.endsWith(".png")) files.set(path, "");
+      if (entry.isFile && /\.(png|svg)$/.test(path)) files.set(path, "");
       if (entry.isFile && TEXT_EXTENSIONS.test(path)) {
         files.set(path, await Deno.readTextFile(new URL(path, ROOT)));
       }

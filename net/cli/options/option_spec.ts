@@ -156,7 +156,10 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
       const value = parseSize(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatSize(spec.min)} to ${formatSize(spec.max)}`;
-      return reject(`a size ${bounds}, in bytes or with a binary unit (KiB, MiB, GiB, TiB), such as 256MiB`);
+      const example = formatSize(Math.min(Math.max(256 * 1024 * 1024, spec.min), spec.max));
+      return reject(
+        `a size ${bounds}, in bytes or with a binary unit (KiB, MiB, GiB, TiB), such as ${example}`,
+      );
     }
     case "list": {
       const parts = typeof given === "string" ? given.split(",") : given;

@@ -12,12 +12,15 @@ function clockContract(name: string, clock: Clock, pass: (milliseconds: number) 
     const startMs = clock.nowMs();
     ok(clock.wallMs() > Date.UTC(2025, 0), "the wall clock counts from 1970");
     const fired: string[] = [];
-    clock.after(20, () => fired.push("later"));
+    // The process can be paused between two calls, so only a distant timer is set out of order.
+    const cancelDistant = clock.after(3_600_000, () => fired.push("distant"));
     clock.after(5, () => fired.push("sooner"));
     const cancel = clock.after(10, () => fired.push("cancelled"));
+    clock.after(20, () => fired.push("later"));
     cancel();
     deepStrictEqual(fired, [], "callbacks never run synchronously");
     await pass(40);
+    cancelDistant();
     deepStrictEqual(fired, ["sooner", "later"], "timers fire once each, in time order");
     cancel();
     ok(clock.nowMs() >= startMs + 20, "the clock advanced past the timers");

@@ -210,6 +210,7 @@ Deno.test({
   fn: async () => {
     await using cluster = await ProcessCluster.serving("dqlite");
     const workers = 8;
+    let seconds = BENCHMARK_SECONDS;
     const benchmark = async (directory: string): Promise<{ calls: number; failures: number }> => {
       const own = `127.0.0.1:${freePorts(1)}`;
       await prepareBenchmark(directory, own, cluster.protocolAddresses);
@@ -229,15 +230,19 @@ Deno.test({
         "--workers",
         `${workers}`,
         "--duration",
-        `${BENCHMARK_SECONDS}`,
+        `${seconds}`,
         "--cluster-timeout",
         "10",
       ]);
       strictEqual(ended.code, 0, ended.err);
       return await readResults(`${directory}/${own}/results`);
     };
-    const quiet = await benchmark(`${cluster.directory}/quiet`);
-    // The number of calls depends on the machine, so check only a lower bound.
+    let quiet = await benchmark(`${cluster.directory}/quiet`);
+    // The number of calls depends on the machine, so a busy machine gets a longer run.
+    if (quiet.calls < workers * 20) {
+      seconds *= 5;
+      quiet = await benchmark(`${cluster.directory}/longer`);
+    }
     ok(quiet.calls >= workers, JSON.stringify(quiet));
     // A worker's last call may fail because the benchmark's deadline interrupts it.
     ok(quiet.failures <= workers * 2, `no call fails in a healthy cluster: ${JSON.stringify(quiet)}`);

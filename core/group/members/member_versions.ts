@@ -17,6 +17,8 @@ export const READS_GATED_ENTRIES = 6;
  * protocols add.
  */
 const HAS_SQL_ADDITIONS = 7;
+/** The peer protocol version that `version7Rejection` requires. */
+const VERSION_7 = 7;
 
 /**
  * Tracks the peer protocol version of every other node. Any node may become the leader, so nothing is written
@@ -84,6 +86,17 @@ export class MemberVersions {
    */
   featureGateRejection(areReachable: boolean): string | undefined {
     return this.#rejection("rollbacks and branches", READS_GATED_ENTRIES, areReachable);
+  }
+
+  /**
+   * Returns the reason why a feature of peer protocol version 7 cannot be used now, or undefined if all nodes
+   * support it.
+   * @param features a plural noun phrase for the message, such as "cron timers"
+   * @param isInUse whether the cluster already uses the feature. All nodes confirmed their support before its
+   * first use, so nodes of unknown version are assumed to support it.
+   */
+  version7Rejection(features: string, isInUse = false): string | undefined {
+    return this.#rejection(features, VERSION_7, isInUse);
   }
 
   /**

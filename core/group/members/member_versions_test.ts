@@ -1,5 +1,6 @@
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { MemberVersions } from "./member_versions.ts";
 
 /** Returns the tables that are visible to tools. */
 async function seenTables(cluster: NodeCluster): Promise<unknown[][]> {
@@ -93,4 +94,16 @@ Deno.test("node and certificate names enter the membership only once every node 
   deepStrictEqual(names(), ["node-1", "node-2", "node-3"]);
   deepStrictEqual(nodeName(), "db2");
   await cluster.close();
+});
+
+Deno.test("version7Rejection() names the node that is older or has not connected", () => {
+  const versions = new MemberVersions();
+  versions.setOthers([2, 3]);
+  versions.recordContact(2, 7);
+  match(versions.version7Rejection("cron timers")!, /^node 3 may run an older version .* no cron timers/);
+  deepStrictEqual(versions.version7Rejection("cron timers", true), undefined);
+  versions.recordContact(3, 6);
+  match(versions.version7Rejection("cron timers", true)!, /^node 3 runs an older version .* version 7\)/);
+  versions.recordContact(3, 7);
+  deepStrictEqual(versions.version7Rejection("cron timers"), undefined);
 });

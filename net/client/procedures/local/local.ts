@@ -22,8 +22,8 @@ export class LocalDatabase extends Database {
 
   /**
    * Advances the database's clock instantly. `time` is a number of milliseconds or a duration such as
-   * `"90s"`. Timers run at every scheduled time in that interval, delayed jobs become due, and cached values
-   * expire.
+   * `"90s"`. Timers run at every scheduled time in that interval, delayed jobs become due, cached values
+   * expire, and the current time in SQL moves forward.
    * @throws WalraftError from the first timer that fails; the clock stops at that timer's scheduled time
    */
   async advance(time: number | string): Promise<void> {

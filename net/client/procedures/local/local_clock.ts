@@ -37,6 +37,7 @@ export class LocalClock {
         modules.run({ sql: callText(module, procedure), params: [JSON.stringify(input)] }, true)
           .rows[0]![0] as string,
       );
+    sqlite.follow(this);
     const beganMs = this.#heldMs = this.nowMs;
     try {
       for (let count = 0;; count++) {

@@ -1,19 +1,21 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { invalidArgument } from "../../walraft_error.ts";
+import { overrideSqlClock } from "./sql_clock.ts";
 
 /**
  * The part of `node:sqlite` that this file uses. Declaring it here keeps the package's types independent of
  * that module.
  */
-interface Sqlite {
+export interface Sqlite {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;
+  function(name: string, options: object, body: (...values: SqliteValue[]) => SqliteValue): void;
   close(): void;
   readonly isTransaction: boolean;
 }
 
-type SqliteValue = null | number | bigint | string | Uint8Array;
+export type SqliteValue = null | number | bigint | string | Uint8Array;
 
 interface SqliteStatement {
   all(...values: readonly unknown[]): unknown[];
@@ -49,6 +51,11 @@ export function rowObjects({ rows, columns }: LocalResult): { [column: string]: 
 /** An in-process SQLite database that uses the same value encoding and errors as a node. */
 export class LocalSqlite {
   readonly #db: Sqlite;
+  readonly #openEmpty: () => Sqlite;
+  /** The connection that evaluates date and time functions once `follow` has been called. */
+  #originals: Sqlite | undefined;
+  /** The current time in SQL, which is constant during a statement. */
+  #statementMs: number | undefined;
 
   /** @param path a file path or `:memory:` */
   constructor(path: string) {
@@ -65,6 +72,14 @@ export class LocalSqlite {
     }
     // Turn off defensive mode, which would prevent creating system tables with the reserved `sqlite_` prefix.
     this.#db = new module.DatabaseSync(path, { defensive: false });
+    this.#openEmpty = () => new module.DatabaseSync(":memory:", {});
+  }
+
+  /** Makes SQL's date and time functions use `clock` from now on. */
+  follow(clock: { readonly nowMs: number }): void {
+    if (this.#originals !== undefined) return;
+    this.#originals = this.#openEmpty();
+    overrideSqlClock(this.#db, this.#originals, () => this.#statementMs ??= clock.nowMs);
   }
 
   get isInTransaction(): boolean {
@@ -73,6 +88,7 @@ export class LocalSqlite {
 
   close(): void {
     this.#db.close();
+    this.#originals?.close();
   }
 
   /** Runs SQL that has no parameters and returns no rows. */
@@ -82,6 +98,7 @@ export class LocalSqlite {
 
   /** @throws NodeError */
   run({ sql, params = [] }: LocalStatement): LocalResult {
+    this.#statementMs = undefined;
     try {
       const statement = this.#db.prepare(sql);
       statement.setReadBigInts(true);

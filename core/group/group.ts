@@ -19,6 +19,7 @@ import { QuorumContact } from "./members/quorum_contact.ts";
 import { RemovalCheck } from "./members/removal_check.ts";
 import { SystemTableList } from "./system_tables/system_table_list.ts";
 import { Quotas } from "./quotas/quotas.ts";
+import { DatabaseWatches, watchStopped } from "./reads/database_watches.ts";
 import { ReadGate } from "./reads/read_gate.ts";
 import { ReadPath } from "./reads/read_path.ts";
 import { settleFileNames } from "./storage/file_names.ts";
@@ -45,6 +46,7 @@ export class Group implements DriverListener {
   readonly gate: ReadGate;
   readonly storage: Storage;
   readonly reads: ReadPath;
+  readonly watches: DatabaseWatches;
   readonly writes: WritePath;
   readonly branches: BranchMaker;
   readonly timers: TimerRunner;
@@ -81,6 +83,7 @@ export class Group implements DriverListener {
     const onPublished = (index: LogIndex): void => this.onPublished(index);
     const storage = this.storage = new Storage({ ...all, disk, log, store, onPublished });
     const reads = this.reads = new ReadPath({ ...shared, log, store, gate, install: storage.install });
+    this.watches = new DatabaseWatches(store, options.endOfTurn);
     const writes = this.writes = new WritePath({ ...all, log, store, reads, quotas, systemTables });
     this.branches = new BranchMaker({ ...all, log, store, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...shared, store, reads, writes });
@@ -111,6 +114,7 @@ export class Group implements DriverListener {
     this.#keepAge();
     this.admin.tick();
     this.known.tick();
+    if (!this.watches.isEmpty && this.known.isSpare) this.watches.endAll(this.spareError("watch a database"));
     this.forks.tick(this.driver.leader);
     this.#removal.tick();
     this.featureGate.refresh();
@@ -128,6 +132,14 @@ export class Group implements DriverListener {
   /** Updates the estimate of how stale this node's data is. Does nothing on a spare, which has no data. */
   #keepAge(): void {
     if (this.driver.leader !== 0 && !this.known.isSpare) this.reads.age.tick();
+  }
+
+  /** Returns the error for a request that needs databases on a spare. It redirects the client to the leader. */
+  spareError(action: string): NodeError {
+    const leader = this.known.httpAddressOf(this.driver.leader);
+    const message =
+      `Cannot ${action}: this node is a spare and holds no databases; send the request to the leader`;
+    return new NodeError("not_leader", message, leader === undefined ? {} : { leader });
   }
 
   /** The number of waiting reads and writes. */
@@ -162,6 +174,7 @@ export class Group implements DriverListener {
     this.branches.stop();
     this.writes.stop();
     this.reads.stop();
+    this.watches.endAll(watchStopped());
     this.gate.rejectAll(new NodeError("stopping", "Cannot read: the node is stopping"));
     await this.halt();
     await closing;
@@ -232,6 +245,7 @@ export class Group implements DriverListener {
     this.#refreshSettings();
     this.writes.onPublished(index);
     this.reads.onPublished(index);
+    this.watches.onPublished();
     this.storage.branches.tick();
   }
 

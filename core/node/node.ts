@@ -6,6 +6,7 @@ import { crc32 } from "../codec/crc32.ts";
 import { requireValidName } from "../group/database_name.ts";
 import { markingUndone } from "../group/final_call.ts";
 import type { Group } from "../group/group.ts";
+import { watchStopped } from "../group/reads/database_watches.ts";
 import { fileChunks } from "../group/reads/file_view.ts";
 import { describeDatabase, describeWithHistory } from "../group/reads/read_path.ts";
 import { schemaIndexOf } from "../pages/file_shape.ts";
@@ -47,6 +48,8 @@ import type {
   RestoreAsOfResponse,
   RollbackOptions,
   RollbackResponse,
+  WatchedDatabases,
+  WatchListener,
 } from "../service/databases.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
@@ -252,6 +255,16 @@ export class Node implements NodeService {
   schemaIndex(name: string): LogIndex | null {
     const database = this.#group.options.store.find(name);
     return database === undefined ? 0 : schemaIndexOf(database);
+  }
+
+  watch(
+    databases: WatchedDatabases,
+    listener: WatchListener,
+    onEnd?: (error: NodeError) => void,
+  ): () => void {
+    this.#requireDatabases("watch a database");
+    if (this.member.isStopped) throw watchStopped();
+    return this.#group.watches.add(databases, listener, onEnd);
   }
 
   async listDatabases(
@@ -509,11 +522,6 @@ export class Node implements NodeService {
    * the leader. Use this method for requests that are not worth forwarding.
    */
   #requireDatabases(action: string): void {
-    const { known, driver } = this.#group;
-    if (!known.isSpare) return;
-    const leader = known.httpAddressOf(driver.leader);
-    const message =
-      `Cannot ${action}: this node is a spare and holds no databases; send the request to the leader`;
-    throw new NodeError("not_leader", message, leader === undefined ? {} : { leader });
+    if (this.#group.known.isSpare) throw this.#group.spareError(action);
   }
 }

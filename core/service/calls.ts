@@ -39,10 +39,11 @@ export interface Facts {
 
 /**
  * Describes an interface as data. A `fact` member is a synchronous getter. The values of properties and facts
- * are sent to the other process initially and after each change.
+ * are sent to the other process initially and after each change. A `local` member works only in the node's own
+ * process.
  */
 export interface ObjectKind {
-  readonly members: { readonly [name: string]: "property" | "fact" | Facts | Call };
+  readonly members: { readonly [name: string]: "property" | "fact" | "local" | Facts | Call };
   /**
    * The name of the call that releases the object. The call's result is ignored. If the other process dies,
    * the call is made automatically.
@@ -61,8 +62,9 @@ export interface ObjectKind {
 }
 
 type Members<T> = { readonly [K in keyof T]-?: MemberOf<T[K]> };
-type MemberOf<M> = M extends (...given: infer G) => infer A
-  ? Call | (A extends Promise<unknown> ? never : G extends [] ? "fact" : Facts)
+type MemberOf<M> = M extends (...given: infer G) => infer A ?
+    | Call
+    | (A extends Promise<unknown> ? never : A extends () => void ? "local" : G extends [] ? "fact" : Facts)
   : "property";
 
 const READS: Call = {};
@@ -155,6 +157,7 @@ const NODE: Members<NodeService> = {
   cancel: READS,
   changeIndex: READS,
   schemaIndex: READS,
+  watch: "local",
   listDatabases: READS,
   describeDatabase: READS,
   createDatabase: CHANGES,

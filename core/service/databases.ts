@@ -1,8 +1,15 @@
+import type { NodeError } from "../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/name_range.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { EncodedFields, ResultFormat } from "../sql/values.ts";
 import type { AsOf } from "./sql.ts";
+
+/** One database, or every database whose name passes the predicate, including databases created later. */
+export type WatchedDatabases = string | ((name: string) => boolean);
+
+/** @param index this node's published index, which includes the change */
+export type WatchListener = (name: string, index: LogIndex) => void;
 
 /** Operations on whole databases and their files. */
 export interface Databases {
@@ -17,6 +24,16 @@ export interface Databases {
    * receives a schema change, and is null until the node knows whether that change committed.
    */
   schemaIndex(name: string): LogIndex | null | Promise<LogIndex | null>;
+  /**
+   * Calls the listener after this node publishes a change to a watched database: a write, creation, drop,
+   * restore, rollback or snapshot. One call may cover several changes, and a snapshot reports every database.
+   * To miss no change, start the watch first and then read. The callbacks must not throw.
+   *
+   * @param onEnd called once if the watch ends because this node stops or becomes a spare
+   * @returns a function that stops the watch
+   * @throws NodeError `not_leader` on a spare, or `stopping`
+   */
+  watch(databases: WatchedDatabases, listener: WatchListener, onEnd?: (error: NodeError) => void): () => void;
   /**
    * Lists databases in name order.
    *

@@ -159,6 +159,10 @@ class ObjectChannel {
     if (kind === NODE_KIND) this.#node = remote;
     const object = {};
     for (const [name, member] of Object.entries(kind.members)) {
+      if (member === "local") {
+        Object.defineProperty(object, name, { value: () => rejectLocal(name) });
+        continue;
+      }
       const say = (): unknown => remote.state[name];
       const sayOf = (subject: string): unknown => (say() as State)[subject];
       Object.defineProperty(
@@ -308,12 +312,16 @@ function callOf(held: Held | undefined, name: string): Held & { readonly call: C
   throw new NodeError("not_found", `Cannot call ${name}: the object is closed or has no such method`);
 }
 
+function rejectLocal(name: string): never {
+  throw new NodeError("not_found", `Cannot call ${name}: it is available only in the node's own process`);
+}
+
 function stateOf({ object, kind }: Held): State {
   const state: Record<string, unknown> = {};
   for (const [name, member] of Object.entries(kind.members)) {
     if (member === "property") state[name] = object[name];
     else if (member === "fact") state[name] = (object[name] as Method)();
-    else if ("of" in member) {
+    else if (member !== "local" && "of" in member) {
       state[name] = Object.fromEntries(
         member.of.map((subject) => [subject, (object[name] as Method)(subject)]),
       );

@@ -115,6 +115,11 @@ export class FakeNodeService implements NodeService {
     this.passed.add(protocol, response);
   }
 
+  /** The fake's databases never change. */
+  watch(): () => void {
+    return () => {};
+  }
+
   changeIndex(name: string): number {
     return this.databases.has(name) ? 12 : 0;
   }

@@ -241,6 +241,7 @@ const CALLS: {
   handleForwarded: ["admin", (node) => node.handleForwarded("none", () => Promise.resolve(new Uint8Array()))],
   changeIndex: ["nothing", (node) => node.changeIndex("shop")],
   schemaIndex: ["nothing", (node) => node.schemaIndex("shop")],
+  watch: ["nothing", (node) => node.watch("shop", () => {})()],
   listDatabases: ["nothing", (node) => node.listDatabases()],
   describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
   createDatabase: ["schema", (node) => node.createDatabase("shop", false, 1_000)],

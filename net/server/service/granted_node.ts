@@ -52,6 +52,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   traits: "nothing",
   changeIndex: "nothing",
   schemaIndex: "nothing",
+  watch: "nothing",
   // Clients use this to discover the leader and the other nodes.
   cluster: "token",
   traffic: "token",
@@ -99,6 +100,9 @@ const OVERRIDES: {
 } = {
   changeIndex: (client, name) => client.knows(name) ? client.node.changeIndex(name) : 0,
   schemaIndex: (client, name) => client.knows(name) ? client.node.schemaIndex(name) : 0,
+  /** A client is notified only of the databases whose names it may see. */
+  watch: (client, databases, listener, onEnd) =>
+    client.node.watch(databases, (name, index) => client.knows(name) && listener(name, index), onEnd),
   async listDatabases(client, level, range = {}) {
     const { node, principal: { role, grants } } = client;
     if (role !== "client") return await node.listDatabases(level, range);

@@ -1,35 +1,34 @@
 import { callText } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
-import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 
 /** The NodeService methods that `JobWaits` uses. */
-export type JobNode = Pick<NodeService, "changeIndex" | "query">;
+export type JobNode = Pick<NodeService, "watch" | "query">;
 
 interface Waiter {
   readonly node: JobNode;
   /** The job name patterns, as JSON. */
   readonly names: string;
-  readonly untilMs: Milliseconds;
   readonly end: () => void;
 }
 
 /** A database that has at least one waiter. */
 interface WatchedDatabase {
+  readonly name: string;
   readonly waiters: Set<Waiter>;
-  /** The database's change index at the last poll. */
-  index: LogIndex;
-  /** The time at which the earliest scheduled job becomes due. */
+  /** The watch, which uses the permissions of one waiter and therefore ends with that waiter. */
+  watch: { readonly owner: Waiter; readonly stop: () => void } | undefined;
+  /** The time at which the next poll is needed, or Infinity. */
   dueMs: Milliseconds;
   /** The earliest time of the next poll. */
   pauseUntilMs: Milliseconds;
   isPolling: boolean;
+  cancelTimer: () => void;
 }
 
-/** The interval between checks of timeouts and change indexes. These checks are cheap. */
-const TICK_MS = 10;
 /**
  * After each poll of a database, the node pauses for the poll's duration multiplied by this factor. The next
  * two constants are the minimum and maximum pause.
@@ -37,10 +36,7 @@ const TICK_MS = 10;
 const POLL_PAUSE_FACTOR = 20;
 const POLL_PAUSE_MS = 20;
 const POLL_PAUSE_MS_MAX = 200;
-/**
- * The poll interval on a node that has no copy of the database, such as a spare. Such a node must query the
- * leader.
- */
+/** The poll interval on a spare, which cannot watch databases and must query the leader. */
 const REMOTE_POLL_MS = 1_000;
 const POLL_MS_MAX = 10_000;
 /** The maximum input length, which is enough for sixteen patterns. */
@@ -56,7 +52,6 @@ export class JobWaits {
   readonly #clock: Clock;
   readonly #databases = new Map<string, WatchedDatabase>();
   #count = 0;
-  #isWatching = false;
   #isStopped = false;
 
   constructor(clock: Clock) {
@@ -85,23 +80,20 @@ export class JobWaits {
     const names = namesOf(input);
     if (names === undefined || signal?.aborted || this.#isStopped) return;
     this.#count++;
-    this.#watch();
+    const watched = this.#databases.get(database) ?? this.#add(database);
     await new Promise<void>((resolve) => {
-      const watched = this.#databases.get(database) ??
-        { waiters: new Set(), index: -1, dueMs: 0, pauseUntilMs: 0, isPolling: false };
-      this.#databases.set(database, watched);
       const end = () => {
-        if (!watched.waiters.delete(waiter)) return;
-        this.#count--;
-        if (watched.waiters.size === 0) this.#databases.delete(database);
+        if (!watched.waiters.has(waiter)) return;
+        this.#remove(watched, waiter);
+        cancelTimeout();
         signal?.removeEventListener("abort", end);
         resolve();
       };
-      const waiter = { node, names, untilMs: this.#clock.nowMs() + waitMs, end };
+      const waiter = { node, names, end };
+      const cancelTimeout = this.#clock.after(waitMs, end);
       watched.waiters.add(waiter);
-      // Force a poll for the new waiter's jobs.
-      watched.dueMs = 0;
       signal?.addEventListener("abort", end);
+      this.#pollAfter(watched, 0);
     });
   }
 
@@ -111,46 +103,91 @@ export class JobWaits {
     for (const { waiters } of this.#databases.values()) for (const { end } of waiters) end();
   }
 
-  #watch(): void {
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    this.#clock.after(TICK_MS, () => {
-      this.#isWatching = false;
-      for (const [name, watched] of this.#databases) void this.#tick(name, watched);
-      if (this.#count > 0) this.#watch();
-    });
+  #add(name: string): WatchedDatabase {
+    const watched: WatchedDatabase = {
+      name,
+      waiters: new Set(),
+      watch: undefined,
+      dueMs: Infinity,
+      pauseUntilMs: 0,
+      isPolling: false,
+      cancelTimer: () => {},
+    };
+    this.#databases.set(name, watched);
+    return watched;
   }
 
-  async #tick(name: string, watched: WatchedDatabase): Promise<void> {
-    const nowMs = this.#clock.nowMs();
-    for (const { untilMs, end } of watched.waiters) if (untilMs <= nowMs) end();
-    const [waiter] = watched.waiters;
-    if (waiter === undefined || watched.isPolling || nowMs < watched.pauseUntilMs) return;
-    watched.isPolling = true;
-    const index = await waiter.node.changeIndex(name);
-    if (index !== watched.index || watched.dueMs <= nowMs) {
-      watched.index = index;
-      watched.dueMs = index === 0 ? nowMs + REMOTE_POLL_MS : Infinity;
-      await this.#poll(name, watched);
-      const afterMs = this.#clock.nowMs();
-      const pauseMs = Math.min(POLL_PAUSE_FACTOR * (afterMs - nowMs), POLL_PAUSE_MS_MAX);
-      watched.pauseUntilMs = afterMs + Math.max(POLL_PAUSE_MS, pauseMs);
+  #remove(watched: WatchedDatabase, waiter: Waiter): void {
+    watched.waiters.delete(waiter);
+    this.#count--;
+    if (watched.watch?.owner === waiter) this.#unwatch(watched);
+    if (watched.waiters.size > 0) return;
+    watched.cancelTimer();
+    this.#databases.delete(watched.name);
+  }
+
+  /** Stops the watch. The next poll starts another one, and finds any change made in between. */
+  #unwatch(watched: WatchedDatabase): void {
+    watched.watch?.stop();
+    watched.watch = undefined;
+    this.#pollAfter(watched, 0);
+  }
+
+  #watch(watched: WatchedDatabase, owner: Waiter): void {
+    try {
+      const stop = owner.node.watch(
+        watched.name,
+        () => this.#pollAfter(watched, 0),
+        () => this.#unwatch(watched),
+      );
+      watched.watch = { owner, stop };
+    } catch (error) {
+      if (!(error instanceof NodeError)) throw error;
+      this.#pollAfter(watched, REMOTE_POLL_MS);
     }
+  }
+
+  /** Requests a poll after the delay, unless an earlier one is already due. */
+  #pollAfter(watched: WatchedDatabase, delayMs: Milliseconds): void {
+    const dueMs = this.#clock.nowMs() + delayMs;
+    if (dueMs >= watched.dueMs) return;
+    watched.dueMs = dueMs;
+    this.#setTimer(watched);
+  }
+
+  #setTimer(watched: WatchedDatabase): void {
+    watched.cancelTimer();
+    if (watched.isPolling || watched.waiters.size === 0 || watched.dueMs === Infinity) return;
+    const delayMs = Math.max(watched.dueMs, watched.pauseUntilMs) - this.#clock.nowMs();
+    watched.cancelTimer = this.#clock.after(Math.max(0, delayMs), () => void this.#onDue(watched));
+  }
+
+  async #onDue(watched: WatchedDatabase): Promise<void> {
+    const startMs = this.#clock.nowMs();
+    watched.isPolling = true;
+    watched.dueMs = Infinity;
+    // The newest waiter is the last one to be woken, so its watch lasts longest.
+    if (watched.watch === undefined) this.#watch(watched, [...watched.waiters].at(-1)!);
+    await this.#poll(watched);
+    const endMs = this.#clock.nowMs();
+    const pauseMs = Math.min(POLL_PAUSE_FACTOR * (endMs - startMs), POLL_PAUSE_MS_MAX);
+    watched.pauseUntilMs = endMs + Math.max(POLL_PAUSE_MS, pauseMs);
     watched.isPolling = false;
+    this.#setTimer(watched);
   }
 
   /** Runs one query for each group of waiters with the same job names. */
-  async #poll(database: string, watched: WatchedDatabase): Promise<void> {
+  async #poll(watched: WatchedDatabase): Promise<void> {
     for (const [names, waiters] of Map.groupBy(watched.waiters, ({ names }) => names)) {
       const count = Math.min(waiters.length, LIMITS.jobsTakenMax);
       try {
         const { ready, next_ms: nextMs } = await queryNext(
           waiters[0]!.node,
-          database,
+          watched.name,
           `{"names":${names},"count":${count}}`,
         );
         for (const waiter of waiters.slice(0, ready)) waiter.end();
-        if (nextMs !== null) watched.dueMs = Math.min(watched.dueMs, this.#clock.nowMs() + nextMs);
+        if (nextMs !== null) this.#pollAfter(watched, nextMs);
       } catch {
         // The poll failed. Wake the waiters, so that each waiter's own call hits the error and reports it.
         for (const waiter of waiters) waiter.end();

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { WatchListener } from "../../../core/service/databases.ts";
 import type { QueryResponse } from "../../../core/service/sql.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { type JobNode, JobWaits } from "./job_waits.ts";
@@ -10,12 +12,17 @@ class Bench {
   readonly waits = new JobWaits(this.clock);
   readonly looks: string[] = [];
   readonly ended: string[] = [];
-  index = 7;
+  readonly listeners = new Set<WatchListener>();
+  isSpare = false;
   ready = 0;
   nextMs: number | null = null;
   lookMs = 0;
   readonly #node: JobNode = {
-    changeIndex: () => this.index,
+    watch: (_, listener) => {
+      if (this.isSpare) throw new NodeError("not_leader", "This node is a spare");
+      this.listeners.add(listener);
+      return () => void this.listeners.delete(listener);
+    },
     query: ({ parameters }) => {
       const [input] = parameters as [string];
       this.looks.push(input);
@@ -32,6 +39,10 @@ class Bench {
       .then(() => this.ended.push(who), () => this.ended.push(`${who} failed`));
   }
 
+  change(): void {
+    for (const listener of this.listeners) listener("main", 1);
+  }
+
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 10) {
       this.clock.advance(10);
@@ -46,7 +57,7 @@ Deno.test("one call wakes per job, and an unchanged database is not polled", asy
   await bench.pass(1_000);
   assert.deepEqual(bench.looks, ['{"names":"mail.*","count":3}']);
   bench.ready = 2;
-  bench.index++;
+  bench.change();
   await bench.pass(20);
   assert.deepEqual(bench.ended, ["a", "b"]);
   bench.ready = 0;
@@ -71,7 +82,7 @@ Deno.test("a slow poll delays the next one only briefly", async () => {
   bench.wait("a");
   await bench.pass(100);
   bench.ready = 1;
-  bench.index++;
+  bench.change();
   bench.lookMs = 0;
   await bench.pass(300);
   assert.deepEqual(bench.ended, ["a"]);
@@ -81,7 +92,7 @@ Deno.test("a busy database is polled every 20 ms, once for all waiters with the 
   const bench = new Bench();
   for (let i = 0; i < 100; i++) bench.wait(`${i}`);
   for (let passed = 0; passed < 1_000; passed += 10) {
-    bench.index++;
+    bench.change();
     await bench.pass(10);
   }
   assert.ok(bench.looks.length <= 50, `${bench.looks.length} looks`);
@@ -103,21 +114,29 @@ Deno.test("waits end with their connection and are limited in number", async () 
   assert.equal(bench.ended.at(-1), "c");
 });
 
-Deno.test("short-lived waits share one timer", async () => {
+Deno.test("an idle wait sets no timers, and the last waiter stops the watch", async () => {
   const bench = new Bench();
-  bench.ready = 1;
-  for (let i = 0; i < 50; i++) {
-    const connection = new AbortController();
-    bench.wait("a", "mail", 10_000, connection.signal);
-    connection.abort();
-  }
-  let asked = 0;
+  bench.wait("a", "mail", 2_000);
+  bench.wait("b", "mail", 1_000);
+  await bench.pass(1_100);
+  assert.deepEqual([bench.ended, bench.listeners.size], [["b"], 1]);
+  let timerCount = 0;
   const { after } = bench.clock;
-  bench.clock.after = (ms, callback) => (asked++, after.call(bench.clock, ms, callback));
-  bench.ready = 0;
-  bench.wait("b");
-  await bench.pass(100);
-  assert.ok(asked <= 11, `${asked} timers`);
+  bench.clock.after = (ms, callback) => (timerCount++, after.call(bench.clock, ms, callback));
+  await bench.pass(800);
+  assert.equal(timerCount, 0);
+  await bench.pass(200);
+  assert.deepEqual([bench.ended, bench.listeners.size], [["b", "a"], 0]);
+});
+
+Deno.test("a spare polls the leader once per second", async () => {
+  const bench = new Bench();
+  bench.isSpare = true;
+  bench.wait("a");
+  await bench.pass(900);
+  bench.ready = 1;
+  await bench.pass(200);
+  assert.deepEqual([bench.ended, bench.looks.length], [["a"], 2]);
 });
 
 Deno.test("stop() ends all waits, and later ones return immediately", async () => {

@@ -50,6 +50,10 @@ export const LIMITS = {
   responsesBytesMax: 512 * MIB,
   /** Maximum time that a client can go without reading any of its response, so that a stalled client cannot hold memory. */
   responseWriteMsMax: 30_000,
+  /** Time without events after which an event stream sends a comment, so that clients can detect an unreachable node. */
+  streamKeepaliveMs: 3_000,
+  /** Time after which a node that has no leader or lags behind it ends its event streams. It is longer than an election. */
+  streamUnreadyMsMax: 5_000,
   /** Maximum size of an uploaded database file. Uploads are streamed to disk, so this limit only stops an endless stream. */
   databaseUploadBytesMax: 1024 * 1024 * MIB,
   /** Time after which an idle HTTP connection is closed. */

@@ -45,6 +45,7 @@ import { createApp } from "./http/app.ts";
 import { errorResponse } from "./http/error_response.ts";
 import type { HttpHandler, HttpResponse } from "./http/http_message.ts";
 import { memberOrigins, type Scheme } from "./http/member_origins.ts";
+import { EventStreams } from "./http/event_streams.ts";
 import { HttpMetrics } from "./http/metrics.ts";
 import { ClientMemory } from "./service/client_memory.ts";
 import { HttpServer } from "./http/server.ts";
@@ -118,17 +119,16 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
   const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
-  const jobWaits = new JobWaits(clock);
+  const [jobWaits, streams] = [new JobWaits(clock), new EventStreams(clock, events)];
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
   const handler: HttpHandler = (request) => app(request);
   const server = new HttpServer({ hostname, port, clock, events, metrics, limits, handler, tls });
-  const http = { host: hostname, port: server.port };
   const memberTls = await openMemberTls(options.raftTls, clock, events);
   if (memberTls !== undefined) metrics.certificates.push(memberTls);
   const addresses: NewMember = {
-    ...announce({ ...options, http }),
+    ...announce({ ...options, http: { host: hostname, port: server.port } }),
     ...Object.fromEntries(protocols.map(({ Server, advertised }) => [Server.addressName, advertised])),
     ...wantedOf(options),
     ...(memberTls === undefined ? {} : { certificateName: memberTls.name }),
@@ -153,6 +153,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       clock,
       metrics,
       jobWaits,
+      streams,
       events,
       version,
       ...pages,
@@ -169,7 +170,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     app: appFor(new Access(node, { clock, random, links: access.links })),
     events,
     stop: async () => {
-      await stopInOrder(jobWaits, [server, ...servers], hrana, node).catch(fatal(events, options));
+      await stopInOrder([jobWaits, streams], [server, ...servers], hrana, node).catch(fatal(events, options));
       archive.close();
       lock.release();
       events.event("stopped", {});
@@ -187,12 +188,12 @@ function adminToken(
 
 /** Drains client requests before stopping the node. */
 async function stopInOrder(
-  jobWaits: JobWaits,
+  waits: readonly { stop(): void }[],
   servers: readonly { stop(drainMs: number): Promise<void> }[],
   hrana: HranaService,
   node: { stop(): Promise<void> },
 ): Promise<void> {
-  jobWaits.stop();
+  for (const each of waits) each.stop();
   await Promise.all(servers.map((each) => each.stop(DRAIN_MS)));
   await hrana.close();
   await node.stop();

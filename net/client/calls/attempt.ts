@@ -16,6 +16,8 @@ export interface Call {
    */
   readonly body?: (remainingMs: number) => string | Uint8Array | Blob | ReadableStream<Uint8Array>;
   readonly contentType?: string;
+  /** The response type to request. Defaults to JSON. */
+  readonly accept?: string;
   /** Whether to apply `markReals` to the response, to distinguish reals such as 3.0 from integers. */
   readonly marksReals?: boolean;
   /**
@@ -115,7 +117,10 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
 }
 
 function toInit({ call, token, cluster, remainingMs }: Attempt, signal: AbortSignal): RequestInit {
-  const headers: { [name: string]: string } = { accept: "application/json", ...cluster.header };
+  const headers: { [name: string]: string } = {
+    accept: call.accept ?? "application/json",
+    ...cluster.header,
+  };
   if (token !== undefined) headers.authorization = `Bearer ${token}`;
   if (call.idempotencyKey !== undefined) headers["idempotency-key"] = call.idempotencyKey;
   // Nodes never redirect, and following a redirect could leak the token.

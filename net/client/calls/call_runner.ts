@@ -4,6 +4,7 @@
  */
 import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
+import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
@@ -79,17 +80,39 @@ export class CallRunner {
 
   /** @throws WalraftError for every failure */
   async run(call: Call): Promise<Json> {
-    const response = await this.#run(call, false) as Json;
+    const response = (await this.#run(call, false)).response as Json;
     if (typeof response.index === "number") this.sawIndex(response.index);
     return response;
   }
 
   /** Resolves as soon as the response headers arrive. Throws only WalraftError. */
   async open(call: Call): Promise<Response> {
-    return await this.#run(call, true) as Response;
+    return (await this.#run(call, true)).response as Response;
   }
 
-  async #run(call: Call, wantsStream: boolean): Promise<Json | Response> {
+  /**
+   * Opens an event stream and yields its events until the node ends it or the call's signal aborts. Opening is
+   * retried like any other call. If the stream fails later, the caller decides whether to open another, which
+   * then prefers a different node.
+   *
+   * @throws WalraftError for every failure
+   */
+  async *events(call: Call): AsyncGenerator<ReceivedEvent, void, undefined> {
+    const { url, response } = await this.#run({ ...call, accept: "text/event-stream" }, true);
+    const { runtime } = this;
+    try {
+      yield* readEvents(response as Response, {
+        signal: call.signal,
+        lengthMax: this.#options.answerBytesMax,
+        startTimer: (ms, callback) => runtime.startTimer(ms, callback),
+      });
+    } catch (error) {
+      this.#learnFrom(url, error as WalraftError);
+      throw error;
+    }
+  }
+
+  async #run(call: Call, wantsStream: boolean): Promise<{ url: string; response: Json | Response }> {
     const signal = call.signal ?? new AbortController().signal;
     const startMs = this.runtime.nowMs();
     const progress: Progress = {
@@ -112,7 +135,7 @@ export class CallRunner {
       try {
         const response = await this.#send(url, call, { timeoutMs, remainingMs, signal, wantsStream });
         this.#topology.onResponse(url);
-        return response;
+        return { url, response };
       } catch (error) {
         await this.#afterFailure(url, error as WalraftError, progress);
       }

@@ -13,6 +13,7 @@ import { acceptedFormat } from "./response_encoding.ts";
 import { bearerToken, requireLocalClient } from "./auth.ts";
 import { type AppDeps, type ClientMatch, Exchange } from "./exchange.ts";
 import { CrossOrigin } from "./cors.ts";
+import { EventStreams } from "./event_streams.ts";
 import { errorResponse } from "./error_response.ts";
 import { activity, cancel } from "./handlers/activity.ts";
 import { call } from "./handlers/call.ts";
@@ -59,6 +60,8 @@ export interface AppOptions {
   readonly metrics?: HttpMetrics;
   /** The long polls for jobs, which must be ended before the node stops. */
   readonly jobWaits?: JobWaits;
+  /** The event streams, which must also be ended before the node stops. */
+  readonly streams?: EventStreams;
   readonly events?: EventSink;
   /** The origins whose web pages may use the API, such as `https://app.example`. */
   readonly corsOrigins?: readonly string[];
@@ -158,6 +161,7 @@ class App {
       clock: options.clock,
       metrics,
       jobWaits: options.jobWaits ?? new JobWaits(options.clock),
+      streams: options.streams ?? new EventStreams(options.clock, options.events),
       version: options.version,
       space: new BodySpace(metrics.memory.requests),
       requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,

@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 
 const METHODS = "GET, POST, PUT, DELETE";
-const REQUEST_HEADERS = "authorization, content-type, idempotency-key, walraft-cluster";
+const REQUEST_HEADERS = "authorization, content-type, idempotency-key, last-event-id, walraft-cluster";
 const PREFLIGHT_SECONDS = 600;
 
 /** Implements CORS. A web page may use the API only if its origin is a cluster node or a configured origin. */

@@ -29,6 +29,7 @@ import {
   type ResponseFacts,
   spliceFields,
 } from "./response_encoding.ts";
+import type { EventStreams } from "./event_streams.ts";
 import type { HttpRequest, HttpResponse } from "./http_message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { type BodyDecoders, type BodySpace, readAll, readValue, VALUES } from "./read_body.ts";
@@ -43,6 +44,7 @@ export interface AppDeps {
   readonly clock: Clock;
   readonly metrics: HttpMetrics;
   readonly jobWaits: JobWaits;
+  readonly streams: EventStreams;
   readonly version: string;
   readonly space: BodySpace;
   readonly requestBodyBytesMax: number;

@@ -7,6 +7,7 @@ export type BodyFormat = "json" | "msgpack";
 
 const MSGPACK_HEADER = "content-type: application/msgpack";
 const MSGPACK_TYPES = new Set(["application/msgpack", "application/vnd.msgpack", "application/x-msgpack"]);
+const NO_WEIGHT = /;\s*q=0(\.0*)?\s*$/;
 
 const utf8 = new TextEncoder();
 
@@ -32,7 +33,7 @@ export function isMsgpack(type: string): boolean {
 export function acceptedFormat(accept: string | undefined): BodyFormat {
   if (accept === undefined || !accept.includes("msgpack")) return "json";
   for (const range of accept.split(",")) {
-    if (isMsgpack(mediaType(range)) && !/;\s*q=0(\.0*)?\s*$/.test(range)) return "msgpack";
+    if (isMsgpack(mediaType(range)) && !NO_WEIGHT.test(range)) return "msgpack";
   }
   return "json";
 }
@@ -40,9 +41,17 @@ export function acceptedFormat(accept: string | undefined): BodyFormat {
 /** Whether the accept header lists CSV before JSON and msgpack. */
 export function acceptsCsv(accept: string | undefined): boolean {
   if (accept === undefined || !accept.includes("text/csv")) return false;
-  const first = accept.split(",").filter((range) => !/;\s*q=0(\.0*)?\s*$/.test(range)).map(mediaType)
+  const first = accept.split(",").filter((range) => !NO_WEIGHT.test(range)).map(mediaType)
     .find((type) => type === "text/csv" || type === "application/json" || isMsgpack(type));
   return first === "text/csv";
+}
+
+/** Whether the accept header lists server-sent events with a nonzero weight. */
+export function acceptsEvents(accept: string | undefined): boolean {
+  if (accept === undefined || !accept.includes("text/event-stream")) return false;
+  return accept.split(",").some((range) =>
+    mediaType(range) === "text/event-stream" && !NO_WEIGHT.test(range)
+  );
 }
 
 export function encodeBody(

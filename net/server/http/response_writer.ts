@@ -168,9 +168,9 @@ async function writeChunked(io: ConnectionIo, body: StreamBody): Promise<void> {
     if (chunk === undefined) break;
     // A chunk of length 0 would end the body.
     if (chunk.length === 0) continue;
-    await io.write(HEAD_ENCODER.encode(chunk.length.toString(16) + "\r\n"));
-    await io.write(chunk);
-    await io.write(HEAD_ENCODER.encode("\r\n"));
+    const [size, parts] = [chunk.length.toString(16) + "\r\n", [chunk, "\r\n"]];
+    if (chunk.length <= ONE_WRITE_BYTES) await io.write(join(size, parts, bodyLength(parts)));
+    else await writeEach(io, size, parts);
   }
   await io.write(HEAD_ENCODER.encode("0\r\n\r\n"));
 }

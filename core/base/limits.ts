@@ -422,6 +422,8 @@ export const LIMITS = {
    * For others, it queries the object store.
    */
   archivesKnownMax: 10_000,
+  /** Maximum length of a token's claims as JSON. The claims accompany every procedure call. */
+  claimsLengthMax: 8 * KIB,
   /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
   /** Maximum length of an idempotency key. Keys are stored in the database. */

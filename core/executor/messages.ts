@@ -2,6 +2,7 @@
  * The messages between the main thread and an executor. They contain only objects, arrays, strings, numbers
  * and typed arrays.
  */
+import type { Caller } from "../base/caller.ts";
 import type { ErrorRecord } from "../base/errors.ts";
 import type { DatabaseId, GroupId, LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
 import type { CrcState } from "../archive/ltx/crc64.ts";
@@ -25,6 +26,7 @@ export interface ReadJob {
   readonly viewIndex: LogIndex;
   readonly sql: string;
   readonly parameters: SqlParameters;
+  readonly caller?: Caller | undefined;
   readonly format: ResultFormat;
   readonly rowShape: RowShape;
   /** The time limit, measured from the message's arrival. It includes time spent waiting behind other queries. */
@@ -85,6 +87,7 @@ export interface ReadMessage extends GroupMessage {
 export interface WriteRequestData {
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
+  readonly caller?: Caller | undefined;
   readonly idempotencyKey?: string;
   /**
    * The name to use for the table of idempotency keys. All nodes must support the name. Defaults to the name

@@ -1,3 +1,4 @@
+import { trustedStatement, trustedTransaction, trustedWrite } from "./default_caller.ts";
 import { callText } from "../base/call_statement.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
@@ -150,7 +151,7 @@ export class Node implements NodeService {
     if (request.isDescribed === true) return this.#query(request);
     const { traffic } = this.member;
     const startMs = traffic.startRead();
-    const answer = this.#query(request);
+    const answer = this.#query(trustedStatement(request));
     if (answer instanceof Promise) {
       answer.then(() => traffic.countRead(request.database, startMs), () => {});
     } else {
@@ -173,7 +174,7 @@ export class Node implements NodeService {
     const { traffic, options: { clock } } = this.member;
     const startMs = clock.nowMs();
     try {
-      const answer = await this.#atLeader(method, request, request.timeoutMs);
+      const answer = await this.#atLeader(method, trustedWrite(request), request.timeoutMs);
       traffic.countWrite(request.database, startMs);
       return answer;
     } catch (error) {
@@ -226,7 +227,7 @@ export class Node implements NodeService {
 
   async beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {
     const transaction = await this.#beginTransaction(database, options);
-    return this.member.traffic.counting(database, transaction, options.access);
+    return this.member.traffic.counting(database, trustedTransaction(transaction), options.access);
   }
 
   #beginTransaction(database: string, options: TransactionOptions): Promise<Transaction> {

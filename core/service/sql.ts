@@ -1,3 +1,4 @@
+import type { Caller } from "../base/caller.ts";
 import type { ErrorRecord } from "../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import type { CancelSignal } from "../base/ports.ts";
@@ -63,6 +64,8 @@ export interface QueryRequest {
   readonly database: string;
   readonly sql: string;
   readonly parameters: SqlParameters;
+  /** The caller of a CALL. `Access.nodeFor` always replaces it. The default is `TRUSTED_CALLER`. */
+  readonly caller?: Caller | undefined;
   readonly level: ReadLevel;
   /** For level `index`, the minimum index that the result must reflect. */
   readonly index?: LogIndex | undefined;
@@ -115,6 +118,8 @@ export interface WriteRequest {
   /** `execute` has one statement. `batch` has any number, which run in one transaction. */
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
+  /** See `QueryRequest.caller`. */
+  readonly caller?: Caller | undefined;
   readonly idempotencyKey?: string;
   /**
    * Runs the write on the leader and then rolls it back. The response is the same as for a real write. The

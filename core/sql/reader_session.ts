@@ -34,9 +34,7 @@ export interface ReaderSessionOptions extends ProcedureOptions {
   readonly pool?: InstancePool | undefined;
 }
 
-export interface QueryJob {
-  readonly sql: string;
-  readonly parameters: SqlParameters;
+export interface QueryJob extends Statement {
   readonly viewIndex: LogIndex;
   /** The deadline, on the session's clock. */
   readonly deadlineMs: Milliseconds;
@@ -128,8 +126,8 @@ export class ReaderSession {
     });
   }
 
-  #call({ sql, parameters }: Statement, target: ResponseTarget): EncodedFields {
-    const response = this.#procedures.call(sql, parameters, this.#procedureContext);
+  #call(statement: Statement, target: ResponseTarget): EncodedFields {
+    const response = this.#procedures.call(statement, this.#procedureContext);
     return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#run(compiled, response, target));
   }
 

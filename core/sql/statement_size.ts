@@ -5,8 +5,8 @@ export function statementsSize(statements: readonly Statement[]): number {
   return statements.reduce((bytes, statement) => bytes + statementSize(statement), 0);
 }
 
-export function statementSize({ sql, parameters }: Statement): number {
-  let bytes = sql.length;
+export function statementSize({ sql, parameters, caller }: Statement): number {
+  let bytes = sql.length + (typeof caller?.user === "object" ? caller.user.claims.length : 0);
   for (const value of Object.values(parameters)) {
     if (typeof value === "string" || value instanceof Uint8Array) bytes += value.length;
     bytes += 16;

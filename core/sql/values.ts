@@ -1,4 +1,5 @@
 /** SQLite's five storage classes as JavaScript values. */
+import type { Caller } from "../base/caller.ts";
 
 /** A REAL is a number. An INTEGER is a number if it is a safe integer, and a bigint otherwise. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
@@ -15,6 +16,8 @@ export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]:
 export interface Statement {
   readonly sql: string;
   readonly parameters: SqlParameters;
+  /** The caller of a CALL in a query or transaction. The statements of a write share `WriteRequest.caller`. */
+  readonly caller?: Caller | undefined;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { BUILT_IN_PERMISSIONS } from "../../core/base/call_statement.ts";
+import type { Identity } from "../../core/base/caller.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
@@ -41,6 +42,8 @@ export interface Principal {
    * without a creation time cannot read any dropped database.
    */
   readonly createdMs?: Milliseconds | undefined;
+  /** The user that a JSON Web Token identifies (see `Caller.user`), or null if the token has no subject. */
+  readonly user?: Identity | "unknown" | null | undefined;
 }
 
 /**

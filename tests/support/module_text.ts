@@ -5,7 +5,7 @@ interface Timers {
 /**
  * Returns a minimal module in the format that `walraft deploy` produces.
  * @param procedures source code for the members of an object literal. The functions in this code may call
- * `ask(sql, ...values)` and `walraftPrint(line)`.
+ * `ask(sql, ...values)` and `walraftPrint(line)`. They receive the input and the caller.
  */
 export function moduleText(procedures: string, reads: readonly string[] = [], timers: Timers = {}): string {
   return `var own = {${procedures}};
@@ -14,10 +14,10 @@ export function moduleText(procedures: string, reads: readonly string[] = [], ti
       if (answer.error) throw Object.assign(new Error(answer.error.message), answer.error);
       return answer.rows ?? answer;
     };
-    function walraft(name, input) {
+    function walraft(name, input, caller) {
       const facts = { contract: 1, procedures: Object.keys(own), ...${JSON.stringify({ reads, timers })} };
       if (name === "") return "=" + JSON.stringify(facts);
-      try { return "=" + JSON.stringify(own[name](JSON.parse(input)) ?? null); }
+      try { return "=" + JSON.stringify(own[name](JSON.parse(input), caller && JSON.parse(caller)) ?? null); }
       catch ({ name, message, code, statement, stack }) { return "!" + JSON.stringify({ name, message, code, statement, stack }); }
     }`;
 }

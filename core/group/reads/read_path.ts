@@ -93,13 +93,14 @@ export class ReadPath {
     at: LogIndex | undefined,
     deadlineMs: Milliseconds,
   ): Promise<QueryResponse> {
-    const { database, sql, parameters, level, format, rowShape, signal, tokenId, isDescribed } = request;
+    const { database, sql, parameters, caller, level, format, rowShape, signal, tokenId, isDescribed } =
+      request;
     const { pool, store } = this.#deps;
     if (store.uncopied.size > 0) await this.copied(database, deadlineMs);
     const view = this.openView(database, at, request.mayBeMissing);
     const index = at ?? store.publishedIndex;
     const ageMs = this.#ageMs(level);
-    const query = { sql, parameters, format, rowShape, deadlineMs, signal, tokenId, isDescribed };
+    const query = { sql, parameters, caller, format, rowShape, deadlineMs, signal, tokenId, isDescribed };
     try {
       const fields = await pool.read(view, query);
       return { fields, index, ageMs };

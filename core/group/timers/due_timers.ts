@@ -1,3 +1,4 @@
+import { TRUSTED_CALLER } from "../../base/caller.ts";
 import { callText } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
@@ -140,7 +141,7 @@ export class DueTimers {
     const statements = error === undefined ? [fire, call] : [fire];
     const deadlineMs = this.#deps.clock.nowMs() + timeoutMs;
     await this.#deps.writes.write(
-      { database, kind: "batch", statements, timeoutMs, ...AS_ROWS },
+      { database, kind: "batch", statements, caller: TRUSTED_CALLER, timeoutMs, ...AS_ROWS },
       deadlineMs,
       false,
     );

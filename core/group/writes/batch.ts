@@ -243,9 +243,9 @@ function toRequestData(
   keyTable: KeyTableName | undefined,
 ): WriteRequestData {
   const { request, deadlineMs, queuedMs } = write;
-  const { kind, statements, idempotencyKey, client, isDry, format, rowShape, bundle } = request;
+  const { kind, statements, caller, idempotencyKey, client, isDry, format, rowShape, bundle } = request;
   const runMsMax = countOf(write) * Math.min(LIMITS.statementMsMax, deadlineMs - nowMs);
-  const data = { kind, statements, client, isDry, format, rowShape, runMsMax };
+  const data = { kind, statements, caller, client, isDry, format, rowShape, runMsMax };
   if (bundle !== undefined) return { ...data, keyTable, bundle: { ...bundle, waitedMs: nowMs - queuedMs } };
   return idempotencyKey === undefined ? data : { ...data, idempotencyKey, keyTable };
 }

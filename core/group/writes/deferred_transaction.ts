@@ -124,7 +124,7 @@ export class DeferredTransaction implements Transaction {
   }
 
   async #read(
-    { sql, parameters }: Statement,
+    { sql, parameters, caller }: Statement,
     { timeoutMs, signal, format, rowShape, isDescribed, reserveMs }: TransactionRunOptions,
   ): Promise<EncodedFields> {
     const { pool, clock } = this.#deps;
@@ -132,7 +132,7 @@ export class DeferredTransaction implements Transaction {
     const { wallMs } = this.#pointInTime ??= await this.#pin(deadlineMs, reserveMs, signal);
     const view = this.#view;
     if (view === undefined) throw viewExpired();
-    const query: SeenQuery = { sql, parameters, format, rowShape, isDescribed, wallMs };
+    const query: SeenQuery = { sql, parameters, caller, format, rowShape, isDescribed, wallMs };
     const { tokenId } = this.#options;
     view.requireRetained();
     const mayRunInline = isDescribed !== true && signal?.aborted !== true;

@@ -1,4 +1,5 @@
 import { readCallInput, readStoredJson, writeCallResult } from "../../base/call_json.ts";
+import { callerText } from "../../base/caller.ts";
 import { isCall, parseCall, type ProcedureCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -110,10 +111,10 @@ export class Procedures {
    *
    * @throws NodeError, SqliteError, or the error that killed the session
    */
-  call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
+  call(statement: Statement, context: ProcedureContext): ProcedureResponse {
     const { length } = this.#uncommitted;
     try {
-      return this.#call(sql, parameters, context);
+      return this.#call(statement, context);
     } catch (error) {
       this.#uncommitted.length = length;
       throw error;
@@ -138,7 +139,7 @@ export class Procedures {
     for (const [what, amount] of this.#uncommitted) this.#counts.add(what, amount);
   }
 
-  #call(sql: string, parameters: SqlParameters, context: ProcedureContext): ProcedureResponse {
+  #call({ sql, parameters, caller }: Statement, context: ProcedureContext): ProcedureResponse {
     const call = parseCall(sql);
     if (call === undefined) {
       throw rejected("the syntax is CALL module.procedure(input), where the input is a JSON string");
@@ -163,8 +164,11 @@ export class Procedures {
     const running = { title, limit: TIME_LIMIT, toSource, runStatement: run };
     const beganMs = this.#clock.nowMs();
     try {
-      const [result, printed] = this.#modules.run(running, () => script.run(procedure, text));
-      return [writeCallResult(call, result), printed];
+      const [result, printed] = this.#modules.run(
+        running,
+        () => script.run(procedure, text, callerText(caller)),
+      );
+      return [writeCallResult(call, result), caller?.seesDiagnostics === false ? null : printed];
     } catch (error) {
       this.#counts.add("failedCalls", 1);
       throw error;

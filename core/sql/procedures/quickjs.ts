@@ -223,12 +223,12 @@ class QuickJsScript implements Script {
     throw new ScriptError("The code defines no function walraft; build the module with walraft deploy");
   }
 
-  run(name: string, input: string): string {
+  run(name: string, input: string, caller?: string): string {
     this.#openContext();
     this.#wasStopped = false;
     return this.#memory.use(() => {
       try {
-        const text = this.#call(name, input);
+        const text = this.#call(caller === undefined ? [name, input] : [name, input, caller]);
         // On timeout, a locale method throws an error to stop the script. The module may have caught that
         // error, so check the flag too.
         if (this.#wasStopped) throw new ScriptStopped("The script was stopped", "");
@@ -243,9 +243,9 @@ class QuickJsScript implements Script {
     });
   }
 
-  #call(name: string, input: string): string {
+  #call(texts: readonly string[]): string {
     const context = this.#openContext();
-    const given = [context.newString(name), context.newString(input)];
+    const given = texts.map((text) => context.newString(text));
     const result = context.callFunction(this.#function!, context.undefined, ...given);
     for (const handle of given) handle.dispose();
     const text = this.#take(result).consume((returned) =>

@@ -38,11 +38,12 @@ export interface Script {
    */
   readonly isClosed: boolean;
   /**
-   * Calls `walraft(name, input)`, runs the queued promise jobs, and returns the call's output. If a promise
-   * rejection is unhandled or asynchronous work cannot finish, the output is `!` followed by the error.
+   * Calls `walraft(name, input, caller)`, runs the queued promise jobs, and returns the call's output. If a
+   * promise rejection is unhandled or asynchronous work cannot finish, the output is `!` followed by the error.
+   * @param caller see `callerText`
    * @throws ScriptError, ScriptStopped
    */
-  run(name: string, input: string): string;
+  run(name: string, input: string, caller?: string): string;
   close(): void;
 }
 

@@ -1,3 +1,4 @@
+import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
 import { isCall } from "../../base/call_statement.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -56,6 +57,8 @@ export class WriteRunner {
   /** These flags describe the current or most recent request. */
   #changedSchema = false;
   #isReadOnly = true;
+  /** The caller of the running request. */
+  #caller: Caller | undefined;
   #dryRun: DryRun | undefined;
 
   constructor(
@@ -85,6 +88,7 @@ export class WriteRunner {
       this.#forgetOutdated();
       this.#isReadOnly = true;
       this.#wal.onlyDeletes = true;
+      this.#caller = job.caller;
       this.#loadClientState(job.client);
       return job.isDry === true ? this.#runDry(job) : this.#runJob(job);
     };
@@ -166,7 +170,8 @@ export class WriteRunner {
   runInside(job: TransactionJob): EncodedFields {
     this.#forgetOutdated();
     const { policy } = this.#session;
-    const { sql, parameters } = job.statement;
+    const { sql, parameters, caller } = job.statement;
+    this.#caller = caller;
     const target = this.#target(job);
     const change = job.isDescribed ? undefined : schemaChangeOf(sql, parameters);
     const run = () => {
@@ -213,7 +218,7 @@ export class WriteRunner {
     target: ResponseTarget,
     context: ProcedureContext = this.#procedureContext,
   ): StatementOutcome {
-    const response = this.procedures.call(sql, parameters, context);
+    const response = this.procedures.call({ sql, parameters, caller: this.#caller }, context);
     return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#writeResult(compiled, response, target));
   }
 

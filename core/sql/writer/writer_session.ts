@@ -1,3 +1,4 @@
+import type { Caller } from "../../base/caller.ts";
 import { assert } from "../../base/assert.ts";
 import { type ErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
@@ -48,6 +49,7 @@ export interface WriteJob {
    */
   readonly kind: "execute" | "batch";
   readonly statements: readonly Statement[];
+  readonly caller?: Caller | undefined;
   readonly idempotencyKey?: string;
   /** The key table name that all nodes support. If absent, the table keeps its current name. */
   readonly keyTable?: KeyTableName | undefined;

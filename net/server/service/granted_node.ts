@@ -1,10 +1,12 @@
 import { isCall, parseCall } from "../../../core/base/call_statement.ts";
+import type { Caller } from "../../../core/base/caller.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { NODE_KIND } from "../../../core/service/calls.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
+import { callerOf } from "./callers.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import {
   forbidden,
@@ -136,6 +138,7 @@ const OVERRIDES: {
     return client.node.query({
       ...request,
       ...asOf && { asOf: client.limit(asOf) },
+      caller: client.callerFor(request, request.database),
       tokenId: client.principal.id,
     });
   },
@@ -146,10 +149,13 @@ const OVERRIDES: {
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {
     const { database, statements } = request;
-    if (!statements.some(({ sql }) => isCall(sql))) requirePermission(client.principal, "write", database);
+    const caller = statements.some(({ sql }) => isCall(sql))
+      ? callerOf(client.principal, database)
+      : undefined;
+    if (caller === undefined) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.authorizeWrite(statement, database);
     await client.preventImplicitCreate(database);
-    return await client.node.write({ ...request, tokenId: client.principal.id });
+    return await client.node.write({ ...request, caller, tokenId: client.principal.id });
   },
   async beginTransaction(client, database, options) {
     const { node, principal, checkToken } = client;
@@ -163,7 +169,10 @@ const OVERRIDES: {
       async run(statement, options) {
         await checkToken();
         client.authorizeInTransaction(statement, database, access);
-        return await transaction.run(statement, options);
+        return await transaction.run(
+          { ...statement, caller: client.callerFor(statement, database) },
+          options,
+        );
       },
       async commit(timeoutMs) {
         await checkToken();
@@ -313,6 +322,11 @@ class Client {
   limit(asOf: AsOf): AsOf {
     const { tokenCreatedMs } = this;
     return tokenCreatedMs === undefined ? asOf : { ...asOf, tokenCreatedMs };
+  }
+
+  /** Returns the caller to send with a statement. Only a CALL needs one. */
+  callerFor({ sql }: Pick<Statement, "sql">, database: string): Caller | undefined {
+    return isCall(sql) ? callerOf(this.principal, database) : undefined;
   }
 
   /** Whether the client may see the database's activity. */

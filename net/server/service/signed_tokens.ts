@@ -4,6 +4,7 @@ import { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { Grant, Principal, Right } from "../../common/principal.ts";
+import { userOf } from "./callers.ts";
 
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 
@@ -53,7 +54,7 @@ export class SignedTokens {
     for (const key of this.#keys) {
       try {
         const { payload } = await jwtVerify(token, key, options);
-        const principal = toPrincipal(Claims.parse(payload));
+        const principal = { ...toPrincipal(Claims.parse(payload)), user: userOf(payload) };
         if (this.#known.size >= KNOWN_MAX) this.#known.clear();
         this.#known.set(token, principal);
         return principal;

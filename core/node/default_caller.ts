@@ -1,0 +1,25 @@
+/**
+ * Code that uses a node directly, without access checks, has every permission. These functions make that
+ * explicit in its procedure calls, so that only a call forwarded by an older node has no caller.
+ */
+import { isCall } from "../base/call_statement.ts";
+import { TRUSTED_CALLER } from "../base/caller.ts";
+import { replacing } from "../base/replacing.ts";
+import type { Transaction, WriteRequest } from "../service/sql.ts";
+import type { Statement } from "../sql/values.ts";
+
+export function trustedStatement<S extends Statement>(statement: S): S {
+  if (statement.caller !== undefined || !isCall(statement.sql)) return statement;
+  return { ...statement, caller: TRUSTED_CALLER };
+}
+
+export function trustedWrite(request: WriteRequest): WriteRequest {
+  if (request.caller !== undefined || !request.statements.some(({ sql }) => isCall(sql))) return request;
+  return { ...request, caller: TRUSTED_CALLER };
+}
+
+export function trustedTransaction(transaction: Transaction): Transaction {
+  return replacing(transaction, {
+    run: (statement, options) => transaction.run(trustedStatement(statement), options),
+  });
+}

@@ -1,0 +1,25 @@
+import type { Caller, Identity } from "../../../core/base/caller.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import { may, type Principal } from "../../common/principal.ts";
+
+/** Returns the user that a verified JSON Web Token identifies, or null if the token has no subject. */
+export function userOf(payload: { readonly sub?: unknown }): Identity | "unknown" | null {
+  const { sub: subject } = payload;
+  if (typeof subject !== "string" || subject === "") return null;
+  const claims = JSON.stringify(payload);
+  return claims.length > LIMITS.claimsLengthMax ? "unknown" : { subject, claims };
+}
+
+/**
+ * Returns the caller for a principal's procedure calls. A client with write permission can do with SQL
+ * whatever an internal procedure does, and a client with read permission can read a module's source code.
+ */
+export function callerOf(principal: Principal, database: string): Caller {
+  // An older node forwards the principal of a signed token without its user.
+  const { id, user = id === undefined ? "unknown" : null } = principal;
+  return {
+    user: user ?? undefined,
+    mayRunInternal: may(principal, "write", database),
+    seesDiagnostics: may(principal, "read", database),
+  };
+}

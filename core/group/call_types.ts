@@ -42,6 +42,8 @@ export interface BranchRequest {
   readonly from: string;
   readonly name: string;
   readonly idempotencyKey: string;
+  /** See `BranchOptions`. Only the `copy_template` call sets it. */
+  readonly isTemplate?: boolean;
 }
 
 /** The progress of one node's copy of a branch. */

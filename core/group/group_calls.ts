@@ -68,6 +68,8 @@ export interface GroupMethods {
   import_abort: { request: { databaseId: DatabaseId }; response: LogIndex };
   /** Creates a branch. Returns null and changes nothing if some node might be too old to read a branch entry. */
   branch: { request: BranchRequest; response: RestoreAsOfResponse | null };
+  /** Creates a database from a template. It is a separate method because older nodes would ignore `isTemplate`. */
+  copy_template: { request: BranchRequest; response: RestoreAsOfResponse | null };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; response: null };

@@ -36,6 +36,7 @@ export function groupHandlers(group: Group): GroupHandlers {
       catalog.finishImport(request.databaseId, until(timeoutMs), request),
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
     branch: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
+    copy_template: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
     branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
     rollback_check: (names, timeoutMs) => writes.rollbacks.check(names, until(timeoutMs)).then(() => null),
     rollback: ({ databaseId, ...names }, timeoutMs) => {

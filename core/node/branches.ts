@@ -1,6 +1,6 @@
 import { NodeError } from "../base/errors.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
-import { nameTaken } from "../group/branches/branch_maker.ts";
+import { failureOf, nameTaken } from "../group/branches/branch_maker.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
 import type { GroupOptions } from "../group/group_options.ts";
@@ -33,13 +33,19 @@ export class Branches {
     // The settings database cannot be created by copying files. Every node reads that database as soon as it
     // is published, so there is no time to finish a copy.
     const mayCopy = options.asOf === undefined && options.name !== SETTINGS_DATABASE;
-    const { name, asOf, timeoutMs } = options;
+    const { name, asOf, isTemplate, timeoutMs } = options;
+    if (isTemplate && (!mayCopy || from === SETTINGS_DATABASE)) {
+      const reason = asOf === undefined
+        ? `${SETTINGS_DATABASE} is reserved for the cluster's settings`
+        : "a template cannot be copied from a point in time";
+      throw new NodeError("bad_request", `${failureOf({ from, name, isTemplate })}: ${reason}`);
+    }
     // Idempotency keys are normally stored in the settings database. The typed client sends a key whenever it
     // branches from the current state, and storing that key must not create the settings database. If the
     // settings database does not exist, record the key only in the Raft log.
     const isLogOnly = mayCopy && this.#deps.store.find(SETTINGS_DATABASE) === undefined;
     const idempotencyKey = isLogOnly ? undefined : options.idempotencyKey;
-    const request = ["branch", from, asOf && pointInTimeOf(asOf)];
+    const request = [isTemplate ? "template" : "branch", from, asOf && pointInTimeOf(asOf)];
     return await this.#deps.keyed.run(
       { database: name, idempotencyKey, request, timeoutMs },
       async (commit) =>
@@ -52,11 +58,19 @@ export class Branches {
     const { calls, clock, random } = this.#deps;
     // Always use an idempotency key, so that the call can be retried if the leader fails.
     const { name, timeoutMs, idempotencyKey = random.bytes(KEY_BYTES).toHex() } = options;
+    const { isTemplate } = options;
+    const request = { from, name, idempotencyKey, ...isTemplate && { isTemplate } };
     try {
-      return await calls.atLeader("branch", { from, name, idempotencyKey }, clock.nowMs() + timeoutMs);
+      return await calls.atLeader(
+        isTemplate ? "copy_template" : "branch",
+        request,
+        clock.nowMs() + timeoutMs,
+      );
     } catch (error) {
-      if (isUnknownCall(error)) return null;
-      throw error;
+      if (!isUnknownCall(error)) throw error;
+      if (!isTemplate) return null;
+      const reason = "the leader runs an older version of walraft, which has no templates; upgrade it";
+      throw new NodeError("statement_refused", `${failureOf(request)}: ${reason}`);
     }
   }
 
@@ -67,7 +81,9 @@ export class Branches {
   ): Promise<RestoreAsOfResponse> {
     return await this.#deps.past.restore(name, { from, asOf, replace: false, timeoutMs }, commit).catch(
       (error) => {
-        throw error instanceof NodeError && error.code === "database_exists" ? nameTaken(from, name) : error;
+        throw error instanceof NodeError && error.code === "database_exists"
+          ? nameTaken({ from, name })
+          : error;
       },
     );
   }

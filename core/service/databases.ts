@@ -130,6 +130,11 @@ export interface BranchOptions {
   readonly name: string;
   /** Defaults to the current state. */
   readonly asOf?: AsOf | undefined;
+  /**
+   * Treats the source as a template. The copy starts without jobs, cached values or idempotency keys, and its
+   * timers are rescheduled. This option cannot be combined with `asOf`.
+   */
+  readonly isTemplate?: boolean;
   /** A retry with the same key returns the first result and changes nothing. */
   readonly idempotencyKey?: string | undefined;
   readonly timeoutMs: Milliseconds;

@@ -25,6 +25,7 @@ import { SERVE } from "./node/serve.ts";
 import { VERIFY } from "./node/verify.ts";
 import { DEPLOY } from "./procedures/deploy.ts";
 import { MODULES } from "./procedures/modules.ts";
+import { CREATE } from "./schema/create.ts";
 import { MIGRATE } from "./schema/migrate.ts";
 import { TYPES } from "./schema/types.ts";
 import { SERVICE } from "./service/service.ts";
@@ -36,7 +37,7 @@ import { VERSION } from "./version.ts";
 /** All commands under their headings, in the order that `--help` lists them. */
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
   ["Running nodes:", [SERVE, CLUSTER, DEMO]],
-  ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, DROP]],
+  ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, CREATE, DROP]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, COMPAT, VERIFY, RECOVER]],

@@ -71,6 +71,15 @@ export interface ClientOptions {
 /** The client options that are not specific to HTTP. */
 export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch">;
 
+export interface CreateDatabaseOptions extends CallOptions {
+  readonly ifNotExists?: boolean;
+  /**
+   * The template database. Its schema, rows, migration history and modules are copied atomically. The new
+   * database starts without jobs, cached values or idempotency keys, and its timers start from now.
+   */
+  readonly from?: string | undefined;
+}
+
 const MIB = 1024 * 1024;
 const DEFAULTS = { timeoutMs: 30_000, attemptsMax: 16, answerBytesMax: 128 * MIB } as const;
 
@@ -190,18 +199,20 @@ export class Client {
   }
 
   /**
-   * Creates an empty database. If the database already exists, the call fails with `database_exists`. If
+   * Creates a database, either empty or from a template. If the database already exists, the call fails with `database_exists`. If
    * `ifNotExists` is set, the call returns `created: false` instead of failing.
    */
   async createDatabase(
     name: string,
-    options: CallOptions & { readonly ifNotExists?: boolean } = {},
+    options: CreateDatabaseOptions = {},
   ): Promise<{ created: boolean; index: number }> {
     checkOptions("createDatabase", options);
-    const ifNotExists = options.ifNotExists ?? false;
+    const { from, ifNotExists = false } = options;
+    const hasKey = from !== undefined && this.#defaults.idempotencyKeys;
+    const key = hasKey ? this.#runner.runtime.newIdempotencyKey() : undefined;
     try {
-      const repeat = ifNotExists ? "always" : "if_refused";
-      const response = await this.#change("POST", "/v1/databases", { name }, options, repeat);
+      const repeat = ifNotExists || hasKey ? "always" : "if_refused";
+      const response = await this.#change("POST", "/v1/databases", { name, from }, options, repeat, key);
       return { created: true, index: Number(response.index ?? 0) };
     } catch (error) {
       if (!ifNotExists || !isWalraftError(error, "database_exists")) throw error;
@@ -415,6 +426,7 @@ export class Client {
     body: object | undefined,
     options: CallOptions,
     repeat: Call["repeat"] = "if_refused",
+    idempotencyKey?: string,
   ): Promise<Json> {
     const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
     const nodeTimeoutMs = toNodeTimeoutMs(timeoutMs);
@@ -423,6 +435,7 @@ export class Client {
       method,
       ...(body === undefined ? { path: `${path}?timeout_ms=${nodeTimeoutMs}` } : { path, body: () => text }),
       isWrite: true,
+      idempotencyKey,
       repeat,
       purpose: "leader",
       timeoutMs,

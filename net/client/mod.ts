@@ -4,7 +4,13 @@
  *
  * @module
  */
-export { Client, type ClientOptions, connect, type SqlClientOptions } from "./client.ts";
+export {
+  Client,
+  type ClientOptions,
+  connect,
+  type CreateDatabaseOptions,
+  type SqlClientOptions,
+} from "./client.ts";
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
 export type { PatternReport } from "./database_patterns.ts";

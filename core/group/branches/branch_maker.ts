@@ -14,8 +14,8 @@ import type { BranchCopies } from "./branch_copies.ts";
 export interface BranchMakerDeps
   extends Pick<GroupOptions, "nodeId" | "clock" | "calls" | "log" | "store" | "logBytesMax"> {
   readonly driver: Driver;
-  readonly writes: Pick<WritePath, "catalog">;
-  readonly featureGate: Pick<FeatureGate, "areReadByAll">;
+  readonly writes: Pick<WritePath, "catalog" | "runStaged">;
+  readonly featureGate: Pick<FeatureGate, "areReadByAll" | "requireSupportOnAllNodes">;
   readonly copies: Pick<BranchCopies, "stateOf">;
 }
 
@@ -37,10 +37,12 @@ const HELD_SHARE_MAX = 1 / 2;
  */
 const ASK_MS_MIN = 5;
 const ASK_MS_MAX = 250;
+const INSTANTIATE = { sql: "CALL modules.instantiate()", parameters: [] };
 
 /**
  * Runs on the leader and creates branches from a database's current state. It proposes the branch entry,
- * waits until a majority has copied the branch, and then makes the branch visible under its name.
+ * waits until a majority has copied the branch, and then makes the branch visible under its name. For a
+ * copy of a template, it first removes the template's jobs and other transient state.
  */
 export class BranchMaker {
   readonly #deps: BranchMakerDeps;
@@ -55,25 +57,27 @@ export class BranchMaker {
   /**
    * Creates a branch.
    * @returns null if some node might be too old to read a branch entry. Nothing is added to the Raft log in
-   * that case.
+   * that case. A copy of a template throws instead.
    */
   async make(request: BranchRequest, deadlineMs: Milliseconds): Promise<RestoreAsOfResponse | null> {
     const { driver, featureGate, store, writes: { catalog } } = this.#deps;
-    const { from, name, idempotencyKey } = request;
+    const { from, name, idempotencyKey, isTemplate } = request;
     const { term } = driver;
     this.#requireLeadership(term);
-    const key = `${from} ${idempotencyKey}`;
+    // A database name cannot contain a colon, so a branch and a copy of a template never share a key.
+    const key = `${from}${isTemplate ? ":" : " "}${idempotencyKey}`;
     const existing = store.findAtTip(name);
     if (existing !== undefined) {
       await catalog.confirmTip(deadlineMs);
-      if (existing.branchedWith?.key !== key) throw nameTaken(from, name);
+      if (existing.branchedWith?.key !== key) throw nameTaken(request);
       return this.#respond(existing);
     }
     const making = this.#making.get(name);
     if (making?.term === term) {
-      if (making.key !== key) throw nameTaken(from, name);
+      if (making.key !== key) throw nameTaken(request);
       return await making.answer;
     }
+    if (isTemplate) featureGate.requireSupportOnAllNodes(failureOf(request));
     if (!featureGate.areReadByAll) return null;
     this.#requireFreeSpace(request);
     const answer = this.#run(request, key, term, deadlineMs);
@@ -95,20 +99,30 @@ export class BranchMaker {
     const branch = catalog.beginBranch(from, name, key) ?? await catalog.notFound(from, deadlineMs);
     try {
       await this.#untilCopied(branch, request, term, deadlineMs);
+      if (request.isTemplate) await this.#instantiate(branch, request, deadlineMs);
       await catalog.finishImport(branch.id, deadlineMs, { since: 0 });
       return this.#respond(branch);
     } catch (error) {
       void this.#abort(branch.id, term);
       // A write may have created a database with that name in the meantime.
-      if (error instanceof NodeError && error.code === "database_exists") throw nameTaken(from, name);
+      if (error instanceof NodeError && error.code === "database_exists") throw nameTaken(request);
       throw error;
     }
+  }
+
+  async #instantiate(copy: Database, request: BranchRequest, deadlineMs: Milliseconds): Promise<void> {
+    await this.#deps.writes.runStaged(copy, [INSTANTIATE], deadlineMs).catch((error) => {
+      if (!(error instanceof NodeError)) throw error;
+      // Even if the write committed, the copy is never made visible.
+      const code = error.mayHaveCommitted ? "timeout" : error.code;
+      throw new NodeError(code, `${failureOf(request)}: ${error.message}`, error.details, { cause: error });
+    });
   }
 
   /** Resolves when this node and a majority of the voters have copied the branch. */
   async #untilCopied(
     branch: Database,
-    { from, name }: BranchRequest,
+    request: BranchRequest,
     term: number,
     deadlineMs: Milliseconds,
   ): Promise<void> {
@@ -116,7 +130,7 @@ export class BranchMaker {
     const [startMs, startPosition] = [clock.nowMs(), log.endPosition];
     const states = new Map<NodeId, CopyState | "asked">();
     const failure = (code: NodeError["code"], reason: string) =>
-      new NodeError(code, `Cannot branch ${from} as ${name}: ${reason}`);
+      new NodeError(code, `${failureOf(request)}: ${reason}`);
     for (;;) {
       this.#requireLeadership(term);
       const { membership } = driver.raft;
@@ -179,12 +193,12 @@ export class BranchMaker {
     };
   }
 
-  #requireFreeSpace({ from, name }: BranchRequest): void {
+  #requireFreeSpace(request: BranchRequest): void {
     const { size } = this.#making;
     if (size < LIMITS.branchesAtOnceMax) return;
     throw new NodeError(
       "queue_full",
-      `Cannot branch ${from} as ${name}: ${size} branches are already being created; try again later`,
+      `${failureOf(request)}: ${size} branches are already being created; try again later`,
       {
         limit: { name: "branchesAtOnceMax", value: LIMITS.branchesAtOnceMax },
       },
@@ -209,9 +223,16 @@ export class BranchMaker {
   }
 }
 
-export function nameTaken(from: string, name: string): NodeError {
+type BranchNames = Omit<BranchRequest, "idempotencyKey">;
+
+/** Returns the start of an error message. */
+export function failureOf({ from, name, isTemplate }: BranchNames): string {
+  return isTemplate ? `Cannot create database ${name} from ${from}` : `Cannot branch ${from} as ${name}`;
+}
+
+export function nameTaken(request: BranchNames): NodeError {
   return new NodeError(
     "database_exists",
-    `Cannot branch ${from} as ${name}: a database with that name already exists; drop it or choose another name`,
+    `${failureOf(request)}: a database with that name already exists; drop it or choose another name`,
   );
 }

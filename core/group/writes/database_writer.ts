@@ -247,7 +247,8 @@ export class DatabaseWriter implements HeldWriter {
     this.#systemTables = undefined;
     try {
       const at = this.deps.log.proposePages(bodies, this.database.tipPageCount + sparePages);
-      if (systemTables !== undefined) this.#keepNoted(systemTables, at);
+      // A staged database does not own its name yet, so it must not remove that name's tables from the list.
+      if (systemTables !== undefined && !this.database.isStaged) this.#keepNoted(systemTables, at);
       return at;
     } catch (error) {
       // The session is now ahead of the log, so discard it.

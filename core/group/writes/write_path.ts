@@ -191,25 +191,26 @@ export class WritePath {
     deadlineMs: Milliseconds,
     upload?: Database,
   ): Promise<void> {
-    const { store, clock } = this.#deps;
+    if (upload !== undefined) return await this.runStaged(upload, statements, deadlineMs);
+    const { store } = this.#deps;
     const database = SETTINGS_DATABASE;
-    if (upload !== undefined) {
-      this.#log.requireLeadership();
-      this.catalog.requireOpen(upload);
-      const queuedMs = clock.nowMs();
-      const request = {
-        database,
-        kind: "batch",
-        statements,
-        timeoutMs: deadlineMs - queuedMs,
-        ...AS_ROWS,
-      } as const;
-      const write = { request, runsAlone: false, bytes: statementsSize(statements), deadlineMs, queuedMs };
-      await new Promise((resolve, reject) => this.#writers.open(upload).add({ ...write, resolve, reject }));
-      return;
-    }
     if (store.findAtTip(database) === undefined) await this.catalog.create(database, false, deadlineMs);
     await this.run(database, statements, deadlineMs);
+  }
+
+  /** Like `run`, but for a database that is not visible yet. */
+  async runStaged(
+    staged: Database,
+    statements: readonly Statement[],
+    deadlineMs: Milliseconds,
+  ): Promise<void> {
+    this.#log.requireLeadership();
+    this.catalog.requireOpen(staged);
+    const queuedMs = this.#deps.clock.nowMs();
+    const timeoutMs = deadlineMs - queuedMs;
+    const request = { database: staged.name, kind: "batch", statements, timeoutMs, ...AS_ROWS } as const;
+    const write = { request, runsAlone: false, bytes: statementsSize(statements), deadlineMs, queuedMs };
+    await new Promise((resolve, reject) => this.#writers.open(staged).add({ ...write, resolve, reject }));
   }
 
   /** Runs internal statements in one transaction. */

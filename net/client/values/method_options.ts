@@ -40,7 +40,7 @@ const METHODS = {
   diff: [["from", "fromAsOf", "asOf", "table", "limit"]],
   history: [["until"]],
   databases: [["prefix", "after", "limit"]],
-  createDatabase: [["ifNotExists"], DRY_RUN],
+  createDatabase: [["ifNotExists", "from"], DRY_RUN],
   dropDatabase: [[], DRY_RUN],
   addMember: [MEMBER],
   changeMember: [MEMBER],

@@ -148,7 +148,14 @@ const CallInput = z.unknown().describe(
     'number, and {"object":{…}} is the inner object. Results use the same encoding.',
 );
 
-export const CreateDatabaseRequestBody = z.strictObject({ name: DatabaseName, timeout_ms: TimeoutMs });
+export const CreateDatabaseRequestBody = z.strictObject({
+  name: DatabaseName,
+  from: DatabaseName.optional().describe(
+    "The template, which the token must be allowed to read. Its schema, rows and modules are copied, but not " +
+      "its jobs, cached values or idempotency keys. Default: create an empty database",
+  ),
+  timeout_ms: TimeoutMs,
+});
 
 export const RestoreAsOfRequestBody = z.strictObject({
   as_of: PointInTime.describe(

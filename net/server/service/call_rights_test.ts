@@ -69,6 +69,7 @@ const CASES: readonly (readonly [text: string, outcomes: { readonly [client: str
   ["BEGIN; INSERT INTO sale VALUES (1)", { call: "forbidden", read: "read_only", write: "ok" }],
   ["BEGIN; PRAGMA user_version = 1", { call: "forbidden" }],
   ["BEGIN; CREATE TABLE t (a)", { call: "forbidden", write: "forbidden" }],
+  ["CALL modules.instantiate()", { write: "forbidden", schema: "forbidden" }],
   ["CALL jobs.count()", { call: "forbidden", orders: "forbidden", jobs: "ok", read: "ok", write: "ok" }],
   [
     `CALL jobs.add('{"name":"a"}')`,

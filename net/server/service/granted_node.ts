@@ -397,6 +397,9 @@ class Client {
       return mayCallSome(principal, database) ? undefined : requirePermission(principal, "write", database);
     }
     const name = `${call.module}.${call.procedure} in ${database}`;
+    if (call.module === "modules" && call.procedure === "instantiate") {
+      throw forbidden(`call ${name}`, "permission to call it; create a database from a template instead");
+    }
     if (!mayCall(principal, call.module, database)) throw forbidden(`call ${name}`, "permission to call it");
     if (may(principal, "read", database) || PLAIN_INPUT.test(call.argument)) return;
     throw forbidden(

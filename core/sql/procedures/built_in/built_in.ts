@@ -6,6 +6,7 @@ import { CACHE, CACHE_TABLE } from "./cache.ts";
 import { JOBS } from "./jobs.ts";
 import { MODULE_TABLE, MODULES } from "./modules.ts";
 import { cleanupProcedure } from "./cleanup.ts";
+import { INSTANTIATE } from "./template.ts";
 import { TIMER_TABLE, TIMERS } from "./timers.ts";
 import { WRITES } from "./writes.ts";
 
@@ -111,7 +112,7 @@ export const SYSTEM_TABLES: readonly SystemTable[] = [JOB_TABLE, MODULE_TABLE, T
 export const BUILT_IN: { readonly [module: string]: BuiltInModule } = {
   cache: CACHE,
   jobs: JOBS,
-  modules: { ...MODULES, tidy: cleanupProcedure(SYSTEM_TABLES) },
+  modules: { ...MODULES, tidy: cleanupProcedure(SYSTEM_TABLES), instantiate: INSTANTIATE },
   timers: TIMERS,
   writes: WRITES,
 };

@@ -6,7 +6,7 @@ import { fieldsOf } from "./job_input.ts";
  * Selects the idempotency tables. There are two possible table names, and a database may have both tables
  * (see `writer/key_table.ts`).
  */
-const KEY_TABLES = `SELECT name FROM sqlite_schema
+export const KEY_TABLES = `SELECT name FROM sqlite_schema
   WHERE type = 'table' AND name IN ('sqlite_walraft_idempotency', 'walraft_idempotency')`;
 
 /** Looks up the outcome of a write by its idempotency key. */

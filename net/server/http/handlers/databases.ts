@@ -32,8 +32,11 @@ export async function listDatabases(exchange: Exchange): Promise<HttpResponse> {
 
 /** `POST /v1/databases` */
 export async function createDatabase(exchange: Exchange): Promise<HttpResponse> {
-  const { name, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
-  const { index } = await exchange.node.createDatabase(name, true, timeoutMs, exchange.idempotencyKey);
+  const { name, from, timeout_ms: timeoutMs } = await exchange.body(CreateDatabaseRequestBody);
+  const { node, idempotencyKey } = exchange;
+  const { index } = from === undefined
+    ? await node.createDatabase(name, true, timeoutMs, idempotencyKey)
+    : await node.branch(from, { name, isTemplate: true, idempotencyKey, timeoutMs });
   return exchange.respond(201, { name, index } satisfies ResponseBody<"CreateDatabaseAnswer">, index);
 }
 

@@ -1,0 +1,102 @@
+/** Tests the creation of databases from a template. */
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { BranchCluster, ROW_COUNT } from "../../../tests/support/branch_cluster.ts";
+import { deployment } from "../../../tests/support/module_text.ts";
+import type { NodeId } from "../../base/ids.ts";
+
+const TEMPLATE = { isTemplate: true } as const;
+const EVERY_MS = 10_000;
+const INSERT = "INSERT INTO t (bytes) VALUES (1)";
+
+/** Starts a cluster whose database `main` has a module, a timer, jobs, a cached value and a used key. */
+async function withTemplate(): Promise<BranchCluster> {
+  const cluster = await BranchCluster.start();
+  const module = deployment("shop", `tick: () => ask("INSERT INTO ran VALUES (1)")`, [], {
+    tick: { every_ms: EVERY_MS },
+  });
+  const statements = [
+    { sql: "CREATE TABLE ran (a)", parameters: [] },
+    { sql: "CALL modules.deploy(?)", parameters: [module] },
+    { sql: "CALL jobs.add(?)", parameters: ['{"jobs":[{"name":"a"},{"name":"b"}]}'] },
+    { sql: "CALL jobs.take(?)", parameters: ['{"names":"a"}'] },
+    { sql: "CALL cache.set(?)", parameters: ['{"key":"k","value":1}'] },
+  ];
+  await cluster.finish(cluster.write(1, "", { kind: "batch", statements }));
+  await cluster.finish(cluster.write(1, INSERT, { idempotencyKey: "used" }));
+  return cluster;
+}
+
+/** Returns the numbers of rows, jobs and timer runs, and the cached value. */
+async function stateOf(cluster: BranchCluster, id: NodeId, database: string): Promise<unknown[]> {
+  const value = async (sql: string) => (await cluster.rows(id, sql, { database }))[0]![0];
+  return [
+    await value("SELECT count(*) FROM t"),
+    JSON.parse(await value("CALL jobs.list('{}')") as string).length,
+    await value("SELECT count(*) FROM ran"),
+    await value(`CALL cache.get('{"key":"k"}')`),
+  ];
+}
+
+Deno.test("a copy of a template has its rows and modules, but not its jobs, cache, keys or schedule", async () => {
+  const cluster = await withTemplate();
+  await cluster.advance(EVERY_MS / 2, 100);
+  cluster.holdCopies(3);
+  const { index } = await cluster.branch("main", "team", 2, TEMPLATE);
+  cluster.releaseCopies(3);
+  await cluster.assertPages("team", await cluster.pages(1, "team"));
+  deepStrictEqual(await stateOf(cluster, 3, "team"), [ROW_COUNT + 1, 0, 0, "null"]);
+  deepStrictEqual(await stateOf(cluster, 3, "main"), [ROW_COUNT + 1, 2, 0, "1"]);
+  // The jobs were removed before the database became visible.
+  strictEqual(cluster.node(1).changeIndex("team"), index);
+  const again = await cluster.finish(cluster.write(1, INSERT, { database: "team", idempotencyKey: "used" }));
+  strictEqual(again.replayed, false);
+
+  await cluster.advance(EVERY_MS * 3 / 4, 100);
+  deepStrictEqual([(await stateOf(cluster, 1, "main"))[2], (await stateOf(cluster, 1, "team"))[2]], [1, 0]);
+  await cluster.advance(EVERY_MS / 2, 100);
+  strictEqual((await stateOf(cluster, 1, "team"))[2], 1);
+  await cluster.close();
+});
+
+Deno.test("a copy of a template is created once, whenever the leader crashes (promise 5)", async () => {
+  const cluster = await withTemplate();
+  const stages: readonly ((leader: NodeId, name: string) => boolean)[] = [
+    (leader) => cluster.store(leader).staged().length > 0,
+    (leader) => cluster.store(leader).staged().some(({ id, tip }) => tip > id),
+    (leader, name) => cluster.store(leader).findAtTip(name) !== undefined,
+  ];
+  for (const [stage, isReached] of stages.entries()) {
+    const [leader, name] = [cluster.leaderId, `team-${stage}`];
+    const [via, options] = [leader % 3 + 1, { ...TEMPLATE, idempotencyKey: "once" }];
+    const first = cluster.begin("main", name, via, options);
+    await cluster.until(() => isReached(leader, name), 1);
+    cluster.crash(leader);
+    await cluster.finish(first.catch(() => {}));
+    const made = await cluster.branch("main", name, via, options);
+    deepStrictEqual(await cluster.branch("main", name, via, options), made);
+    await cluster.boot(leader);
+    await cluster.assertPages(name, await cluster.pages(via, name));
+    const [rows, jobs] = await stateOf(cluster, leader, name);
+    deepStrictEqual([rows, jobs], [ROW_COUNT + 1, 0]);
+  }
+  await cluster.close();
+});
+
+Deno.test("a copy of a template never replaces a database or unlists its system tables", async () => {
+  const cluster = await withTemplate();
+  cluster.holdCopies(1);
+  const late = cluster.begin("main", "team", 1, TEMPLATE);
+  await cluster.execute(`CALL jobs.add('{"name":"own"}')`, "team");
+  cluster.releaseCopies(1);
+  const message = /^Cannot create database team from main: a database with that name already exists/;
+  await rejects(cluster.finish(late), { code: "database_exists", message });
+  await rejects(cluster.branch("main", "team", 2, TEMPLATE), { code: "database_exists", message });
+  await cluster.advance(1_000);
+  const listed = "SELECT name FROM own_tables WHERE database = 'team'";
+  ok((await cluster.rows(1, listed, { database: "_walraft" })).flat().includes("jobs"));
+  await rejects(cluster.branch("none", "other", 2, TEMPLATE), { code: "database_not_found" });
+  await rejects(cluster.branch("_walraft", "other", 2, TEMPLATE), { code: "bad_request" });
+  await cluster.finish(cluster.node(1).createDatabase("empty", true, 1_000));
+  await cluster.branch("empty", "other", 2, TEMPLATE);
+  await cluster.close();
+});

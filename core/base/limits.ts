@@ -261,6 +261,20 @@ export const LIMITS = {
   checkpointsWaitingMax: 64,
   /** Maximum number of timestamps kept for point-in-time reads, at 16 bytes each. With one day of history, the resolution is 1.3 s. */
   historyTimesMax: 65_536,
+  /** History that every node keeps while a database's change feed has a reader. It covers a failover and a reconnect. */
+  feedWindowMs: 60_000,
+  /**
+   * How long nodes keep that window after the last renewal by a feed reader. A renewal is a replicated write, made
+   * when half of this time remains.
+   */
+  feedLeaseMs: 600_000,
+  /** Maximum number of named consumers of one database, so that one database cannot use up the cluster's limit. */
+  consumersPerDatabaseMax: 100,
+  /**
+   * Maximum number of named consumers in a cluster, and of databases whose feed window is kept on every node. Each
+   * node rereads them all after a change, at most once per second at this size.
+   */
+  historyHoldsMax: 10_000,
   /**
    * Space that is preallocated with zeros past the end of the Raft log, enough for about 60 syncs of 16 KiB.
    * A larger value slows the sync that writes the zeros.

@@ -9,6 +9,7 @@ import { Driver, type DriverListener } from "./driver.ts";
 import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
 import { ForkJudge } from "./health/fork_judge.ts";
+import { HistoryHolds } from "./holds/history_holds.ts";
 import { KnownMembers } from "./members/known_members.ts";
 import { namedEvents } from "./members/named_events.ts";
 import { LeaderLost } from "./members/leader_lost.ts";
@@ -42,6 +43,7 @@ export class Group implements DriverListener {
   readonly known: KnownMembers;
   readonly quorum: QuorumContact;
   readonly quotas: Quotas;
+  readonly holds: HistoryHolds;
   readonly systemTables: SystemTableList;
   readonly gate: ReadGate;
   readonly storage: Storage;
@@ -72,6 +74,7 @@ export class Group implements DriverListener {
     const all = { ...shared, driver, known, versions, featureGate };
     this.quorum = new QuorumContact(all);
     const quotas = this.quotas = new Quotas({ ...shared, store });
+    this.holds = new HistoryHolds({ ...shared, log, store });
     const systemTables = this.systemTables = new SystemTableList({
       ...shared,
       store,
@@ -118,6 +121,7 @@ export class Group implements DriverListener {
     this.forks.tick(this.driver.leader);
     this.#removal.tick();
     this.featureGate.refresh();
+    this.holds.tick();
     this.storage.tick();
     this.timers.tick();
     this.archive.tick();
@@ -125,6 +129,7 @@ export class Group implements DriverListener {
   }
 
   #refreshSettings(): void {
+    this.holds.refresh();
     this.quotas.refresh();
     this.systemTables.refresh();
   }
@@ -190,6 +195,7 @@ export class Group implements DriverListener {
   /** Brings the `.db` files up to date. Call after all queries have finished. */
   async checkpoint(): Promise<void> {
     await this.storage.stop();
+    this.holds.stop();
     await this.storage.checkpoints.all();
   }
 

@@ -42,6 +42,16 @@ export class SettingsReader<Row> {
     this.#query = query;
   }
 
+  /** The index of the settings that were last read, or 0 if none were. */
+  get index(): LogIndex {
+    return this.#index;
+  }
+
+  /** Whether the settings changed since they were last read. */
+  get isOutdated(): boolean {
+    return this.#changed() !== undefined;
+  }
+
   /**
    * Rereads the rows if the settings changed. Call after entries are published and before clients get their
    * responses. Also call on every tick to retry a failed read. The retry cannot wait for new entries, because

@@ -68,6 +68,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   damage_repaired: "info",
   addresses_not_announced: "warn",
   archive_credentials_failed: "warn",
+  consumer_expired: "warn",
   damage_found: "warn",
   damage_not_repaired: "warn",
   disk_full: "warn",

@@ -22,6 +22,7 @@ import { listInChunks } from "./database_list.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
+import { FeedConsumers } from "./feed_consumers.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
@@ -36,6 +37,7 @@ import type {
   PassedMessage,
   TrafficReport,
 } from "../service/cluster.ts";
+import type { Consumers } from "../service/consumers.ts";
 import type {
   BackupLevel,
   BranchOptions,
@@ -124,6 +126,7 @@ export class Node implements NodeService {
   readonly #group: Group;
   readonly #keyed: KeyedChanges;
   readonly #branches: Branches;
+  readonly #consumers: FeedConsumers;
   #stopping: Promise<void> | undefined;
 
   constructor(member: NodeRuntime) {
@@ -133,6 +136,7 @@ export class Node implements NodeService {
     const deps = { calls, clock, random, store: member.group.options.store };
     const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys: new RequestKeys(this, clock) });
     this.#branches = new Branches({ ...deps, past, keyed });
+    this.#consumers = new FeedConsumers(this, member.group, (action) => this.#requireDatabases(action));
   }
 
   get clusterId(): string {
@@ -400,6 +404,10 @@ export class Node implements NodeService {
     const writer = await this.#group.writes.openPageWriter(name, options, this.#deadline(options.timeoutMs));
     return this.member.traffic.countingPages(name, writer);
   }
+
+  listConsumers: Consumers["listConsumers"] = (...given) => this.#consumers.list(...given);
+  acknowledge: Consumers["acknowledge"] = (...given) => this.#consumers.acknowledge(...given);
+  deleteConsumer: Consumers["deleteConsumer"] = (...given) => this.#consumers.delete(...given);
 
   activity(database: string): Promise<ActivityReport> {
     return this.member.activities.everywhere(database);

@@ -72,6 +72,7 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
     counter("log_bytes_total", "Bytes written to the Raft log", log.writtenBytes),
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...storageMetrics(group),
+    ...consumerMetrics(group),
     ...poolMetrics(pool),
     gauge(
       "refused_statements",
@@ -120,6 +121,29 @@ function storageMetrics({ storage }: Group): Metric[] {
       "damage_not_repaired_total",
       "Repair attempts for which no other node had a good copy",
       storage.repair.failedCount,
+    ),
+  ];
+}
+
+function consumerMetrics({ holds }: Group): Metric[] {
+  const lags = holds.lags();
+  const largest = (field: "lagMs" | "lagBytes") => lags.reduce((most, lag) => Math.max(most, lag[field]), 0);
+  return [
+    gauge("consumers", "Named consumers of change feeds", lags.length),
+    gauge(
+      "consumer_lag_seconds",
+      "Age of the oldest change that a consumer has not acknowledged",
+      largest("lagMs") / 1_000,
+    ),
+    gauge(
+      "consumer_lag_bytes",
+      "Raft log written since that change; a consumer expires at half of --log-bytes",
+      largest("lagBytes"),
+    ),
+    gauge(
+      "consumers_expired",
+      "Consumers whose position is older than this node's history",
+      lags.filter(({ isExpired }) => isExpired).length,
     ),
   ];
 }

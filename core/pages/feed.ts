@@ -140,6 +140,13 @@ export class Feed {
     return { index: this.#field(end - 1, Field.index), versionCount: end - this.#begin };
   }
 
+  /** Finds the first published change after `index` that is not checkpointed. */
+  nextChange(index: LogIndex): { readonly index: LogIndex; readonly position: LogPosition } | undefined {
+    const next = this.#endOf(index);
+    if (next >= this.#publishedEnd) return undefined;
+    return { index: this.#field(next, Field.index), position: this.#field(next, Field.position) };
+  }
+
   /** Returns the page count at `index`, or undefined if the `.db` file's page count applies. */
   pageCountAt(index: LogIndex): number | undefined {
     const end = this.#endOf(index);

@@ -1,4 +1,5 @@
 import type { Cluster } from "./cluster.ts";
+import type { Consumers } from "./consumers.ts";
 import type { Databases } from "./databases.ts";
 import type { Pages } from "./pages.ts";
 import type { Sql } from "./sql.ts";
@@ -7,4 +8,4 @@ import type { Sql } from "./sql.ts";
  * Everything that a node offers to the protocols in `net/`. Code that needs only one part, such as `Sql`,
  * should depend on that part's interface.
  */
-export interface NodeService extends Sql, Databases, Pages, Cluster {}
+export interface NodeService extends Sql, Databases, Pages, Cluster, Consumers {}

@@ -1,6 +1,7 @@
 /** The command table, from which parsing, help and shell completion are generated. */
 import { ACTIVITY } from "./admin/activity.ts";
 import { COMPAT } from "./admin/compat.ts";
+import { CONSUMERS } from "./admin/consumers.ts";
 import { JOBS } from "./admin/jobs.ts";
 import { MEMBER } from "./admin/member.ts";
 import { QUOTA } from "./admin/quota.ts";
@@ -40,7 +41,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, CREATE, DROP]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
-  ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, COMPAT, VERIFY, RECOVER]],
+  ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, VERIFY, RECOVER]],
   ["Deployment and monitoring:", [CERTS, SERVICE, DASHBOARD, ALERTS]],
   ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],
 ];

@@ -15,6 +15,7 @@ import type { CallRunner } from "./calls/call_runner.ts";
 import { toStatementJson } from "./values/json_values.ts";
 import { checkOptions } from "./values/method_options.ts";
 import { type RowOptions, toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
+import { Consumers } from "./consumers.ts";
 import { diff, diffAll } from "./diff_calls.ts";
 import type { Diff, DiffAllOptions, DiffOptions, WholeDiff } from "./values/diff.ts";
 import { databaseCalls, type ModuleCallOptions, type UnknownModule } from "./module_calls.ts";
@@ -121,6 +122,11 @@ export class Database {
   /** The database's shared key-value cache: `db.cache.set("user:7", user, { ttlMs: 60_000 })`. */
   get cache(): Cache {
     return this.#cache ??= cacheOf(this, this.#runner.runtime);
+  }
+
+  /** The named consumers of the change feed: `db.consumers.list()`. */
+  get consumers(): Consumers {
+    return new Consumers(this.#target);
   }
 
   /** Does nothing, since an HTTP client has no sockets to close. */

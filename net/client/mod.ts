@@ -78,3 +78,4 @@ export type {
 } from "./values/diff.ts";
 export type * from "./values/row_types.ts";
 export type { ErrorCode, ErrorDetails, Retry } from "../../core/base/errors.ts";
+export type { Consumer, Consumers } from "./consumers.ts";

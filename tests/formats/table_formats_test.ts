@@ -67,3 +67,21 @@ Deno.test("the fork report matches v1/fork.json and can be read", async () => {
     whatToDo: JSON.parse(new TextDecoder().decode(golden("v1/fork.json"))).whatToDo,
   });
 });
+
+Deno.test("v1/history_holds.sql: consumers and leases can be read and changed", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  const { index } = await cluster.execute("CREATE TABLE t (v)");
+  for (const sql of new TextDecoder().decode(golden("v1/history_holds.sql")).trim().split("\n")) {
+    await cluster.execute(sql.replaceAll("CLUSTER", node.clusterId), SETTINGS_DATABASE);
+  }
+  const consumers = await cluster.finish(node.listConsumers("main", 10_000));
+  deepEqual(consumers.map(({ name, position, updatedMs }) => [name, position, updatedMs]), [[
+    "search",
+    3,
+    1.7e12,
+  ]]);
+  await cluster.until(() => node.member.group.holds.leasedUntilMs("main") === Date.UTC(2100, 0));
+  equal((await cluster.finish(node.acknowledge("main", "search", index, 10_000))).position, index);
+  await cluster.close();
+});

@@ -23,6 +23,7 @@ import type {
   RollbackOptions,
   RollbackResponse,
 } from "../../core/service/databases.ts";
+import type { Consumer } from "../../core/service/consumers.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { PageView, PageWriter } from "../../core/service/pages.ts";
 import type {
@@ -39,6 +40,8 @@ import type {
 } from "../../core/service/sql.ts";
 import type { EncodedFields, ResultFormat } from "../../core/sql/values.ts";
 import { encodeMsgpack } from "../../net/server/api/msgpack_encode.ts";
+
+const CONSUMER = { name: "search", position: 12, updatedMs: 0, lagBytes: 0, lagMs: 0, isExpired: false };
 
 /**
  * A `NodeService` for tests of the HTTP layer. It records requests and returns canned responses, without SQL,
@@ -118,6 +121,18 @@ export class FakeNodeService implements NodeService {
   /** The fake's databases never change. */
   watch(): () => void {
     return () => {};
+  }
+
+  listConsumers(): Promise<Consumer[]> {
+    return this.#respond(() => [CONSUMER]);
+  }
+
+  acknowledge(_database: string, name: string, position = 12): Promise<Consumer> {
+    return this.#respond(() => ({ ...CONSUMER, name, position }));
+  }
+
+  deleteConsumer(_database: string, name: string): Promise<boolean> {
+    return this.#respond(() => name === CONSUMER.name);
   }
 
   changeIndex(name: string): number {

@@ -121,7 +121,7 @@ function parametersOf(route: Route): Json[] {
   if (route.path.includes("{token}")) {
     parameters.push({ name: "token", in: "path", required: true, schema: { type: "string" } });
   }
-  for (const name of ["id", "link", "module", "procedure"]) {
+  for (const name of ["id", "consumer", "link", "module", "procedure"]) {
     if (!route.path.includes(`{${name}}`)) continue;
     parameters.push({ name, in: "path", required: true, schema: { type: "string" } });
   }

@@ -386,6 +386,18 @@ export const Token = z.strictObject({
 export const TokenList = z.strictObject({ tokens: z.array(Token) });
 export const TokenId = z.strictObject({ id: z.string() });
 
+/** The lag and `expired` describe the node that responded. */
+export const Consumer = z.strictObject({
+  name: z.string(),
+  position: Index,
+  updated: z.string(),
+  lag_bytes: Count,
+  lag_ms: Count,
+  expired: z.boolean(),
+});
+export const ConsumerList = z.strictObject({ consumers: z.array(Consumer) });
+export const ConsumerDeletion = z.strictObject({ deleted: z.boolean() });
+
 /** A quota value. 0 means unlimited, and null means that the default for all databases applies. */
 const Limit = Count.nullable();
 export const Quota = z.strictObject({
@@ -513,6 +525,9 @@ export const RESPONSE_SCHEMAS = {
   Token,
   TokenList,
   TokenId,
+  Consumer,
+  ConsumerList,
+  ConsumerDeletion,
   Quota,
   QuotaList,
   SetQuotaAnswer,

@@ -1,4 +1,5 @@
 /** The routes of API version 1. This table drives both the router and the OpenAPI document. */
+import { CONSUMER_ROUTES } from "./consumer_routes.ts";
 import type { Route } from "./route.ts";
 import { BODY, CHANGE, LEADER, PAST, READ, STATEMENT, WRITE } from "./route_errors.ts";
 
@@ -303,6 +304,7 @@ export const ROUTES: readonly Route[] = [
     response: "CancelAnswer",
     errors: ["timeout"],
   },
+  ...CONSUMER_ROUTES,
   {
     id: "query",
     method: "POST",

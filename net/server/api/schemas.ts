@@ -344,6 +344,12 @@ export const HistoryQuery = z.strictObject({
     .optional(),
 });
 
+export const AcknowledgeQuery = TimeoutQuery.extend({
+  position: Index.optional().describe(
+    "The last index that the consumer has processed. If omitted, a new consumer starts at the current index.",
+  ),
+});
+
 /** The query schemas, keyed by the names used in the route table. */
 export const QUERY_SCHEMAS = {
   TimeoutQuery,
@@ -353,6 +359,7 @@ export const QUERY_SCHEMAS = {
   BackupQuery,
   CallQuery,
   HistoryQuery,
+  AcknowledgeQuery,
 } as const;
 
 export const REQUEST_SCHEMAS = {

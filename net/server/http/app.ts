@@ -41,6 +41,7 @@ import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
 import { query } from "./handlers/query.ts";
 import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
+import { acknowledge, deleteConsumer, listConsumers } from "./handlers/consumers.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
 import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
 import { createToken, listTokens, me, revokeToken } from "./handlers/tokens.ts";
@@ -133,6 +134,9 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   create_token: createToken,
   list_tokens: listTokens,
   revoke_token: revokeToken,
+  list_consumers: listConsumers,
+  acknowledge,
+  delete_consumer: deleteConsumer,
   list_quotas: listQuotas,
   set_quota: setQuota,
   list_compatibility: listCompatibility,

@@ -124,6 +124,11 @@ export class Exchange {
     return this.#inner;
   }
 
+  /** The consumer name in the path, not yet validated. */
+  get consumer(): string {
+    return this.#inner;
+  }
+
   /** The module and procedure names in the path, not yet validated. */
   get procedure(): readonly string[] {
     return this.#inner.split("/");

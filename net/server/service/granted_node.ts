@@ -73,6 +73,10 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   // Write permission is enough. Canceling discards another client's changes, but any writer could already
   // undo those changes.
   cancel: "write",
+  listConsumers: "read",
+  // Read permission is not enough. A consumer uses disk space, and moving or deleting it makes its owner miss changes.
+  acknowledge: "write",
+  deleteConsumer: "write",
   createDatabase: "schema",
   dropDatabase: "schema",
   restore: "schema",

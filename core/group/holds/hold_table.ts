@@ -1,0 +1,91 @@
+/**
+ * The table of history holds in the settings database. A row with no expiry time is a named consumer of the
+ * change feed. A row with an expiry time is a lease, which lapses unless a node renews it.
+ */
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Statement } from "../../sql/values.ts";
+
+/** The table name includes the format version. Older releases replicate the table without reading it. */
+const TABLE = "history_holds_1";
+const CREATE: Statement = {
+  sql:
+    `CREATE TABLE IF NOT EXISTS ${TABLE} (database TEXT, name TEXT, cluster TEXT NOT NULL, position INTEGER,
+    updated_ms INTEGER NOT NULL, expires_ms INTEGER, PRIMARY KEY (database, name)) STRICT, WITHOUT ROWID`,
+  parameters: [],
+};
+const IS_CONSUMER = "expires_ms IS NULL";
+const IS_KNOWN = `EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = ?2)`;
+/** The name of the lease that all readers of a database's change feed share. It is not a valid consumer name. */
+const READERS = "";
+
+export const SELECT_HOLDS = `SELECT database, name, cluster, position, updated_ms, expires_ms FROM ${TABLE}`;
+export const SELECT_CONSUMERS = `${SELECT_HOLDS} WHERE database = ? AND ${IS_CONSUMER} ORDER BY name`;
+
+export type HoldRow = readonly [
+  database: string,
+  name: string,
+  cluster: string,
+  position: LogIndex | null,
+  updatedMs: Milliseconds,
+  expiresMs: Milliseconds | null,
+];
+
+/** Keeps a database's history readable. It belongs to the name, so it survives a restore or a rollback. */
+export interface Hold {
+  readonly database: string;
+  readonly name: string;
+  /** The oldest index to keep readable. If undefined, the last `LIMITS.feedWindowMs` of history is kept. */
+  readonly position: LogIndex | undefined;
+  readonly updatedMs: Milliseconds;
+  /** The wall-clock time at which a lease lapses, or Infinity for a consumer. */
+  readonly expiresMs: Milliseconds;
+}
+
+/**
+ * Converts a row. If the settings were restored from another cluster, the position refers to a different Raft
+ * log. It becomes 0, which precedes every database, so that the consumer receives a reset.
+ */
+export function toHold(row: HoldRow, clusterId: string): Hold {
+  const [database, name, cluster, stored, updatedMs, expiresMs] = row;
+  const position = stored === null ? undefined : cluster === clusterId ? stored : 0;
+  return { database, name, position, updatedMs, expiresMs: expiresMs ?? Infinity };
+}
+
+/** Creates a consumer or moves it forward. Changes nothing if a new consumer would exceed a limit. */
+export function advanceConsumer(
+  { database, name, position, updatedMs }: Omit<Hold, "expiresMs"> & { readonly position: LogIndex },
+  clusterId: string,
+): Statement[] {
+  const count = `SELECT count(*) FROM ${TABLE} WHERE ${IS_CONSUMER}`;
+  const sql = `INSERT INTO ${TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL WHERE ${IS_KNOWN} OR
+      ((${count} AND database = ?1) < ${LIMITS.consumersPerDatabaseMax} AND (${count}) < ${LIMITS.historyHoldsMax})
+    ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = ?5 WHERE cluster != ?3 OR position < ?4`;
+  return [CREATE, { sql, parameters: [database, name, clusterId, position, updatedMs] }];
+}
+
+export function deleteConsumer(database: string, name: string): Statement {
+  const sql = `DELETE FROM ${TABLE} WHERE database = ? AND name = ? AND ${IS_CONSUMER}`;
+  return { sql, parameters: [database, name] };
+}
+
+/**
+ * Deletes the holds of databases that did not exist at `index`. A consumer with a later position belongs to a
+ * database that was created since then, and is kept.
+ */
+export function deleteOrphans(databases: readonly string[], index: LogIndex, clusterId: string): Statement {
+  const sql = `DELETE FROM ${TABLE} WHERE database IN (SELECT value FROM json_each(?))
+    AND (position <= ? OR cluster != ?)`;
+  return { sql, parameters: [JSON.stringify(databases), index, clusterId] };
+}
+
+/** Creates or renews the lease of a database's feed readers, and deletes lapsed leases. */
+export function renewLease(database: string, wallMs: Milliseconds, clusterId: string): Statement[] {
+  const sql = `INSERT OR REPLACE INTO ${TABLE} SELECT ?1, ?2, ?3, NULL, ?4, ?5 WHERE ${IS_KNOWN} OR
+    (SELECT count(expires_ms) FROM ${TABLE}) < ${LIMITS.historyHoldsMax}`;
+  return [
+    CREATE,
+    { sql: `DELETE FROM ${TABLE} WHERE expires_ms < ?`, parameters: [wallMs] },
+    { sql, parameters: [database, READERS, clusterId, wallMs, wallMs + LIMITS.feedLeaseMs] },
+  ];
+}

@@ -28,6 +28,7 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   peer_connection_lost: "debug",
   peer_not_accepted: "debug",
   peer_unreachable: "debug",
+  procedure_failed: "debug",
   procedure_printed: "debug",
   reply_malformed: "debug",
   scrub_done: "debug",

@@ -24,12 +24,6 @@ export interface ParsedCommand {
   readonly options: unknown;
 }
 
-/** The boolean flags of commands that also take positional arguments. */
-const BOOLEAN_FLAGS: ReadonlySet<string> = new Set(
-  COMMANDS.filter(({ args }) => args.length > 0).flatMap(({ options }) => options)
-    .filter(({ kind }) => kind === "boolean").map(({ name }) => `--${name}`),
-);
-
 /**
  * The placeholder for a boolean flag's optional value. It is hidden on each command's help page, because the
  * top-level help explains it.
@@ -81,7 +75,14 @@ export function parseCommandLine(
     databaseFlag: flags.database as string | undefined,
     defaultDatabase: defaultOf("database") as string | undefined,
   });
-  const reader = new OptionReader(command.options, { words: named, flags, environment, config, readFile });
+  const reader = new OptionReader(command.options, {
+    words: named,
+    allWords: words,
+    flags,
+    environment,
+    config,
+    readFile,
+  });
   return { command, options: command.read(reader) };
 }
 
@@ -154,7 +155,9 @@ function toCommanderOption(spec: OptionSpec, help: string): Option {
  * argument as the flag's value. The flag is left unchanged if the next argument really is a boolean value.
  */
 function withValue(word: string, at: number, argv: readonly string[]): string {
-  return BOOLEAN_FLAGS.has(word) && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;
+  const command = COMMANDS.find(({ name, args }) => name === argv[0] && args.length > 0);
+  const isBoolean = command?.options.some(({ kind, name }) => kind === "boolean" && word === `--${name}`);
+  return isBoolean && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;
 }
 
 /**

@@ -15,7 +15,7 @@ export interface Command<Options = unknown> {
   readonly summary: string;
   /**
    * The positional arguments, written `<required>` or `[optional]`. An argument with the same name as an
-   * option sets that option.
+   * option sets that option. The only argument may be `[name...]`, whose values are in `reader.allWords`.
    */
   readonly args: Arguments;
   readonly options: readonly OptionSpec[];

@@ -18,6 +18,7 @@ import { CERTS } from "./certs/certs.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
 import type { Command } from "./command.ts";
 import { DEMO } from "./demo/demo.ts";
+import { DEV } from "./dev/dev.ts";
 import { DIFF } from "./diff/diff.ts";
 import { ALERTS } from "./monitoring/alerts.ts";
 import { DASHBOARD } from "./monitoring/dashboard.ts";
@@ -37,7 +38,7 @@ import { VERSION } from "./version.ts";
 
 /** All commands under their headings, in the order that `--help` lists them. */
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
-  ["Running nodes:", [SERVE, CLUSTER, DEMO]],
+  ["Running nodes:", [SERVE, DEV, CLUSTER, DEMO]],
   ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, CREATE, DROP]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],

@@ -45,13 +45,13 @@ const NODE_GROUPS: OptionGroups = [
 /** Returns a command's options under their help headings. Options that belong to no group come first. */
 export function groupedOptions({ options }: Command): [heading: string, specs: OptionSpec[]][] {
   const has = (name: string): boolean => options.some((spec) => spec.name === name);
-  const groups = has("url") ? CLIENT_GROUPS : has("cluster-secret") ? NODE_GROUPS : [];
+  const groups = has("url") ? CLIENT_GROUPS : has("cors-origin") ? NODE_GROUPS : [];
   const named = groups.map(([heading, names]): [string, OptionSpec[]] => [
     heading,
     names.split(" ").flatMap((name) => options.filter((spec) => spec.name === name)),
   ]);
   const others = options.filter((spec) => !named.some(([, specs]) => specs.includes(spec)));
-  return [["Options:", others], ...named];
+  return [["Options:", others], ...named.filter(([, specs]) => specs.length > 0)];
 }
 
 /** Returns the usage line after the command's name. */

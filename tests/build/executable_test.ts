@@ -68,6 +68,22 @@ async function deployOrders(executable: BuiltExecutable, url: string): Promise<v
   assert.match(text.decode(again.stdout), /^main: .*(?:already|unchanged)/, "bundling is deterministic");
 }
 
+/** Checks that `walraft dev` can start its node, bundle a module and check its SQL without a registry. */
+async function developOrders(executable: BuiltExecutable): Promise<void> {
+  const port = freePorts(2);
+  const args = ["dev", "orders.ts", `--http=127.0.0.1:${port}`, `--raft=127.0.0.1:${port + 1}`];
+  await using child = executable.command(args, { NPM_CONFIG_REGISTRY: "http://registry.invalid" }).spawn();
+  const errors = new Response(child.stderr).text();
+  let printed = "";
+  for await (const chunk of child.stdout.pipeThrough(new TextDecoderStream())) {
+    printed += chunk;
+    if (/^ready /m.test(chunk)) child.kill("SIGINT");
+  }
+  assert.doesNotMatch(await errors, /error:|warning:/);
+  assert.match(printed, /^main: deployed orders with buy, stock/m);
+  assert.equal((await child.status).code, 0);
+}
+
 /** Checks that the executable includes the archive code, which is loaded lazily. */
 async function restoreNotes(executable: BuiltExecutable, url: string): Promise<void> {
   const level = `${executable.workDirectory}/notes/ltx/0`;
@@ -91,6 +107,7 @@ async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Pr
     assert.deepEqual((await call(url, "query", "SELECT a FROM t")).rows, [[42]]);
     await restoreNotes(executable, url);
     await deployOrders(executable, url);
+    await developOrders(executable);
     assert.deepEqual((await call(url, "execute", "CALL orders.stock('{\"item\":7}')")).rows, [["0", null]]);
     child.kill("SIGTERM");
     assert.equal((await child.status).code, 0);

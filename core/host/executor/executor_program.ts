@@ -57,7 +57,10 @@ export async function runExecutor(
     keeper: budget && new MemoryKeeper(processMemory(), budget.keptBytesMax),
     scripts: scriptsOf(
       given.scriptFile,
-      (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
+      {
+        onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
+        onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }),
+      },
       budget?.scripts,
     ),
     ...protocols,

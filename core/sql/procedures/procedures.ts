@@ -64,6 +64,7 @@ export class Procedures {
   readonly #modules: LoadedModules;
   readonly #code: SharedCode;
   readonly #counts: CallCounts;
+  readonly #onFailed: ScriptEngine["onFailed"];
   #deployed: SharedModule[] = [];
   /** Job metric increments from the open transaction. */
   readonly #uncommitted: (readonly [what: JobCount, amount: number])[] = [];
@@ -78,6 +79,7 @@ export class Procedures {
     this.#clock = clock;
     this.#code = code;
     this.#counts = counts;
+    this.#onFailed = engine?.onFailed;
     this.#modules = new LoadedModules(
       {
         session,
@@ -171,6 +173,7 @@ export class Procedures {
       return [writeCallResult(call, result), caller?.seesDiagnostics === false ? null : printed];
     } catch (error) {
       this.#counts.add("failedCalls", 1);
+      if (error instanceof NodeError) this.#onFailed?.(title, error.message);
       throw error;
     } finally {
       this.#counts.add("calls", 1);

@@ -6,6 +6,8 @@ export const SCRIPT_FILE_NAME = "module.js";
 export interface ScriptEngine {
   /** Receives each call's printed output, for the server log. */
   readonly onPrinted?: ((procedure: string, printed: string) => void) | undefined;
+  /** Receives the error message of each failed call, for the server log. */
+  readonly onFailed?: ((procedure: string, error: string) => void) | undefined;
   /** Whether `--memory` has lowered the size limit of each memory. */
   readonly isLowered?: boolean | undefined;
   /**

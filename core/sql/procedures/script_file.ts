@@ -23,12 +23,12 @@ export function scriptFile(): string {
 /** Returns the script engine for this process. QuickJS is loaded on first use. */
 export function scriptsOf(
   file: string = scriptFile(),
-  onPrinted?: ScriptEngine["onPrinted"],
+  listeners: Pick<ScriptEngine, "onPrinted" | "onFailed"> = {},
   limits?: ScriptLimits,
 ): ScriptEngine {
   let open: (() => Promise<ScriptMemory>) | undefined;
   return {
-    onPrinted,
+    ...listeners,
     isLowered: limits !== undefined && limits.memoryBytesMax < LIMITS.procedureMemoryBytesMax,
     async open() {
       const { quickJs } = await import("./quickjs.ts");

@@ -1,17 +1,9 @@
-/** Runs one node of a development cluster as a child process. */
-import type { Output } from "../terminal/output.ts";
-import type { PlannedNode } from "./cluster_plan.ts";
+/** Runs a development node as a child process. */
 
-/** Longer lines of a node's output are split at this length. */
-const LINE_CHARACTERS_MAX = 16 * 1024;
-/**
- * If an event has been renamed, a node logs it twice: under the new name and under the former name. This
- * pattern matches the line with the former name, so that the line can be hidden on a terminal.
- */
-const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
+/** Longer lines of a node's output are split at this length, which exceeds any log event. */
+const LINE_CHARACTERS_MAX = 128 * 1024;
 
 export class ChildNode {
-  readonly node: PlannedNode;
   readonly #process: Deno.ChildProcess;
   /**
    * The node's standard input, which stays open while the node runs. The node watches for this pipe to close,
@@ -24,14 +16,11 @@ export class ChildNode {
   readonly ended: Promise<Deno.CommandStatus>;
 
   constructor(
-    node: PlannedNode,
     command: readonly string[],
     environment: Record<string, string>,
-    output: Output,
-    nameWidth: number,
+    pass: (line: string) => void,
   ) {
     const [program, ...args] = command as [string, ...string[]];
-    this.node = node;
     this.#process = new Deno.Command(program, {
       args,
       env: environment,
@@ -41,10 +30,6 @@ export class ChildNode {
       stderr: "piped",
     }).spawn();
     this.#stdin = this.#process.stdin;
-    const prefix = `${node.name.padEnd(nameWidth)} | `;
-    const pass = (line: string): void => {
-      if (!output.isErrorTerminal || !FORMER_NAME_LINE.test(line)) output.stderr(`${prefix}${line}\n`);
-    };
     this.#printed = Promise.all([
       passLines(this.#process.stdout, pass),
       passLines(this.#process.stderr, pass),

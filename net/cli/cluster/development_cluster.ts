@@ -6,6 +6,13 @@ import { type CommandContext, EXIT } from "../command.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import { parseHostPort } from "../../common/host_port.ts";
 
+type ClusterNode = ChildNode & { readonly node: PlannedNode };
+
+/**
+ * If an event has been renamed, a node logs it twice: under the new name and under the former name. This
+ * pattern matches the line with the former name, so that the line can be hidden on a terminal.
+ */
+const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 /** The startup timeout. A cluster that is not ready by then is unlikely to recover. */
 const READY_MS_MAX = 60_000;
 const POLL_MS = 50;
@@ -36,13 +43,13 @@ export class DevelopmentCluster {
   readonly #options: ClusterOptions;
   readonly #context: CommandContext;
   readonly #nodes: readonly PlannedNode[];
-  readonly #children = new Map<string, ChildNode>();
+  readonly #children = new Map<string, ClusterNode>();
   /** One promise per child, which resolves after the child exits. */
   readonly #watching: Promise<void>[] = [];
   /** Aborted when the cluster stops or fails to start. */
   readonly #stopping = new AbortController();
   /** The children that were killed on purpose. Their exit is not reported. */
-  readonly #expected = new Set<ChildNode>();
+  readonly #expected = new Set<ClusterNode>();
   #isStarting = true;
   readonly #describeStart: (node: PlannedNode, pid: number) => string;
 
@@ -132,14 +139,19 @@ export class DevelopmentCluster {
     const command = [...this.#context.selfCommand, ...node.serveArgs];
     const environment = nodeEnvironment(this.#context.environment, this.#options);
     const nameWidth = this.#nodes.reduce((width, each) => Math.max(width, each.name.length), 0);
-    const child = new ChildNode(node, command, environment, this.#context.output, nameWidth);
+    const { output } = this.#context;
+    const started = new ChildNode(command, environment, (line) => {
+      if (output.isErrorTerminal && FORMER_NAME_LINE.test(line)) return;
+      output.stderr(`${node.name.padEnd(nameWidth)} | ${line}\n`);
+    });
+    const child = Object.assign(started, { node });
     this.#children.set(node.name, child);
     this.#context.output.stdout(`${this.#describeStart(node, child.pid)}\n`);
     this.#watching.push(this.#watch(child));
   }
 
   /** Reports an unexpected exit, and restarts the node if `--restart` is set. */
-  async #watch(child: ChildNode): Promise<void> {
+  async #watch(child: ClusterNode): Promise<void> {
     await child.ended;
     // During startup, `#untilReady` reports the exit.
     if (this.#stopping.signal.aborted || this.#isStarting || this.#expected.has(child)) return;
@@ -215,7 +227,7 @@ function describeNode({ name, url, raftAddress, dataDirectory }: PlannedNode, pi
   return `${name} pid ${pid} ${url} raft ${raftAddress} data ${dataDirectory}`;
 }
 
-function describeEnd(child: ChildNode): string {
+function describeEnd(child: ClusterNode): string {
   return `${child.node.name} (pid ${child.pid}) exited with ${child.exitReason}`;
 }
 

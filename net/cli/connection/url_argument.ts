@@ -54,7 +54,9 @@ export function nameArguments(
     throw new UsageError(`missing required argument '${missing.slice(1, -1)}': ${form}`);
   }
   const surplus = placed[names.length];
-  if (surplus !== undefined) throw new UsageError(`too many arguments: "${surplus}" is not expected`);
+  if (surplus !== undefined && !names.at(-1)?.endsWith("...]")) {
+    throw new UsageError(`too many arguments: "${surplus}" is not expected`);
+  }
   return Object.fromEntries(command.args.map(({ name }) => [
     name.slice(1, -1),
     names.includes(name) ? placed[names.indexOf(name)] : database,

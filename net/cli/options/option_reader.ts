@@ -73,6 +73,11 @@ export class OptionReader {
     return this.#sources.words ?? {};
   }
 
+  /** The positional arguments in order. */
+  get allWords(): readonly string[] {
+    return this.#sources.allWords ?? [];
+  }
+
   /** Returns the values of the given options. */
   valuesOf<Specs extends readonly OptionSpec[]>(specs: Specs): OptionValues<Specs> {
     const values = specs.map((spec) => {

@@ -79,6 +79,8 @@ export type OptionValue = string | number | boolean | readonly string[];
 export interface OptionSources {
   /** The positional arguments, which override flags. An omitted argument is undefined. */
   readonly words?: Readonly<Record<string, string | undefined>>;
+  /** The positional arguments in order. */
+  readonly allWords?: readonly string[];
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** The parsed config file. */

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { messageOf } from "../terminal/describe_error.ts";
 import { explainBundling } from "./bundle_errors.ts";
-import { joinWithDeno, needsDeno } from "./deno_project.ts";
+import { denoImports, joinWithDeno, needsDeno } from "./deno_project.ts";
 import { findEsbuild } from "./esbuild.ts";
 import { libraryFiles } from "./library_files.ts";
 import { storedMap } from "./source_map.ts";
@@ -28,10 +28,18 @@ export interface BundledModule {
  * problem in the module.
  */
 export async function bundleModule(path: string): Promise<BundledModule> {
+  return (await buildModule(path, { listsSources: false })).module;
+}
+
+/** Like `bundleModule`, but can also list the files that the module imports, except for packages. */
+export async function buildModule(
+  path: string,
+  { listsSources }: { readonly listsSources: boolean },
+): Promise<{ readonly module: BundledModule; readonly sources: readonly string[] }> {
   const file = await Deno.realPath(path).catch((cause) => {
     throw new Error(`Cannot read the module: ${cause.message}`, { cause });
   });
-  const directory = await Deno.makeTempDir({ prefix: "walraft-deploy-" });
+  const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-deploy-" }));
   const joined = needsDeno(file) ? `${directory}/joined.js` : undefined;
   try {
     const esbuild = await findEsbuild(dirname(file));
@@ -45,7 +53,9 @@ export async function bundleModule(path: string): Promise<BundledModule> {
     const code = parts.hasMore || parts.setsGlobals ? await link(bundle, parts) : first;
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
     const map = storedMap(await Deno.readTextFile(`${directory}/${OUTPUT}.map`), directory, file);
-    return { hash: digest.toHex(), code, map };
+    const inputs = !listsSources ? [] : await (joined ? denoImports(file) : linkedFiles(bundle));
+    const sources = inputs.filter((each) => !each.startsWith(directory) && !each.includes("/node_modules/"));
+    return { module: { hash: digest.toHex(), code, map }, sources };
   } catch (error) {
     const text = joined !== undefined && existsSync(joined) ? await Deno.readTextFile(joined) : undefined;
     throw new Error(`Cannot deploy ${path}: ${explainBundling(messageOf(error), text)}`, { cause: error });
@@ -68,6 +78,11 @@ interface Parts {
   readonly hasMore: boolean;
   /** Whether to define all provided globals as properties of `globalThis`. */
   readonly setsGlobals: boolean;
+}
+
+async function linkedFiles({ file, directory }: Bundle): Promise<string[]> {
+  const { inputs } = JSON.parse(await Deno.readTextFile(`${directory}/meta.json`)) as { inputs: object };
+  return Object.keys(inputs).map((input) => resolve(dirname(file), input));
 }
 
 /** Bundles the module together with the procedure library. */
@@ -108,6 +123,7 @@ async function link(
       "--loader:.sql=text",
       `--alias:walraft/procedures=${library}`,
       `--inject:${globals}`,
+      `--metafile=${directory}/meta.json`,
       `--outfile=${output}`,
     ],
     cwd: dirname(file),

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { lendEsbuild } from "./esbuild.ts";
 import { denoDirectory, runDeno } from "./own_deno.ts";
 
@@ -24,11 +25,7 @@ export function needsDeno(file: string): boolean {
  * failure.
  */
 export async function joinWithDeno(file: string, output: string, esbuild: string): Promise<void> {
-  // If a walraft build includes its own Deno, it overrides DENO_DIR and saves the user's value in
-  // WALRAFT_USER_DENO_DIR.
-  const denoDir = await denoDirectory({
-    denoDir: Deno.env.get("WALRAFT_USER_DENO_DIR") ?? Deno.env.get("DENO_DIR") ?? "",
-  });
+  const denoDir = await denoDirectory({ denoDir: userDenoDir() });
   lendEsbuild(esbuild, denoDir);
   const args = [
     "bundle",
@@ -42,4 +39,18 @@ export async function joinWithDeno(file: string, output: string, esbuild: string
     denoDir,
   });
   if (!success) throw new Error(error);
+}
+
+/** Returns the local files in a module's import graph. */
+export async function denoImports(file: string): Promise<string[]> {
+  const options = { cwd: dirname(file), denoDir: userDenoDir() };
+  const { success, output, error } = await runDeno(["info", "--json", file], options);
+  if (!success) throw new Error(error);
+  const { modules } = JSON.parse(output) as { modules: { specifier: string }[] };
+  return modules.flatMap(({ specifier }) => specifier.startsWith("file:") ? [fileURLToPath(specifier)] : []);
+}
+
+/** A walraft build that includes its own Deno overrides DENO_DIR, and saves the user's value. */
+function userDenoDir(): string {
+  return Deno.env.get("WALRAFT_USER_DENO_DIR") ?? Deno.env.get("DENO_DIR") ?? "";
 }

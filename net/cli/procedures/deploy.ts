@@ -9,7 +9,7 @@ import { describeError } from "../terminal/describe_error.ts";
 import { deploying } from "./call_modules.ts";
 
 /** The result of `modules.deploy`. */
-interface Deployed {
+export interface Deployed {
   readonly procedures: readonly string[];
   /** False if the database already had this version. */
   readonly changed: boolean;
@@ -58,7 +58,9 @@ export const DEPLOY = clientCommand({
   notes:
     `After deploying orders.ts, any client can run a procedure with CALL orders.buy('{"item":7}'). The file can import
 other files and its project's packages. If one database fails, the others continue; run the command again to
-finish. Databases that already have this version are skipped.`,
+finish. Databases that already have this version are skipped.
+
+Static SQL that does not prepare against the schema of the first deployed database causes a warning.`,
   read({ database, databases, ...given }) {
     const names = database === undefined ? databases : [database, ...databases];
     if (names.length > 0) return { ...given, databases: names };
@@ -66,17 +68,22 @@ finish. Databases that already have this version are skipped.`,
       "Cannot deploy: specify the databases, such as --database shop or --databases 'customer-*'",
     );
   },
-  async run({ file, databases, name = nameOf(file), concurrency }, { client, output, signal }) {
+  async run(options, { client, output, signal }) {
+    const { file, databases, name = moduleNameOf(file), concurrency } = options;
     const { bundleModule } = await import("./bundle_module.ts");
     const module = { name, ...await bundleModule(file) };
     const counts = { changed: 0, same: 0, failed: 0, left: 0 };
     const isOne = databases.length === 1 && !databases[0]!.includes("*");
     const send = deploying<Deployed>(module, { signal });
     const deploy = (database: string) => send(client.database(database));
+    let sample: string | undefined;
     const notify = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
       counts.left = left;
+      if (result !== undefined) sample ??= database;
       counts[result === undefined ? "failed" : result.changed ? "changed" : "same"]++;
-      if (result?.changed || (result && isOne)) output.stdout(`${database}: ${describe(name, result)}\n`);
+      if (result?.changed || (result && isOne)) {
+        output.stdout(`${database}: ${describeDeployed(name, result)}\n`);
+      }
       if (error !== undefined) output.stderr(`${database}: ${describeError(error)}\n`);
     };
     const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report));
@@ -85,6 +92,12 @@ finish. Databases that already have this version are skipped.`,
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof AggregateError)) throw error;
+    }
+    if (sample !== undefined) {
+      const { preparingIn, sqlWarnings } = await import("./sql_warnings.ts");
+      const warnings = await sqlWarnings(file, module, preparingIn(sample, options, signal))
+        .catch((error) => [`warning: the module's SQL was not checked: ${describeError(error)}`]);
+      for (const warning of warnings) output.stderr(`${warning}\n`);
     }
     const { changed, same, failed, left } = counts;
     const rest = left === 0 ? "" : `, ${left} not tried`;
@@ -95,7 +108,7 @@ finish. Databases that already have this version are skipped.`,
   },
 });
 
-function describe(name: string, { procedures, changed, applied }: Deployed): string {
+export function describeDeployed(name: string, { procedures, changed, applied }: Deployed): string {
   if (!changed) return `already has this version of ${name}`;
   const migrations = applied === 0
     ? ""
@@ -104,6 +117,6 @@ function describe(name: string, { procedures, changed, applied }: Deployed): str
 }
 
 /** Derives a module name from a file name by removing the extension and replacing invalid characters with `_`. */
-function nameOf(file: string): string {
+export function moduleNameOf(file: string): string {
   return file.replace(/^.*\//, "").replace(/\.\w+$/, "").replace(/\W/g, "_");
 }

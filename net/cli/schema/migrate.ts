@@ -145,7 +145,7 @@ function hintFor(error: Error): string {
 }
 
 /** Returns a message prefix with the file name of the failed migration. */
-function placeOf(error: Error, files: readonly MigrationFile[]): string {
+export function placeOf(error: unknown, files: readonly MigrationFile[]): string {
   const number = isWalraftError(error) ? error.details.migration : undefined;
   return typeof number === "number" ? `${files[number - 1]?.name}: ` : "";
 }

@@ -70,8 +70,8 @@ async function findNames(
   );
 }
 
-/** Omits the `._NAME` metadata files that macOS adds to archives and shared drives. */
+/** Omits the `._NAME` metadata files that macOS adds to shared drives, and the `.#NAME` locks of Emacs. */
 async function list(directory: string): Promise<string[]> {
   const entries = await Array.fromAsync(Deno.readDir(directory));
-  return entries.map(({ name }) => name).filter((name) => !name.startsWith("._")).sort();
+  return entries.map(({ name }) => name).filter((name) => !/^\.[_#]/.test(name)).sort();
 }

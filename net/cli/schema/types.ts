@@ -1,8 +1,8 @@
-import { isWalraftError } from "../../client/mod.ts";
+import { type Database, isWalraftError } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
-import { type ColumnInfo, rowInterfaces } from "./row_interfaces.ts";
+import { type ColumnInfo, type IntegerType, rowInterfaces } from "./row_interfaces.ts";
 import { IS_USER_OBJECT } from "./user_objects.ts";
 
 /** The user's tables and views, without the shadow tables of virtual tables. */
@@ -27,43 +27,52 @@ interface ColumnRow extends Pick<ColumnInfo, "name" | "type" | "defaultSql"> {
   readonly nullable: number;
 }
 
+export const INTEGERS = {
+  kind: "text",
+  name: "integers",
+  value: "TYPE",
+  default: "number",
+  choices: ["number", "bigint"],
+  help: "type for integer columns; match the client's integers option",
+} as const;
+
 export const TYPES = clientCommand({
   name: "types",
   summary: "generate TypeScript types from a database's schema",
   args: [URL_ARGUMENT, DATABASE_ARGUMENT],
-  options: [
-    {
-      kind: "text",
-      name: "integers",
-      value: "TYPE",
-      default: "number",
-      choices: ["number", "bigint"],
-      help: "type for integer columns; match the client's integers option",
-    },
-  ],
+  options: [INTEGERS],
   examples: ["walraft types shop > shop_schema.ts"],
   notes:
     `Save the output to a file and use the types in queries, as in db.query<Customer>("SELECT * FROM customer").`,
   endsWithReader: true,
   async run({ database, integers }, { client, output, signal }) {
-    const db = client.database(database);
-    const relations = await db.query<{ name: string; type: string }>(RELATIONS, [], { signal });
-    const columns: ColumnInfo[] = [];
-    for (const { name: relation, type } of relations.rows) {
-      try {
-        const { rows } = await db.query<ColumnRow>(COLUMNS, [relation], { signal });
-        for (const { nullable, ...column } of rows) {
-          columns.push({ ...column, relation, isNullable: nullable === 1 });
-        }
-      } catch (error) {
-        if (!isWalraftError(error, "sql_error")) throw error;
-        const kind = type === "view" ? "view" : "table";
-        output.stderr(
-          `Skipped ${kind} ${relation}, which cannot be queried; fix or drop it: ${error.message}\n`,
-        );
-      }
-    }
-    output.stdout(rowInterfaces(database, columns, integers));
+    const onSkipped = (note: string): void => output.stderr(`${note}\n`);
+    output.stdout(await generateTypes(client.database(database), integers, signal, onSkipped));
     return EXIT.ok;
   },
 });
+
+export async function generateTypes(
+  db: Database,
+  integers: IntegerType,
+  signal: AbortSignal,
+  onSkipped: (note: string) => void,
+): Promise<string> {
+  const relations = await db.query<{ name: string; type: string }>(RELATIONS, [], { signal });
+  const columns: ColumnInfo[] = [];
+  for (const { name: relation, type } of relations.rows) {
+    try {
+      const { rows } = await db.query<ColumnRow>(COLUMNS, [relation], { signal });
+      for (const { nullable, ...column } of rows) {
+        columns.push({ ...column, relation, isNullable: nullable === 1 });
+      }
+    } catch (error) {
+      if (!isWalraftError(error, "sql_error")) throw error;
+      const kind = type === "view" ? "view" : "table";
+      onSkipped(
+        `Skipped ${kind} ${relation}, which cannot be queried; fix or drop it: ${error.message}`,
+      );
+    }
+  }
+  return rowInterfaces(db.name, columns, integers);
+}

@@ -1,0 +1,104 @@
+import { command } from "../command.ts";
+import { NODE_TUNING, tuningFlags } from "../node/node_options.ts";
+import { SERVE_OPTIONS } from "../node/serve.ts";
+import { type OptionSpec, optionText } from "../options/option_spec.ts";
+import { CONFIG } from "../options/shared_options.ts";
+import { moduleNameOf } from "../procedures/deploy.ts";
+import { INTEGERS } from "../schema/types.ts";
+import type { TokenFile } from "../../common/token_file.ts";
+import { UsageError } from "../../common/usage_error.ts";
+
+/** The files that `walraft dev` keeps in sync with a database. */
+export interface ProjectFiles {
+  readonly modules: readonly string[];
+  readonly migrations: string | undefined;
+  readonly types: string | undefined;
+  readonly integers: "number" | "bigint";
+  readonly database: string;
+}
+
+export interface DevOptions extends ProjectFiles {
+  readonly data: string;
+  readonly reset: boolean;
+  readonly logLevel: string;
+  readonly token: string | undefined;
+  readonly tokenFile?: TokenFile;
+  /** The options to pass to `walraft serve`. */
+  readonly flags: readonly string[];
+}
+
+const NETWORK: readonly OptionSpec[] = SERVE_OPTIONS.filter(({ name }) =>
+  ["http", "raft", "advertise-http", "listen"].includes(name)
+);
+/** The node options that matter only with several nodes or in production, or that `dev` sets itself. */
+const OMITTED = /^(?:cluster-secret|archive|election-|heartbeat-|lease-|checkpoint-|log-|cache-|readers)/;
+
+const OWN = [
+  { kind: "text", name: "migrations", value: "DIR", help: "directory of .sql migrations to apply and watch" },
+  {
+    kind: "text",
+    name: "types",
+    value: "FILE",
+    help: "file to keep updated with the schema's TypeScript types",
+  },
+  INTEGERS,
+  {
+    kind: "text",
+    name: "database",
+    value: "NAME",
+    default: "main",
+    help: "database to migrate and deploy to",
+  },
+  {
+    kind: "text",
+    name: "data",
+    value: "DIR",
+    default: ".walraft",
+    help: "directory for the development data",
+  },
+  { kind: "boolean", name: "reset", default: false, help: "drop the database first, with all its data" },
+  {
+    kind: "text",
+    name: "log-level",
+    value: "LEVEL",
+    default: "warn",
+    choices: ["debug", "info", "warn", "error"],
+    help: "minimum level of server log lines; procedure output is always printed",
+  },
+] as const satisfies readonly OptionSpec[];
+
+export const DEV = command({
+  name: "dev",
+  summary: "run one node, and redeploy modules and migrations when they change",
+  args: [{ name: "[modules...]", help: "TypeScript or JavaScript files that export procedures({ … })" }],
+  options: [...OWN, ...NETWORK, ...NODE_TUNING.filter(({ name }) => !OMITTED.test(name)), CONFIG],
+  examples: [
+    "walraft dev board.ts --migrations migrations --types db.ts",
+    "walraft dev board.ts mail.ts --database team --cors-origin http://localhost:5173",
+  ],
+  notes:
+    `Whenever a migration, a module or a file that it imports changes, the command applies new migrations, deploys the
+modules and regenerates the types. If a step fails, it prints the error and waits for the next change. It also prints
+the console.log output and the errors of all procedures, including timers.
+
+The command prints "ready URL" after the first pass. Signed tokens require an admin token, so if they are enabled
+without --token, one is generated in DIR/admin-token. Ctrl-C or SIGTERM stops the node cleanly (exit code 0).`,
+  endsBySignal: true,
+  read(_given, reader): DevOptions {
+    const modules = reader.allWords;
+    const names = modules.map(moduleNameOf);
+    const twice = names.find((name, at) => names.indexOf(name) !== at);
+    if (twice !== undefined) {
+      throw new UsageError(`Cannot deploy two modules named ${twice}: rename one of the files`);
+    }
+    const network = reader.given.filter(({ spec }) => NETWORK.includes(spec));
+    const flags = network.map((option) => `--${option.spec.name}=${optionText(option)}`);
+    return {
+      ...reader.valuesOf(OWN),
+      ...reader.tokens(),
+      modules,
+      flags: [...flags, ...tuningFlags(reader)],
+    };
+  },
+  run: async (options, context) => await (await import("./run_dev.ts")).runDev(options, context),
+});

@@ -1,0 +1,151 @@
+/** Applies a project's migrations, deploys its modules and generates its types. */
+import { existsSync, readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { type Database, isWalraftError } from "../../client/mod.ts";
+import type { ConnectionOptions } from "../connection/client_command.ts";
+import { buildModule } from "../procedures/bundle_module.ts";
+import { deploying } from "../procedures/call_modules.ts";
+import { type Deployed, describeDeployed, moduleNameOf } from "../procedures/deploy.ts";
+import { preparingIn, sqlWarnings } from "../procedures/sql_warnings.ts";
+import { placeOf } from "../schema/migrate.ts";
+import { type MigrationFile, readMigrationFiles } from "../schema/migration_files.ts";
+import { generateTypes } from "../schema/types.ts";
+import { describeError } from "../terminal/describe_error.ts";
+import type { Output } from "../terminal/output.ts";
+import type { ProjectFiles } from "./dev.ts";
+
+export interface ProjectDeps {
+  readonly db: Database;
+  readonly connection: ConnectionOptions;
+  readonly output: Output;
+  readonly signal: AbortSignal;
+}
+
+/** Matches a script that has only white space and comments. */
+const BLANK = /^(?:\s|--[^\n]*(?:\n|$))*$/;
+const GENERATED = /^(?:\/\/ Row types for |\s*$)/;
+
+export class Project {
+  readonly #files: ProjectFiles;
+  readonly #deps: ProjectDeps;
+  /** The source files of each module, as of its last successful bundling. */
+  readonly #sources: Map<string, readonly string[]>;
+  readonly #unbundled = new Set<string>();
+  /** The errors and warnings that each step printed last. */
+  readonly #problems = new Map<string, string>();
+  #isEdited = false;
+
+  constructor(files: ProjectFiles, deps: ProjectDeps) {
+    this.#files = files;
+    this.#deps = deps;
+    this.#sources = new Map(files.modules.map((path) => [path, [path]]));
+  }
+
+  get hasUnknownImports(): boolean {
+    return this.#unbundled.size > 0;
+  }
+
+  /** Returns the files whose changes require a sync. */
+  paths(): string[] {
+    const { migrations } = this.#files;
+    const scripts = migrations === undefined ? [] : [migrations, ...scriptsIn(migrations)];
+    return [...scripts, ...[...this.#sources.values()].flat()];
+  }
+
+  /**
+   * Prints errors instead of throwing them. Modules are deployed only if the migrations succeed.
+   * @param isEdited whether the user saved a file; if not, only new errors and warnings are printed
+   */
+  async sync(isEdited: boolean): Promise<void> {
+    this.#isEdited = isEdited;
+    const { migrations, modules, types } = this.#files;
+    const isMigrated = migrations === undefined ||
+      await this.#step(migrations, (notes) => this.#migrate(migrations, notes));
+    for (const path of isMigrated ? modules : []) {
+      await this.#step(path, (notes) => this.#deploy(path, notes));
+    }
+    if (types !== undefined) await this.#step(types, (notes) => this.#writeTypes(types, notes));
+  }
+
+  /** @param work adds its warnings to `notes`, and returns a description of its change, if any */
+  async #step(path: string, work: (notes: string[]) => Promise<string | undefined>): Promise<boolean> {
+    const { output, signal } = this.#deps;
+    const notes: string[] = [];
+    let [change, isDone]: [string | undefined, boolean] = [undefined, false];
+    try {
+      change = await work(notes);
+      isDone = true;
+    } catch (error) {
+      signal.throwIfAborted();
+      notes.push(`error: ${describeError(error)}${adviceFor(error)}`);
+    }
+    const [before = "", problems] = [this.#problems.get(path), notes.map((note) => `${note}\n`).join("")];
+    this.#problems.set(path, problems);
+    if (change !== undefined) output.stdout(`${change}\n`);
+    else if (problems === "" && before !== "") output.stdout(`${path}: no more errors or warnings\n`);
+    if (problems !== "" && (problems !== before || this.#isEdited)) output.stderr(problems);
+    return isDone;
+  }
+
+  async #migrate(path: string, notes: string[]): Promise<string | undefined> {
+    const { db, signal } = this.#deps;
+    const isEmpty = existsSync(`${path}/.`) && scriptsIn(path).length === 0;
+    const onSkipped = (name: string, reason: string): void => void notes.push(`Skipped ${name}: ${reason}`);
+    const files: MigrationFile[] = isEmpty ? [] : await readMigrationFiles(path, onSkipped);
+    // A new file is usually saved before its SQL is written. Once applied, it could no longer be edited.
+    while (files.length > 0 && BLANK.test(files.at(-1)!.sql)) files.pop();
+    try {
+      const count = await db.migrate(files.map(({ sql }) => sql), { signal });
+      if (count === 0) return undefined;
+      return `${db.name}: applied ${files.slice(-count).map(({ name }) => name).join(", ")}`;
+    } catch (cause) {
+      throw new Error(`${placeOf(cause, files)}${describeError(cause)}`, { cause });
+    }
+  }
+
+  async #deploy(path: string, notes: string[]): Promise<string | undefined> {
+    const { db, connection, signal } = this.#deps;
+    this.#unbundled.add(path);
+    const { module, sources } = await buildModule(path, { listsSources: true });
+    this.#unbundled.delete(path);
+    this.#sources.set(path, [path, ...sources]);
+    const name = moduleNameOf(path);
+    const deployed = await deploying<Deployed>({ name, ...module }, { signal })(db);
+    for (const note of await sqlWarnings(path, module, preparingIn(db.name, connection, signal))) {
+      notes.push(note);
+    }
+    return deployed.changed ? `${db.name}: ${describeDeployed(name, deployed)}` : undefined;
+  }
+
+  async #writeTypes(path: string, notes: string[]): Promise<string | undefined> {
+    const { db, signal } = this.#deps;
+    const text = await generateTypes(db, this.#files.integers, signal, (note) => notes.push(note));
+    const before = existsSync(path) ? await Deno.readTextFile(path) : "";
+    if (text === before) return undefined;
+    if (!GENERATED.test(before)) {
+      throw new Error(
+        `Cannot overwrite ${path}: walraft did not generate it; choose another file for --types`,
+      );
+    }
+    await Deno.mkdir(dirname(path), { recursive: true });
+    await Deno.writeTextFile(path, text);
+    return `wrote ${path}`;
+  }
+}
+
+function adviceFor(error: unknown): string {
+  const failure = isWalraftError(error) ? error : (error as Error).cause;
+  return isWalraftError(failure) && failure.details.migration && /with different SQL/.test(failure.message)
+    ? "\nTo apply the edited migration instead, restart with --reset, which deletes the database's data."
+    : "";
+}
+
+function scriptsIn(directory: string): string[] {
+  try {
+    const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+    return names.filter((name) => /\.sql$/i.test(name)).sort().map((name) => `${directory}/${name}`);
+  } catch {
+    // The path is a single file, or it is missing, which `readMigrationFiles` reports.
+    return [];
+  }
+}

@@ -1,0 +1,77 @@
+/** Runs the node of `walraft dev` as a child process, and keeps its database in sync with the project. */
+import { existsSync } from "node:fs";
+import { isWalraftError } from "../../client/mod.ts";
+import { ChildNode } from "../cluster/child_node.ts";
+import { nodeEnvironment } from "../cluster/cluster_plan.ts";
+import { type CommandContext, EXIT } from "../command.ts";
+import { openClient } from "../connection/client_command.ts";
+import type { DevOptions } from "./dev.ts";
+import { DevLog } from "./dev_log.ts";
+import { Project } from "./project.ts";
+import { watchProject } from "./watch_project.ts";
+
+const REQUEST_MS = 60_000;
+
+export async function runDev(options: DevOptions, context: CommandContext): Promise<number> {
+  const { output, signal } = context;
+  const { data, flags } = options;
+  createDataDirectory(data);
+  const generated = options.token === undefined && flags.some((flag) => flag.startsWith("--jw"));
+  const token = generated ? storedToken(`${data}/admin-token`) : options.token;
+  const log = new DevLog(options.logLevel, output);
+  // The node has its own subdirectory, so that WALRAFT_DATA can never select the data of a real node.
+  const serve = ["serve", `--data=${data}/dev-node`, ...flags, "--log-level=debug", "--log-format=json"];
+  const node = new ChildNode(
+    [...context.selfCommand, ...serve, "--exit-with-parent=true"],
+    nodeEnvironment(context.environment, { ...options, token, clusterSecrets: [] }),
+    (line) => log.print(line),
+  );
+  const exited = new AbortController();
+  const ended = node.ended.finally(() => exited.abort());
+  const stop = AbortSignal.any([signal, exited.signal]);
+  try {
+    const url = await log.started(stop);
+    if (generated) output.stdout(`admin token: ${data}/admin-token\n`);
+    await develop(url, { ...options, token }, { ...context, signal: stop });
+  } catch (error) {
+    if (!stop.aborted) throw error;
+  } finally {
+    node.kill("SIGTERM");
+    await ended;
+  }
+  const { code } = await ended;
+  if (signal.aborted || code === EXIT.ok) return EXIT.ok;
+  if (code === EXIT.usage) return code;
+  throw new Error(`The node exited with ${node.exitReason}`);
+}
+
+async function develop(url: string, options: DevOptions, { output, signal }: CommandContext): Promise<void> {
+  const { database, token } = options;
+  const connection = { urls: [url], token, timeoutMs: REQUEST_MS };
+  const client = openClient(connection, output, { discover: false });
+  if (options.reset) {
+    try {
+      await client.dropDatabase(database, { signal });
+      output.stdout(`${database}: dropped\n`);
+    } catch (error) {
+      if (!isWalraftError(error, "database_not_found")) throw error;
+    }
+  }
+  await client.createDatabase(database, { ifNotExists: true, signal });
+  const project = new Project(options, { db: client.database(database), connection, output, signal });
+  const onReady = (): void => output.stdout(`ready ${url} (database ${database}, console ${url}/console/)\n`);
+  await watchProject(project, onReady, signal);
+}
+
+function createDataDirectory(path: string): void {
+  if (existsSync(path)) return;
+  Deno.mkdirSync(path, { recursive: true });
+  Deno.writeTextFileSync(`${path}/.gitignore`, "*\n");
+}
+
+function storedToken(path: string): string {
+  if (!existsSync(path)) {
+    Deno.writeTextFileSync(path, `${crypto.getRandomValues(new Uint8Array(32)).toHex()}\n`, { mode: 0o600 });
+  }
+  return Deno.readTextFileSync(path).trim();
+}

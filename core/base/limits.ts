@@ -438,6 +438,16 @@ export const LIMITS = {
   archivesKnownMax: 10_000,
   /** Maximum length of a token's claims as JSON. The claims accompany every procedure call. */
   claimsLengthMax: 8 * KIB,
+  /** Maximum size of an identity provider's key set. A key with its certificate takes about 2 KiB. */
+  jwksBytesMax: 256 * KIB,
+  /** Time limit for fetching an identity provider's keys. Requests may be waiting for them. */
+  jwksFetchMsMax: 5_000,
+  /** Minimum interval between fetches of a provider's keys, so that forged tokens cannot flood the provider. */
+  jwksPauseMs: 5_000,
+  /** Maximum age of a provider's cached keys. It bounds how long a node accepts a withdrawn key. */
+  jwksFreshMs: 600_000,
+  /** Maximum age of a provider's cached keys while they cannot be reloaded, so that users can work during an outage. */
+  jwksOutageMsMax: 86_400_000,
   /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
   /** Maximum length of an idempotency key. Keys are stored in the database. */

@@ -88,6 +88,8 @@ const LEVELS: Readonly<Record<string, LogLevel>> = {
   certificate_expires: "warn",
   certificate_unusable: "warn",
   token_file_unusable: "warn",
+  jwks_loaded: "info",
+  jwks_unavailable: "warn",
   log_tail_cut: "warn",
   option_renamed: "warn",
   old_folder_accepted: "warn",

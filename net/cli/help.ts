@@ -30,6 +30,10 @@ const NODE_GROUPS: OptionGroups = [
     "token token-file jwt-key-file cluster-secret cluster-secret-file raft-tls tls-cert tls-key tls-ca " +
     "cors-origin insecure",
   ],
+  [
+    "Identity provider options:",
+    "jwks-url jwks-file jwks-issuer jwks-audience jwks-audience-claim jwks-database jwks-call",
+  ],
   ["Storage options:", "create-databases retain log-bytes checkpoint-bytes checkpoint-age cache-bytes"],
   [
     "Archive options:",

@@ -3,6 +3,7 @@ import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner } from "./calls/call_runner.ts";
+import type { TokenFunction } from "./calls/call_token.ts";
 import { lacksListRange } from "./calls/retry.ts";
 import {
   type ClusterInfo,
@@ -62,8 +63,11 @@ export interface ClientOptions {
    * that a node can send.
    */
   readonly answerBytesMax?: number;
-  /** The access token, sent to every node as `Authorization: Bearer …`. */
-  readonly token?: string;
+  /**
+   * The access token, sent to every node as `Authorization: Bearer …`. For a token that expires, pass a function
+   * that returns the current one.
+   */
+  readonly token?: string | TokenFunction;
   /** A replacement for the global `fetch`. */
   readonly fetch?: Fetch;
 }

@@ -11,6 +11,7 @@ export {
   type CreateDatabaseOptions,
   type SqlClientOptions,
 } from "./client.ts";
+export type { TokenFunction } from "./calls/call_token.ts";
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
 export type { PatternReport } from "./database_patterns.ts";

@@ -44,6 +44,11 @@ export interface Principal {
   readonly createdMs?: Milliseconds | undefined;
   /** The user that a JSON Web Token identifies (see `Caller.user`), or null if the token has no subject. */
   readonly user?: Identity | "unknown" | null | undefined;
+  /**
+   * Set for a token from an identity provider. Anyone may be able to sign up with the provider, so an end user
+   * is trusted less than a program with the same grants (`net/server/service/end_users.ts`).
+   */
+  readonly isEndUser?: true | undefined;
 }
 
 /**
@@ -86,6 +91,16 @@ function callsOf({ grants }: Principal, database: string): readonly Grant[] {
 export function requirePermission(principal: Principal, right: Right, database: string): void {
   if (may(principal, right, database)) return;
   throw forbidden(`${WORDS[right]} database ${database}`, `${right} permission`);
+}
+
+/**
+ * Checks that the principal may look up writes by idempotency key. An end user can see only their own keys, and
+ * therefore needs no write permission.
+ * @throws NodeError forbidden
+ */
+export function requireOutcomes(principal: Principal, database: string): void {
+  if (principal.isEndUser === true && mayCallSome(principal, database)) return;
+  requirePermission(principal, "write", database);
 }
 
 export function forbidden(action: string, missing: string): NodeError {

@@ -1,6 +1,7 @@
 /** The options that start a node. The CLI and `walraft/embedded` validate them; `walraft serve --help` describes each one. */
 import type { Milliseconds } from "../../core/base/ids.ts";
 import type { HostPort } from "../common/host_port.ts";
+import type { ProviderOptions } from "../common/identity_provider.ts";
 import type { TlsFiles } from "../common/tcp/credentials.ts";
 import type { TokenFile } from "../common/token_file.ts";
 import type { ArchiveEncryption } from "../common/object_stores/archive_encryption.ts";
@@ -13,6 +14,7 @@ export interface NodeTuning {
   /** The current secret, followed by any other secrets that are still accepted. */
   readonly clusterSecrets: readonly string[];
   readonly jwtKeyFile: string | undefined;
+  readonly provider?: ProviderOptions;
   readonly corsOrigin: readonly string[];
   readonly insecure: readonly string[];
   readonly createDatabases: boolean;

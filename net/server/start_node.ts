@@ -50,7 +50,7 @@ import { HttpMetrics } from "./http/metrics.ts";
 import { ClientMemory } from "./service/client_memory.ts";
 import { HttpServer } from "./http/server.ts";
 import { JobWaits } from "./service/job_waits.ts";
-import { Access } from "./service/access.ts";
+import { Access, type AccessDeps } from "./service/access.ts";
 import { AdminTokenFile } from "./service/admin_tokens.ts";
 import type { SignedTokens } from "./service/signed_tokens.ts";
 import { callOnce } from "../peer/call_once.ts";
@@ -111,7 +111,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const [protocols, version] = await Promise.all([loadProtocols(options.listeners), programVersion(entry)]);
   const [clock, random] = [new SystemClock(), new SystemRandom()];
   const events = new ConsoleEvents(options.logLevel, options.logFormat);
-  const signed = await signedTokens(options, clock, events);
+  const verifiers = await tokenVerifiers(options, clock, events);
   const tlsOf = await openTls(options, clock, events);
   for (const { event, facts } of options.warnings) events.event(event, facts);
   const archive = await openArchive(options, { clock, random, events });
@@ -144,7 +144,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     },
   });
   const { createDatabases, mysqlSnapshotIsolation } = options;
-  const access = new Access(node, { clock, random, token: adminToken(options, clock, events), signed });
+  const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
   const pages = forPages(node, access, options);
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
   const appFor = (client: Access): HttpHandler =>
@@ -274,7 +274,18 @@ const SIGNED_TOKEN_ADVICE =
   "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
   "do not use a key that also signs login tokens";
 
-/** Loads the JWT library only if `--jwt-key-file` is set. */
+/** Loads the JWT library only if `--jwt-key-file` or an identity provider is set. */
+async function tokenVerifiers(
+  options: ServeOptions,
+  clock: SystemClock,
+  events: ConsoleEvents,
+): Promise<Pick<AccessDeps, "signed" | "provider">> {
+  const signed = await signedTokens(options, clock, events);
+  if (options.provider === undefined) return { signed };
+  const { openProvider } = await import("./service/provider/open_provider.ts");
+  return { signed, provider: await openProvider(options.provider, clock, events) };
+}
+
 async function signedTokens(
   { jwtKeyFile }: ServeOptions,
   clock: SystemClock,

@@ -52,7 +52,7 @@ function routesPage(): string {
   ]);
   return page("HTTP routes", [
     "See the [HTTP API](../http-api.md) for examples. Every node serves the request and response schemas at `/v1/openapi.json`.",
-    "The Access column gives the lowest [permission or role](../security.md) that a token needs; `token` means any valid token. " +
+    "The Access column gives the lowest [permission or role](../security.md) that a token needs; `token` means any valid token, although an identity provider's token cannot read cluster or database information. " +
     "The Key column marks the routes that accept an `Idempotency-Key` header.",
     table(["Route", "Access", "Key", "Description"], rows),
   ]);

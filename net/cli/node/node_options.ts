@@ -9,6 +9,7 @@ import { type OptionSpec, optionText } from "../options/option_spec.ts";
 import { INSTANCE_ROLE, TOKEN } from "../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { SafetyChecks } from "./older_directory.ts";
+import { PROVIDER, readProvider } from "./provider_options.ts";
 
 const MIB = 1024 * 1024;
 
@@ -240,7 +241,7 @@ const TUNING = [
 ] as const satisfies readonly OptionSpec[];
 
 /** The options that all nodes of a cluster share. */
-export const NODE_TUNING = [...TOKEN, ...CLUSTER_SECRET, ...TUNING] as const;
+export const NODE_TUNING = [...TOKEN, ...CLUSTER_SECRET, ...PROVIDER, ...TUNING] as const;
 
 export function readNodeTuning(reader: OptionReader): NodeTuning {
   const { archiveKeyFile: _file, archiveKmsKey: _id, ...tuning } = reader.valuesOf(TUNING);
@@ -267,7 +268,13 @@ export function readNodeTuning(reader: OptionReader): NodeTuning {
   }
   const archiveEncryption = readArchiveEncryption(reader);
   checkBucketOptions(reader, tuning.archive);
-  return { ...tuning, ...secrets, ...(archiveEncryption && { archiveEncryption }) };
+  const provider = readProvider(reader, secrets.token !== undefined);
+  return {
+    ...tuning,
+    ...secrets,
+    ...(archiveEncryption && { archiveEncryption }),
+    ...(provider && { provider }),
+  };
 }
 
 /** Rejects options that would have no effect, because the archive is missing or is not in a bucket. */
@@ -302,7 +309,7 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
  * because flags are visible in process lists.
  */
 export function tuningFlags(reader: OptionReader): string[] {
-  const forwarded: readonly OptionSpec[] = TUNING;
+  const forwarded: readonly OptionSpec[] = [...PROVIDER, ...TUNING];
   return reader.given.filter(({ spec }) => forwarded.includes(spec)).map((option) =>
     `--${option.spec.name}=${optionText(option)}`
   );

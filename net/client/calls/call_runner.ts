@@ -5,6 +5,7 @@
 import { type Attempt, type Call, type Json, sendAttempt } from "./attempt.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
+import { requestToken, type TokenFunction } from "./call_token.ts";
 import { KnownCluster } from "./known_cluster.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
@@ -17,7 +18,7 @@ export interface CallRunnerOptions {
   readonly attemptTimeoutMs: number | undefined;
   /** Whether to query the cluster for its leader and its other nodes. */
   readonly discover: boolean;
-  readonly token: string | undefined;
+  readonly token: string | TokenFunction | undefined;
   readonly answerBytesMax: number;
 }
 
@@ -51,6 +52,9 @@ interface Progress {
   attempts: number;
   /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
+  /** All attempts use the same token until a node rejects it, so that a retry cannot run as another user. */
+  token: string | undefined;
+  isTokenRefreshed: boolean;
 }
 
 export class CallRunner {
@@ -61,6 +65,8 @@ export class CallRunner {
   readonly #probes: Probes;
   #seenIndex = 0;
   #lastDiscoveryMs = Number.NEGATIVE_INFINITY;
+  /** Set if the token may not list the nodes, as with an end user's token. */
+  #isDiscoveryForbidden = false;
 
   constructor(topology: Topology, runtime: Runtime, options: CallRunnerOptions) {
     this.#topology = topology;
@@ -72,6 +78,11 @@ export class CallRunner {
   /** The highest log index seen in any response. */
   get seenIndex(): number {
     return this.#seenIndex;
+  }
+
+  /** Whether a call may succeed with a newer token after an `unauthorized` error. */
+  get refreshesToken(): boolean {
+    return typeof this.#options.token === "function";
   }
 
   sawIndex(index: number): void {
@@ -122,7 +133,11 @@ export class CallRunner {
       tried: new Set(),
       attempts: 0,
       mayHaveCommitted: false,
+      token: undefined,
+      isTokenRefreshed: false,
     };
+    const { token } = this.#options;
+    progress.token = typeof token === "function" ? await this.#requestToken(token, progress) : token;
     for (;;) {
       if (signal.aborted) throw cancelled(progress);
       if (call.purpose === "leader") await this.#maybeDiscover(progress);
@@ -133,33 +148,59 @@ export class CallRunner {
       progress.tried.add(url);
       const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
       try {
-        const response = await this.#send(url, call, { timeoutMs, remainingMs, signal, wantsStream });
+        const response = await this.#send(url, call, {
+          timeoutMs,
+          remainingMs,
+          signal,
+          wantsStream,
+          token: progress.token,
+        });
         this.#topology.onResponse(url);
         return { url, response };
       } catch (error) {
+        if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;
         await this.#afterFailure(url, error as WalraftError, progress);
       }
     }
   }
 
+  async #requestToken(source: TokenFunction, progress: Progress): Promise<string | undefined> {
+    const { signal, isTokenRefreshed } = progress;
+    if (signal.aborted) return undefined;
+    const limits = { runtime: this.runtime, timeoutMs: this.#remainingMs(progress), signal };
+    return await requestToken(source, isTokenRefreshed, limits).catch((error: WalraftError) => {
+      throw finalError(error, progress, error.message);
+    });
+  }
+
+  /** Replaces a rejected token, at most once per call. Returns whether to retry with the new token. */
+  async #refreshToken(progress: Progress): Promise<boolean> {
+    const { token: source } = this.#options;
+    const { call, token: rejected, isTokenRefreshed } = progress;
+    if (typeof source !== "function" || isTokenRefreshed || call.repeat === "never") return false;
+    progress.isTokenRefreshed = true;
+    progress.token = await this.#requestToken(source, progress);
+    return progress.token !== undefined && progress.token !== rejected;
+  }
+
   #send(
     url: string,
     call: Call,
-    limits: Pick<Attempt, "timeoutMs" | "remainingMs" | "signal" | "wantsStream">,
+    limits: Pick<Attempt, "timeoutMs" | "remainingMs" | "signal" | "wantsStream" | "token">,
   ): Promise<Json | Response> {
-    const { token, answerBytesMax } = this.#options;
+    const { answerBytesMax } = this.#options;
     const isReplaced = call !== DISCOVERY && this.#options.discover && this.#topology.leader === url
-      ? (signal: AbortSignal) => this.#isReplaced(url, signal)
+      ? (signal: AbortSignal) => this.#isReplaced(url, limits.token, signal)
       : undefined;
-    const shared = { token, answerBytesMax, cluster: this.#cluster, probes: this.#probes };
+    const shared = { answerBytesMax, cluster: this.#cluster, probes: this.#probes };
     return sendAttempt(this.runtime, { url, call, isReplaced, ...shared, ...limits });
   }
 
   /** Whether another node reports that the node at `url` has been replaced as leader. */
-  async #isReplaced(url: string, signal: AbortSignal): Promise<boolean> {
+  async #isReplaced(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
     for (const other of this.#topology.urls) {
       if (other === url || signal.aborted) continue;
-      await this.#discoverFrom(other, DISCOVERY_MS_MAX, signal).catch(() => {});
+      await this.#discoverFrom(other, token, DISCOVERY_MS_MAX, signal).catch(() => {});
       const { leader } = this.#topology;
       if (leader !== undefined && leader !== url) return true;
     }
@@ -193,6 +234,8 @@ export class CallRunner {
   /** Updates the topology from an error. Returns whether the error named a new leader. */
   #learnFrom(url: string, error: WalraftError): boolean {
     const { leader } = error.details;
+    // Without discovery, the client would keep returning to a node that is down or cut off from the leader.
+    if (this.#isDiscoveryForbidden && error.retry !== "never") this.#topology.moveToEnd(url);
     // Status 0 means that the node did not respond.
     if (error.status === 0 || (isNodeSpecific(error.code) && !isHealthy(error.code))) {
       this.#topology.onFailure(url, this.runtime.nowMs());
@@ -226,7 +269,8 @@ export class CallRunner {
    * leader only saves a network hop.
    */
   async #maybeDiscover(progress: Progress): Promise<void> {
-    const { signal } = progress;
+    const { signal, token } = progress;
+    if (this.#isDiscoveryForbidden) return;
     const nowMs = this.runtime.nowMs();
     const pauseMs = this.#topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
     if (!this.#options.discover || nowMs - this.#lastDiscoveryMs < pauseMs) return;
@@ -235,9 +279,10 @@ export class CallRunner {
       const timeoutMs = Math.min(DISCOVERY_MS_MAX, this.#remainingMs(progress));
       if (timeoutMs <= 0 || signal.aborted) return;
       try {
-        await this.#discoverFrom(url, timeoutMs, signal);
+        await this.#discoverFrom(url, token, timeoutMs, signal);
         if (this.#topology.leader !== undefined) return;
       } catch (error) {
+        if (isWalraftError(error, "forbidden")) this.#isDiscoveryForbidden = true;
         if (isWalraftError(error, "network_error")) this.#topology.onFailure(url, this.runtime.nowMs());
         else if ((error as WalraftError).retry === "never") return;
       }
@@ -245,8 +290,13 @@ export class CallRunner {
   }
 
   /** @throws WalraftError */
-  async #discoverFrom(url: string, timeoutMs: number, signal: AbortSignal): Promise<void> {
-    const limits = { timeoutMs, remainingMs: timeoutMs, signal, wantsStream: false };
+  async #discoverFrom(
+    url: string,
+    token: string | undefined,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const limits = { timeoutMs, remainingMs: timeoutMs, signal, wantsStream: false, token };
     const { members, leaderHttpAddress } = toClusterInfo(await this.#send(url, DISCOVERY, limits));
     this.#topology.onResponse(url);
     this.#topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);

@@ -119,6 +119,11 @@ export class Topology {
     }
   }
 
+  /** Makes a node the last choice among those that are not in backoff. */
+  moveToEnd(url: string): void {
+    this.#nodes.sort((a, b) => Number(a.url === url) - Number(b.url === url));
+  }
+
   /**
    * Records a report from the node at `from` that the leader is at `address`. If the address is missing or
    * unusable, this method records only that the reporting node is not the leader. Returns whether the report

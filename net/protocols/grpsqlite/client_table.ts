@@ -72,7 +72,7 @@ export class ClientTable<C extends Client> {
           "(GRPC_VFS_CLIENT_TOKEN for version 1 of the VFS)",
       );
     }
-    return await this.#access.admit(token);
+    return await this.#access.admitProgram(token);
   }
 
   forget(session: string): void {

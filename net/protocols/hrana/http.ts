@@ -25,6 +25,7 @@ import {
 import { writeCursorResponse, writePipelineResponse } from "./protobuf_responses.ts";
 import { readCursor, readPipeline } from "./protobuf_requests.ts";
 import { joinJson } from "./stream.ts";
+import { rejectEndUser } from "../../server/service/end_users.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ReceivedMessages } from "./received_messages.ts";
 import type { HranaMessage, HranaService } from "./service.ts";
@@ -111,6 +112,7 @@ export class HranaHttp implements HttpExtension {
     endpoint: string,
   ): Promise<HttpResponse> {
     try {
+      rejectEndUser(principal, "use this protocol");
       const database = databaseOf(request, segment);
       const decode = PROTOBUF_REQUESTS[endpoint];
       const body = decode === undefined

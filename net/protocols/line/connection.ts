@@ -29,7 +29,7 @@ export class LineConnection extends ServedMessages<RequestText> {
 
   protected override async serve(text: RequestText): Promise<boolean> {
     const { access, memory } = this.#deps;
-    const principal = await access.admit(bearerToken(text));
+    const principal = await access.admitProgram(bearerToken(text));
     this.admit();
     this.requireFreeSpace();
     const response = await handleRequest(access.nodeFor(principal), readRequest(text), memory);

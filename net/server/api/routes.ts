@@ -366,7 +366,7 @@ export const ROUTES: readonly Route[] = [
     path: `${DATABASE}/outcome`,
     needs: "write",
     summary:
-      "Look up the outcome of a write by its `Idempotency-Key`. Works on any node, even after a failover",
+      "Look up the outcome of a write by its `Idempotency-Key`. Works on any node, even after a failover. A user of an identity provider needs only `call`, and sees only their own keys",
     query: "TimeoutQuery",
     idempotencyKey: "asks",
     status: 200,

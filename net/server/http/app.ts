@@ -252,7 +252,7 @@ class App {
     if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
     this.#crossOrigin.requireOwnPage(request);
     const admit = async (token: string | undefined): Promise<Principal> => {
-      const principal = await this.#access.admit(token);
+      const principal = await this.#access.admitProgram(token);
       request.admit?.();
       return principal;
     };

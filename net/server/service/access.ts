@@ -5,8 +5,10 @@ import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings } from "./compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
+import { rejectEndUser } from "./end_users.ts";
 import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
+import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
 import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens } from "./tokens.ts";
 
@@ -16,6 +18,7 @@ export interface AccessDeps {
   /** The admin token or its file. Without it, any client that can reach the node has full access. */
   readonly token?: string | AdminTokenFile | undefined;
   readonly signed?: SignedTokens | undefined;
+  readonly provider?: ProviderTokens | undefined;
   /** The node's download links, if several `Access` instances must share them. */
   readonly links?: DownloadLinks;
 }
@@ -39,13 +42,14 @@ export class Access {
   /** The digests of the admin tokens, or undefined if authentication is off. */
   readonly #admin: Pick<AdminTokenFile, "digests"> | undefined;
   readonly #signed: SignedTokens | undefined;
+  readonly #provider: ProviderTokens | undefined;
   /**
    * Cached digests of valid tokens. Hashing the token on every request would make a short query about
    * one-third slower.
    */
   readonly #digests = new Map<string, Uint8Array>();
 
-  constructor(node: NodeService, { clock, random, token, signed, links }: AccessDeps) {
+  constructor(node: NodeService, { clock, random, token, signed, provider, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
     this.keys = new RequestKeys(node, clock);
@@ -55,6 +59,7 @@ export class Access {
     if (typeof token !== "string") this.#admin = token;
     else if (token !== "") this.#admin = { digests: [digestOf(token)] };
     this.#signed = signed;
+    this.#provider = provider;
   }
 
   /** Whether authentication is off. */
@@ -63,6 +68,8 @@ export class Access {
   }
 
   /**
+   * Authenticates a client. Valid tokens are cached, so a long-lived response can call this repeatedly to detect
+   * an expired or revoked token, or a withdrawn key.
    * @param token undefined if the client sent none
    * @throws NodeError unauthorized, whose message never contains the token
    */
@@ -81,8 +88,19 @@ export class Access {
     }
     const id = idOf(token);
     if (id !== undefined) return this.#admit(token, digest, id);
-    if (this.#signed !== undefined && token.startsWith("ey")) return this.#signed.verify(token);
+    // A provider's token never reaches `#signed`, where a token without libSQL's claims has full access.
+    const verifier = this.#signed === undefined || this.#provider?.isIssuerOf(token)
+      ? this.#provider
+      : this.#signed;
+    if (verifier !== undefined && token.startsWith("ey")) return verifier.verify(token);
     throw wrongToken();
+  }
+
+  /** Like `admit`, but for protocols that end users may not use. */
+  async admitProgram(token: string | undefined): Promise<Principal> {
+    const principal = await this.admit(token);
+    rejectEndUser(principal, "use this protocol");
+    return principal;
   }
 
   /**

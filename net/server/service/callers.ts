@@ -1,4 +1,5 @@
 import type { Caller, Identity } from "../../../core/base/caller.ts";
+import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { may, type Principal } from "../../common/principal.ts";
 
@@ -22,4 +23,23 @@ export function callerOf(principal: Principal, database: string): Caller {
     mayRunInternal: may(principal, "write", database),
     seesDiagnostics: may(principal, "read", database),
   };
+}
+
+/** Matches the source location that ends the message of a procedure's error. */
+const LOCATION = / \([^\s()]+:\d+\)$/;
+
+/** Removes stack traces, source locations, printed output and node addresses from an error. */
+export function withoutDiagnostics(error: NodeError): NodeError {
+  const { code, message, retry } = error;
+  const { thrown: { stack, ...thrown } = {}, printed: _printed, leader: _leader, ...details } = error.details;
+  // Errors about the state of the cluster may name addresses and files in their messages.
+  const isAboutCluster = retry !== "never" || code === "internal" || code === "engine_failed";
+  const text = isAboutCluster
+    ? ERROR_CODES[code].meaning
+    : stack === undefined
+    ? message
+    : message.replace(LOCATION, "");
+  return new NodeError(code, text, Object.keys(thrown).length === 0 ? details : { ...details, thrown }, {
+    cause: error,
+  });
 }

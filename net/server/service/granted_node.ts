@@ -1,12 +1,14 @@
 import { isCall, parseCall } from "../../../core/base/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
+import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { NODE_KIND } from "../../../core/service/calls.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
-import { callerOf } from "./callers.ts";
+import { callerOf, withoutDiagnostics } from "./callers.ts";
+import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import {
   forbidden,
@@ -14,6 +16,7 @@ import {
   mayCall,
   mayCallSome,
   type Principal,
+  requireOutcomes,
   requirePermission,
   type Right,
 } from "../../common/principal.ts";
@@ -69,7 +72,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   branch: "read",
   diff: "read",
   openPages: "read",
-  writeOutcome: "write",
+  writeOutcome: "statement",
   // Write permission is enough. Canceling discards another client's changes, but any writer could already
   // undo those changes.
   cancel: "write",
@@ -138,6 +141,7 @@ const OVERRIDES: {
   },
   query(client, request) {
     client.authorizeRead(request, request.database);
+    requirePlainCall(client.principal, request);
     const { asOf } = request;
     return client.node.query({
       ...request,
@@ -152,35 +156,51 @@ const OVERRIDES: {
   openPages: (client, name, at, timeoutMs) =>
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {
-    const { database, statements } = request;
+    const { database, statements, idempotencyKey: key } = request;
+    requirePlainCall(client.principal, request);
     const caller = statements.some(({ sql }) => isCall(sql))
       ? callerOf(client.principal, database)
       : undefined;
     if (caller === undefined) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.authorizeWrite(statement, database);
     await client.preventImplicitCreate(database);
-    return await client.node.write({ ...request, caller, tokenId: client.principal.id });
+    const own = { ...request, caller, tokenId: client.principal.id };
+    if (key === undefined) return await client.node.write(own);
+    try {
+      return await client.node.write({ ...own, idempotencyKey: storedKey(client.principal, key) });
+    } catch (error) {
+      throw withSentKey(error, key);
+    }
+  },
+  async writeOutcome(client, request) {
+    const { node, principal } = client;
+    const { database, idempotencyKey: key } = request;
+    requireOutcomes(principal, database);
+    const outcome = await node.writeOutcome({ ...request, idempotencyKey: storedKey(principal, key) });
+    if (outcome.state !== "failed") return outcome;
+    const error = client.visibleError(withSentKey(fromErrorRecord(outcome.error), key), database);
+    return { ...outcome, error: toErrorRecord(error) };
   },
   async beginTransaction(client, database, options) {
     const { node, principal, checkToken } = client;
+    rejectEndUser(principal, "begin a transaction");
     const mayCalls = mayCallSome(principal, database);
     if (!mayCalls) requirePermission(principal, "read", database);
     const access = mayCalls || may(principal, "write", database) ? options.access : "read";
     if (access !== "read") await client.preventImplicitCreate(database);
     const own = { ...options, access, tokenId: principal.id };
     const transaction = await node.beginTransaction(database, own);
+    const rethrow = (error: unknown) => Promise.reject(client.visibleError(error, database));
     return replacing(transaction, {
       async run(statement, options) {
         await checkToken();
         client.authorizeInTransaction(statement, database, access);
-        return await transaction.run(
-          { ...statement, caller: client.callerFor(statement, database) },
-          options,
-        );
+        const own = { ...statement, caller: client.callerFor(statement, database) };
+        return await transaction.run(own, options).catch(rethrow);
       },
       async commit(timeoutMs) {
         await checkToken();
-        return await transaction.commit(timeoutMs);
+        return await transaction.commit(timeoutMs).catch(rethrow);
       },
     });
   },
@@ -274,7 +294,22 @@ class Client {
 
   call(name: keyof NodeService, need: Need, given: readonly unknown[]): unknown {
     if (need === "nothing") return this.#run(name, given);
+    const result = this.#checkAndRun(name, need, given);
+    if (!(result instanceof Promise) || !this.principal.grants.some(({ right }) => right === "call")) {
+      return result;
+    }
+    return result.catch((error) => Promise.reject(this.visibleError(error, databaseOf(given[0]))));
+  }
+
+  /** Returns the error as the client may see it. A client that can only call procedures gets no diagnostics. */
+  visibleError(error: unknown, database: string | undefined): unknown {
+    const isHidden = database !== undefined && !may(this.principal, "read", database);
+    return isHidden && error instanceof NodeError ? withoutDiagnostics(error) : error;
+  }
+
+  #checkAndRun(name: keyof NodeService, need: Exclude<Need, "nothing">, given: readonly unknown[]): unknown {
     try {
+      if (need !== "statement") rejectEndUser(this.principal, "serve the request");
       this.#authorize(need, given[0]);
       const checked = this.checkToken();
       return checked === undefined ? this.#run(name, given) : checked.then(() => this.#run(name, given));
@@ -297,7 +332,7 @@ class Client {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
     if (typeof need === "string") {
-      const database = typeof subject === "string" ? subject : (subject as { database: string }).database;
+      const database = databaseOf(subject)!;
       if (need !== "state" && need !== "name") requirePermission(principal, need, database);
       else if (!(need === "name" ? this.knows(database) : this.sees(database))) {
         requirePermission(principal, "read", database);
@@ -411,6 +446,11 @@ class Client {
       "read permission; pass the input as a string or a parameter",
     );
   }
+}
+
+/** @param subject the first argument of a `NodeService` method */
+function databaseOf(subject: unknown): string | undefined {
+  return typeof subject === "string" ? subject : (subject as { database?: string } | undefined)?.database;
 }
 
 /** Matches an argument that is only a literal or a parameter. */

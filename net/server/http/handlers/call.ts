@@ -1,5 +1,6 @@
 import { callText, parseCall } from "../../../../core/base/call_statement.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
+import { mayCall } from "../../../common/principal.ts";
 import { CallQuery, toLevel } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
@@ -64,6 +65,8 @@ async function waitForJobs(exchange: Exchange, sql: string, input: string, waitM
       field: "wait_ms",
     });
   }
-  const { node, database, deps, request: { signal } } = exchange;
+  const { node, principal, database, deps, request: { signal } } = exchange;
+  // The call itself is about to fail with `forbidden`.
+  if (!mayCall(principal, "jobs", database)) return;
   await deps.jobWaits.wait(node, database, input, waitMs, signal);
 }

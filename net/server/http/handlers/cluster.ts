@@ -22,7 +22,14 @@ type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
-  return exchange.respond(200, toClusterBody(await exchange.node.cluster()));
+  const status = await exchange.node.cluster();
+  const { role, grants } = exchange.principal;
+  if (role !== "client" || grants.some(({ right }) => right !== "call")) {
+    return exchange.respond(200, toClusterBody(status));
+  }
+  // A call-only client needs the HTTP addresses for failover, but not the addresses that nodes use internally.
+  const members = status.members.map((member) => ({ ...member, raftAddress: "" }));
+  return exchange.respond(200, toClusterBody({ ...status, members }));
 }
 
 /** `GET /v1/cluster/traffic` */

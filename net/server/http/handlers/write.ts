@@ -6,7 +6,7 @@ import { ExecuteRequestBody } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { requireWhere } from "../../../common/change_guard.ts";
-import { requirePermission } from "../../../common/principal.ts";
+import { requireOutcomes } from "../../../common/principal.ts";
 import { withPlace } from "../../../common/error_position.ts";
 
 /** `POST /v1/databases/{database}/execute` */
@@ -95,7 +95,7 @@ export async function write(exchange: Exchange, request: WriteRequest): Promise<
 /** `GET /v1/databases/{database}/outcome` */
 export async function outcome(exchange: Exchange): Promise<HttpResponse> {
   const { database, idempotencyKey, timeoutMs, format } = exchange;
-  requirePermission(exchange.principal, "write", database);
+  requireOutcomes(exchange.principal, database);
   if (idempotencyKey === undefined) {
     const message = "Cannot look up the write: send its key in the Idempotency-Key header";
     throw new NodeError("bad_request", message, { field: "idempotency-key" });

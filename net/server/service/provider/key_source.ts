@@ -1,0 +1,38 @@
+import { Buffer } from "node:buffer";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { Clock } from "../../../../core/base/ports.ts";
+
+/** Returns the text of a JSON Web Key Set. */
+export type KeySource = () => Promise<string>;
+
+/** Returns a source that reads a URL or a file, with limits on size and time. */
+export function keySource(location: URL | string, clock: Clock): KeySource {
+  if (typeof location === "string") return async () => await readText((await Deno.open(location)).readable);
+  return async () => {
+    const stop = new AbortController();
+    const cancel = clock.after(
+      LIMITS.jwksFetchMsMax,
+      () => stop.abort(new Error(`the request timed out after ${LIMITS.jwksFetchMsMax} ms`)),
+    );
+    try {
+      // A redirect could lead to an unencrypted URL.
+      const response = await fetch(location, { redirect: "manual", signal: stop.signal });
+      if (response.status === 200 && response.body !== null) return await readText(response.body);
+      await response.body?.cancel();
+      throw new Error(`the response has HTTP status ${response.status}`);
+    } finally {
+      cancel();
+    }
+  };
+}
+
+async function readText(stream: ReadableStream<Uint8Array>): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of stream) {
+    bytes += chunk.length;
+    if (bytes > LIMITS.jwksBytesMax) throw new Error(`the key set exceeds ${LIMITS.jwksBytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}

@@ -1,0 +1,23 @@
+import type { Clock, EventSink } from "../../../../core/base/ports.ts";
+import { UsageError } from "../../../common/usage_error.ts";
+import type { ProviderOptions } from "../../../common/identity_provider.ts";
+import { keySource } from "./key_source.ts";
+import { ProviderKeys } from "./provider_keys.ts";
+import { ProviderTokens } from "./provider_tokens.ts";
+
+/**
+ * Starts loading a provider's keys. A node must start while the provider is down, so it waits only for a file.
+ * @throws UsageError if the file is unusable
+ */
+export async function openProvider(
+  options: ProviderOptions,
+  clock: Clock,
+  events: EventSink,
+): Promise<ProviderTokens> {
+  const keys = new ProviderKeys(keySource(options.keys, clock), clock, events);
+  const loading = keys.reload();
+  if (typeof options.keys === "string" && await loading === undefined) {
+    throw new UsageError(`Cannot use ${options.keys} for --jwks-file: ${keys.failure}`);
+  }
+  return new ProviderTokens(options, keys, clock);
+}

@@ -1,0 +1,170 @@
+import { decodeJwt, errors, type JWTPayload, jwtVerify, type JWTVerifyOptions } from "jose";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { DATABASE_NAME_PATTERN, LIMITS } from "../../../../core/base/limits.ts";
+import type { Clock } from "../../../../core/base/ports.ts";
+import { RecentMap } from "../../../../core/base/recent_map.ts";
+import type { Grant, Principal } from "../../../common/principal.ts";
+import type { ProviderOptions } from "../../../common/identity_provider.ts";
+import { userOf } from "../callers.ts";
+import type { KeySet, ProviderKeys } from "./provider_keys.ts";
+
+/** Only public-key algorithms, because a key set is not secret. */
+const ALGORITHMS = "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519".split(" ");
+/** The allowed clock skew. It is small because some providers issue tokens that last only a minute. */
+const LEEWAY_S = 10;
+/** The size of the cache of verified tokens. A typical entry takes 2 KiB. */
+const KNOWN_MAX = 5_000;
+
+/** Verifies the JSON Web Tokens that an identity provider issues to end users. */
+export class ProviderTokens {
+  readonly #options: Omit<ProviderOptions, "keys">;
+  readonly #keys: ProviderKeys;
+  readonly #clock: Clock;
+  /** An entry is valid only as long as the key set that verified it. */
+  readonly #known = new RecentMap<string, { readonly keys: KeySet; readonly principal: Principal }>(
+    KNOWN_MAX,
+  );
+
+  constructor(options: Omit<ProviderOptions, "keys">, keys: ProviderKeys, clock: Clock) {
+    this.#options = options;
+    this.#keys = keys;
+    this.#clock = clock;
+  }
+
+  /** Whether the token names this provider as its issuer. The token is not verified. */
+  isIssuerOf(token: string): boolean {
+    if (this.#known.get(token) !== undefined) return true;
+    try {
+      return decodeJwt(token).iss === this.#options.issuer;
+    } catch {
+      return false;
+    }
+  }
+
+  /** @throws NodeError unauthorized, or timeout if the provider's keys are unavailable */
+  verify(token: string): Principal | Promise<Principal> {
+    const keys = this.#keys.cached();
+    const known = this.#known.get(token);
+    const isValid = known !== undefined && known.keys === keys &&
+      known.principal.expiresMs! > this.#clock.wallMs();
+    return isValid ? known.principal : this.#verify(token, keys);
+  }
+
+  async #verify(token: string, cached: KeySet | undefined): Promise<Principal> {
+    let keys = cached;
+    let payload = keys && await this.#payloadOf(token, keys);
+    if (payload === undefined) {
+      // The provider may have added a key.
+      keys = await this.#keys.reload();
+      if (keys !== undefined && keys !== cached) payload = await this.#payloadOf(token, keys);
+    }
+    if (keys === undefined || payload === undefined) {
+      if (this.#keys.failure === undefined) {
+        throw rejected("its signature does not match any of the provider's keys");
+      }
+      // The token may be valid, and `unauthorized` would make an application sign its user out.
+      throw new NodeError(
+        "timeout",
+        "Cannot verify the token: the identity provider's keys are unavailable; try again later",
+      );
+    }
+    const principal = this.#toPrincipal(payload);
+    this.#known.set(token, { keys, principal });
+    return principal;
+  }
+
+  /** Returns the verified claims, or undefined if none of the keys signed the token. */
+  async #payloadOf(token: string, keys: KeySet): Promise<JWTPayload | undefined> {
+    const options = {
+      algorithms: ALGORITHMS,
+      issuer: this.#options.issuer,
+      requiredClaims: ["exp"],
+      currentDate: new Date(this.#clock.wallMs()),
+      clockTolerance: LEEWAY_S,
+    };
+    try {
+      return await verifyWithAny(token, keys, options);
+    } catch (error) {
+      if (error instanceof errors.JWKSNoMatchingKey) return undefined;
+      if (error instanceof errors.JWSSignatureVerificationFailed) return undefined;
+      throw rejected(reasonOf(error));
+    }
+  }
+
+  #toPrincipal(payload: JWTPayload): Principal {
+    const { audiences, audienceClaim } = this.#options;
+    if (![payload[audienceClaim]].flat().some((each) => audiences.includes(each as string))) {
+      throw rejected(`its "${audienceClaim}" claim does not match --jwks-audience`);
+    }
+    const user = userOf(payload);
+    if (user === null) throw rejected('its "sub" claim is missing or is not a string');
+    if (user === "unknown") throw rejected(`its claims exceed ${LIMITS.claimsLengthMax} characters`);
+    const expiresMs = (payload.exp! + LEEWAY_S) * 1000;
+    return {
+      id: undefined,
+      role: "client",
+      grants: this.#grantsOf(payload),
+      expiresMs,
+      user,
+      isEndUser: true,
+    };
+  }
+
+  #grantsOf(payload: JWTPayload): Grant[] {
+    const { database: template, modules } = this.#options;
+    if (template === undefined) return [];
+    const { prefix, claim, suffix } = template;
+    const value = claim === undefined ? "" : claimOf(payload, claim);
+    const database = prefix + value + suffix;
+    // Check the name, because a grant would treat an asterisk as a pattern.
+    return value !== undefined && DATABASE_NAME_PATTERN.test(database)
+      ? [{ database, right: "call", modules }]
+      : [];
+  }
+}
+
+/** Verifies a token. If it has no key ID, several keys may match, and each is tried. */
+async function verifyWithAny(token: string, keys: KeySet, options: JWTVerifyOptions): Promise<JWTPayload> {
+  try {
+    return (await jwtVerify(token, keys, options)).payload;
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
+    for await (const key of error) {
+      try {
+        return (await jwtVerify(token, key, options)).payload;
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure;
+      }
+    }
+    throw new errors.JWSSignatureVerificationFailed();
+  }
+}
+
+/**
+ * Returns a claim's value if it is a non-empty string or an integer.
+ * @param name a top-level claim, whose name may contain dots, or a path such as `app_metadata.team`
+ */
+function claimOf(payload: JWTPayload, name: string): string | undefined {
+  let value: unknown = payload;
+  for (const part of Object.hasOwn(payload, name) ? [name] : name.split(".")) {
+    if (typeof value !== "object" || value === null || !Object.hasOwn(value, part)) return undefined;
+    value = (value as JWTPayload)[part];
+  }
+  return (typeof value === "string" && value !== "") || Number.isSafeInteger(value)
+    ? String(value)
+    : undefined;
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof errors.JWTExpired) return "it has expired";
+  if (error instanceof errors.JWTClaimValidationFailed) {
+    if (error.claim === "iss") return 'its "iss" claim does not match --jwks-issuer';
+    if (error.claim === "nbf") return "it is not valid yet; check the node's clock";
+  }
+  if (error instanceof errors.JOSEAlgNotAllowed) return "it is not signed with an RSA, ECDSA or Ed25519 key";
+  return error instanceof Error ? error.message : String(error);
+}
+
+function rejected(reason: string): NodeError {
+  return new NodeError("unauthorized", `Cannot use the identity provider's token: ${reason}`);
+}

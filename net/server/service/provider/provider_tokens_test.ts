@@ -1,0 +1,150 @@
+import assert from "node:assert/strict";
+import { SignJWT } from "jose";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { AUDIENCE, ISSUER, keySetText, SigningKey } from "../../../../tests/support/identity_provider.ts";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import type { ProviderOptions } from "../../../common/identity_provider.ts";
+import { ProviderKeys } from "./provider_keys.ts";
+import { ProviderTokens } from "./provider_tokens.ts";
+
+const UNAUTHORIZED = { code: "unauthorized" };
+const FAR = { exp: 2 ** 40 };
+
+function provider(options: Partial<ProviderOptions> = {}) {
+  const clock = new ManualClock();
+  const key = new SigningKey(clock, "first");
+  const server = { text: keySetText(key) as string | undefined, fetches: 0 };
+  const source = () => {
+    server.fetches++;
+    return server.text === undefined ? Promise.reject(new Error("down")) : Promise.resolve(server.text);
+  };
+  const events: string[] = [];
+  const keys = new ProviderKeys(source, clock, { event: (name) => void events.push(name) });
+  const defaults = {
+    issuer: ISSUER,
+    audiences: ["other", AUDIENCE],
+    audienceClaim: "aud",
+    modules: ["board"],
+  };
+  const tokens = new ProviderTokens({ ...defaults, database: undefined, ...options }, keys, clock);
+  const verify = async (token: string | Promise<string>) => await tokens.verify(await token);
+  return { clock, key, server, events, keys, verify };
+}
+
+Deno.test("a provider's token identifies a user and grants nothing by default", async () => {
+  const { clock, server, verify } = provider();
+  const keys = (["RS256", "ES256", "EdDSA"] as const).map((alg) => new SigningKey(clock, alg, alg));
+  server.text = keySetText(...keys);
+  for (const key of keys) {
+    // libSQL's claims mean nothing here.
+    const { user, ...principal } = await verify(key.sign({ ...FAR, aud: ["x", AUDIENCE], id: "main" }));
+    const expiresMs = (FAR.exp + 10) * 1000;
+    assert.deepEqual(principal, { id: undefined, role: "client", grants: [], expiresMs, isEndUser: true });
+    const claims = JSON.stringify({ iss: ISSUER, aud: ["x", AUDIENCE], sub: "ann", ...FAR, id: "main" });
+    assert.deepEqual(user, { subject: "ann", claims });
+  }
+});
+
+Deno.test("a provider's token needs the right issuer, audience, subject, lifetime and signature", async () => {
+  const { clock, key, verify } = provider();
+  const now = Math.floor(clock.wallMs() / 1000);
+  const cases: readonly (readonly [object, RegExp])[] = [
+    [{ iss: "https://login.example" }, /--jwks-issuer/],
+    [{ iss: undefined }, /--jwks-issuer/],
+    [{ aud: "shop" }, /--jwks-audience/],
+    [{ aud: undefined, client_id: AUDIENCE }, /--jwks-audience/],
+    [{ sub: undefined }, /"sub"/],
+    [{ sub: "" }, /"sub"/],
+    [{ exp: undefined }, /"exp"/],
+    [{ exp: now - 11 }, /expired/],
+    [{ nbf: now + 11 }, /not valid yet/],
+    [{ more: "x".repeat(LIMITS.claimsLengthMax) }, /exceed 8192/],
+  ];
+  for (const [claims, message] of cases) {
+    await assert.rejects(verify(key.sign(claims)), { ...UNAUTHORIZED, message });
+  }
+  await assert.rejects(verify(new SigningKey(clock, "first").sign()), /signature/);
+  const shared = new SignJWT({ iss: ISSUER, aud: AUDIENCE, sub: "ann", ...FAR }).setProtectedHeader({
+    alg: "HS256",
+  });
+  await assert.rejects(
+    verify(shared.sign(new TextEncoder().encode(keySetText(key)))),
+    /not signed with an RSA/,
+  );
+  await assert.rejects(
+    verify(`${btoa('{"alg":"none"}')}.${(await key.sign()).split(".")[1]}.`),
+    UNAUTHORIZED,
+  );
+  await assert.rejects(verify("eyJ"), UNAUTHORIZED);
+  const short = await key.sign({ exp: now + 1 });
+  await verify(short);
+  clock.advance(12_000);
+  await assert.rejects(verify(short), /expired/);
+});
+
+Deno.test("the audience can come from another claim", async () => {
+  const { key, verify } = provider({ audienceClaim: "client_id" });
+  await verify(key.sign({ aud: undefined, client_id: AUDIENCE }));
+  await assert.rejects(verify(key.sign()), /"client_id" claim/);
+});
+
+Deno.test("a claim can select the database, but never a pattern", async () => {
+  const databasesOf = async (claim: string, claims: object) => {
+    const { key, verify } = provider({ database: { prefix: "team-", claim, suffix: "" } });
+    return (await verify(key.sign(claims))).grants.map(({ database }) => database);
+  };
+  assert.deepEqual(await databasesOf("org", { org: "a_1" }), ["team-a_1"]);
+  assert.deepEqual(await databasesOf("app.org", { app: { org: 7 } }), ["team-7"]);
+  assert.deepEqual(await databasesOf("https://a.example/org", { "https://a.example/org": "b" }), ["team-b"]);
+  assert.deepEqual(await databasesOf("org.length", { org: "abc" }), []);
+  for (const org of [undefined, null, "", "*", "a/b", "x".repeat(64), ["a"], 1.5, true]) {
+    assert.deepEqual(await databasesOf("org", { org }), [], String(org));
+  }
+});
+
+Deno.test("a new key is fetched on first use, and forged tokens cause a bounded number of fetches", async () => {
+  const { clock, key, server, verify } = provider();
+  await Promise.all([verify(key.sign()), verify(key.sign())]);
+  const [second, forger] = [new SigningKey(clock, "second"), new SigningKey(clock, "third")];
+  for (let i = 0; i < 5; i++) await assert.rejects(verify(forger.sign()), UNAUTHORIZED);
+  assert.equal(server.fetches, 1);
+  server.text = keySetText(key, second);
+  clock.advance(LIMITS.jwksPauseMs);
+  await verify(second.sign());
+  assert.equal(server.fetches, 2);
+  // Keys need no IDs.
+  const unnamed = [new SigningKey(clock, undefined), new SigningKey(clock, undefined)];
+  server.text = keySetText(...unnamed);
+  clock.advance(LIMITS.jwksPauseMs);
+  for (const each of unnamed) await verify(each.sign());
+});
+
+Deno.test("a withdrawn key stops working, even for a cached token on an idle node", async () => {
+  const { clock, key, server, verify } = provider();
+  const token = await key.sign();
+  await verify(token);
+  server.text = keySetText();
+  clock.advance(LIMITS.jwksFreshMs);
+  await assert.rejects(verify(token), UNAUTHORIZED);
+});
+
+Deno.test("while the provider is down, known keys work for a day and other tokens can be retried", async () => {
+  const { clock, key, server, events, keys, verify } = provider();
+  const { text } = server;
+  const token = await key.sign(FAR);
+  server.text = undefined;
+  await assert.rejects(verify(token), { code: "timeout" });
+  server.text = text;
+  clock.advance(LIMITS.jwksPauseMs);
+  await verify(token);
+  for (const broken of [undefined, "<html>", '{"keys":1}']) {
+    server.text = broken;
+    clock.advance(LIMITS.jwksFreshMs);
+    await verify(key.sign());
+    await assert.rejects(verify(new SigningKey(clock, "new").sign()), { code: "timeout" });
+  }
+  assert.notEqual(keys.cached(), undefined, "requests do not wait for a provider that is down");
+  clock.advance(LIMITS.jwksOutageMsMax);
+  await assert.rejects(verify(token), { code: "timeout" });
+  assert.deepEqual(events, ["jwks_unavailable", "jwks_loaded", "jwks_unavailable"]);
+});

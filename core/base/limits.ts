@@ -96,6 +96,16 @@ export const LIMITS = {
    * unless the diff is streamed.
    */
   diffRowBytesMax: 8 * MIB,
+  /** Default number of changes in one change feed response. */
+  changesDefault: 1_000,
+  /** Maximum number of changes in one change feed response, which an executor builds in memory. */
+  changesMax: 10_000,
+  /** Approximate maximum size of the rows in one change feed response. A larger row is sent alone. */
+  changeBytesMax: 4 * MIB,
+  /** Maximum number of unchanged rows and pages that one change feed request passes, for example after VACUUM. */
+  changeStepsMax: 1_000_000,
+  /** Maximum duration of a long poll for changes. It stays below the 60 s timeout that is common in proxies. */
+  changeWaitMsMax: 30_000,
   /** Maximum size of a text or blob value shown in a diff. Longer values are truncated so that even the widest row fits in a response. */
   diffValueBytesMax: 4 * KIB,
   /** Maximum timeout that a request can specify for running or waiting. */

@@ -27,6 +27,7 @@ import {
   type WriteMessage,
   type WriteResults,
 } from "./messages.ts";
+import { runChangesJob } from "./changes_job.ts";
 import { runDiffJob } from "./diff_job.ts";
 import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
@@ -308,6 +309,13 @@ export class ExecutorCore {
         return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       const session = readers.session(job.databaseId) ?? await this.#openReader(readers, job.databaseId);
+      if (job.changes !== undefined) {
+        const deps = { clock: this.#options.clock, cancel: this.#cancel, readers, session, deadlineMs };
+        return {
+          ok: true,
+          value: { format: job.format, count: 0, bytes: runChangesJob(job.changes, job, deps) },
+        };
+      }
       const query = () => session.query({ ...job, deadlineMs }).fields;
       try {
         return { ok: true, value: query() };

@@ -25,7 +25,7 @@ export interface InlineQuery {
 }
 
 /** A query that any executor can run. */
-export interface PoolQuery extends InlineQuery, Pick<ReadJob, "pages" | "diff" | "caller"> {
+export interface PoolQuery extends InlineQuery, Pick<ReadJob, "pages" | "diff" | "changes" | "caller"> {
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;

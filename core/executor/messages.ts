@@ -12,6 +12,7 @@ import type { FeedUpdate } from "../pages/feed.ts";
 import type { FileShape } from "../pages/file_shape.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { Bundle } from "./bundle.ts";
+import type { ChangesJob } from "./changes_job.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
 import type { PackedResults } from "./packed_results.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
@@ -35,6 +36,8 @@ export interface ReadJob {
   readonly pages?: PagesJob | undefined;
   /** If set, the job compares two databases instead of running a query. */
   readonly diff?: DiffJob | undefined;
+  /** If set, the job reads the change feed instead of running a query. */
+  readonly changes?: ChangesJob | undefined;
   /**
    * If true, the statement is only compiled, and its parameters and columns are returned
    * (`statement_description.ts`).

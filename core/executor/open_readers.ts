@@ -7,6 +7,7 @@ import type { FeedUpdate } from "../pages/feed.ts";
 import { LogPageSource } from "../pages/log_page_source.ts";
 import type { OpenFiles } from "../pages/open_files.ts";
 import type { PageCorruption } from "../pages/page_corruption.ts";
+import { ChangeReader } from "../sql/changes/change_reader.ts";
 import type { AddedFunctions, EngineFor } from "../sql/engine.ts";
 import { fileSource, type PageSource, storesUtf16 } from "../sql/page_source.ts";
 import type { PagesJob } from "./messages.ts";
@@ -38,6 +39,7 @@ export interface OpenReadersOptions extends ProcedureOptions {
 class OpenReader implements OpenSession {
   readonly source: LogPageSource;
   session: ReaderSession | undefined;
+  changes: ChangeReader | undefined;
 
   constructor(source: LogPageSource) {
     this.source = source;
@@ -54,6 +56,7 @@ class OpenReader implements OpenSession {
   close(): void {
     this.session?.close();
     this.session = undefined;
+    this.changes = undefined;
     this.source.close();
   }
 }
@@ -127,6 +130,11 @@ export class OpenReaders {
       readPage: (pageNumber, into) =>
         this.withPages(databaseId, at, (pages) => pages.readPage(pageNumber, into)),
     };
+  }
+
+  changeReader(databaseId: DatabaseId): ChangeReader {
+    return assertDefined(this.#readers.get(databaseId), `database ${databaseId}`).changes ??=
+      new ChangeReader();
   }
 
   /** See `PagesWithCode`. */

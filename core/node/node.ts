@@ -20,6 +20,7 @@ import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_c
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
 import { listInChunks } from "./database_list.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
+import { readChanges } from "./change_feed.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
 import { FeedConsumers } from "./feed_consumers.ts";
@@ -27,6 +28,7 @@ import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
 import { rollBack } from "./rollbacks.ts";
+import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
 import type {
   ArchiveTakeover,
   ClusterStatus,
@@ -375,6 +377,12 @@ export class Node implements NodeService {
       untilMs,
       tokenCreatedMs,
     );
+  }
+
+  async readChanges(request: ChangesRequest): Promise<ChangesResponse> {
+    this.#requireDatabases("read changes");
+    const { reads, options: { clock, store } } = this.#group;
+    return await readChanges({ clock, store, reads, pool: this.member.pool }, request);
   }
 
   async diff(name: string, options: DiffOptions): Promise<DiffResponse> {

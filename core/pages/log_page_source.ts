@@ -69,6 +69,12 @@ export class LogPageSource implements FileHolder {
     return this.#recent.between(one, other);
   }
 
+  /** Returns the pages that were written after an earlier readable index, up to `at`. */
+  writtenSince(index: LogIndex): PageNumber[] {
+    const recent = this.#recent.between(index, this.at);
+    return recent === undefined ? this.#pages.writtenBetween(index, this.at) : [...new Set(recent)];
+  }
+
   /**
    * Reads a whole page into `into`. Returns false if the page is beyond the end of the database at this
    * index.

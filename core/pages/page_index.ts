@@ -136,6 +136,17 @@ export class PageIndex {
     };
   }
 
+  /** Returns the pages that have a version after `from` and at or before `to`. Both must be readable. */
+  writtenBetween(from: LogIndex, to: LogIndex): PageNumber[] {
+    const pages: PageNumber[] = [];
+    for (const [pageNumber, versions] of this.#versions) {
+      let at = versions.length - VERSION_LENGTH;
+      while (at >= 0 && (versions[at] as number) > to) at -= VERSION_LENGTH;
+      if (at >= 0 && (versions[at] as number) > from) pages.push(pageNumber);
+    }
+    return pages;
+  }
+
   /** The number of indexed pages, including checkpointed ones that await cleanup. */
   get size(): number {
     return this.#versions.size;

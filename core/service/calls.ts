@@ -168,6 +168,7 @@ const NODE: Members<NodeService> = {
   branch: CHANGES,
   rollback: CHANGES,
   changes: READS,
+  readChanges: READS,
   diff: { gives: { at: "rest", kind: STREAM } },
   checkpoint: READS,
   listConsumers: READS,

@@ -1,3 +1,4 @@
+import type { Changes } from "./changes.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Consumers } from "./consumers.ts";
 import type { Databases } from "./databases.ts";
@@ -8,4 +9,4 @@ import type { Sql } from "./sql.ts";
  * Everything that a node offers to the protocols in `net/`. Code that needs only one part, such as `Sql`,
  * should depend on that part's interface.
  */
-export interface NodeService extends Sql, Databases, Pages, Cluster, Consumers {}
+export interface NodeService extends Sql, Databases, Changes, Pages, Cluster, Consumers {}

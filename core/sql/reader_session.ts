@@ -126,6 +126,18 @@ export class ReaderSession {
     });
   }
 
+  /**
+   * Returns the connection for direct use. It shows the view at `viewIndex` until the next call on this session.
+   * @throws NodeError as `query` does
+   */
+  inspect(viewIndex: LogIndex): SqlSession {
+    this.#session.guard(() => {
+      this.#moveTo(viewIndex);
+      this.#loadSchema(this.#files.schemaCookie());
+    });
+    return this.#session;
+  }
+
   #call(statement: Statement, target: ResponseTarget): EncodedFields {
     const response = this.#procedures.call(statement, this.#procedureContext);
     return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#run(compiled, response, target));

@@ -1,4 +1,5 @@
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
+import { type AnyTables, ChangeFeed, type ChangesOptions } from "./changes.ts";
 import { type ChunkSink, downloadStream } from "./calls/bounded_body.ts";
 import {
   mayRead,
@@ -549,6 +550,11 @@ export class Database {
   async diffAll(options: DiffAllOptions): Promise<WholeDiff> {
     checkOptions("diff", options);
     return await diffAll(this.#runner, this.#path, options);
+  }
+
+  /** Follows inserted, updated and deleted rows: `for await (const change of db.changes({ after }))`. */
+  changes<Tables extends object = AnyTables>(options: ChangesOptions<Tables> = {}): ChangeFeed<Tables> {
+    return new ChangeFeed(this.#target, options);
   }
 
   /**

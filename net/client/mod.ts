@@ -77,6 +77,7 @@ export type {
   TableDiff,
   WholeDiff,
 } from "./values/diff.ts";
+export type { Change, ChangeBatch, ChangeFeed, ChangeReset, ChangesOptions, RowChange } from "./changes.ts";
 export type * from "./values/row_types.ts";
 export type { ErrorCode, ErrorDetails, Retry } from "../../core/base/errors.ts";
 export type { Consumer, Consumers } from "./consumers.ts";

@@ -49,6 +49,7 @@ import { EventStreams } from "./http/event_streams.ts";
 import { HttpMetrics } from "./http/metrics.ts";
 import { ClientMemory } from "./service/client_memory.ts";
 import { HttpServer } from "./http/server.ts";
+import { ChangeWaits } from "./service/change_waits.ts";
 import { JobWaits } from "./service/job_waits.ts";
 import { Access, type AccessDeps } from "./service/access.ts";
 import { AdminTokenFile } from "./service/admin_tokens.ts";
@@ -119,7 +120,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   if (options.isOlderDirectory) markOlderDirectory(options.dataDirectory);
   const limits = { connectionCountMax: connectionsOfEach(options, events) };
   const metrics = new HttpMetrics(clock.delays, new ClientMemory(bufferLimits(memorySharesOf(options))));
-  const [jobWaits, streams] = [new JobWaits(clock), new EventStreams(clock, events)];
+  const waits = newWaits(clock, events);
   let waitsFor = "";
   let app: HttpHandler = ({ path }) => Promise.resolve(path === "/livez" ? ALIVE : starting(waitsFor));
   const [{ host: hostname, port }, tls] = [options.http, tlsOf("http")];
@@ -152,8 +153,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       access: client,
       clock,
       metrics,
-      jobWaits,
-      streams,
+      ...waits,
       events,
       version,
       ...pages,
@@ -170,7 +170,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
     app: appFor(new Access(node, { clock, random, links: access.links })),
     events,
     stop: async () => {
-      await stopInOrder([jobWaits, streams], [server, ...servers], hrana, node).catch(fatal(events, options));
+      await stopInOrder(waits, [server, ...servers], hrana, node).catch(fatal(events, options));
       archive.close();
       lock.release();
       events.event("stopped", {});
@@ -186,14 +186,23 @@ function adminToken(
   return tokenFile === undefined ? token : new AdminTokenFile(tokenFile, clock, events);
 }
 
+/** Returns the owners of long polls and event streams, which would otherwise delay shutdown. */
+function newWaits(clock: SystemClock, events: ConsoleEvents) {
+  return {
+    jobWaits: new JobWaits(clock),
+    changeWaits: new ChangeWaits(clock),
+    streams: new EventStreams(clock, events),
+  };
+}
+
 /** Drains client requests before stopping the node. */
 async function stopInOrder(
-  waits: readonly { stop(): void }[],
+  waits: Readonly<Record<string, { stop(): void }>>,
   servers: readonly { stop(drainMs: number): Promise<void> }[],
   hrana: HranaService,
   node: { stop(): Promise<void> },
 ): Promise<void> {
-  for (const each of waits) each.stop();
+  for (const each of Object.values(waits)) each.stop();
   await Promise.all(servers.map((each) => each.stop(DRAIN_MS)));
   await hrana.close();
   await node.stop();

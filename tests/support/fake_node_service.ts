@@ -1,6 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { ForwardedMessages } from "../../core/node/calls/forwarded_messages.ts";
 import { inRange, type NameRange } from "../../core/base/name_range.ts";
+import type { ChangesRequest, ChangesResponse } from "../../core/service/changes.ts";
 import type {
   ClusterStatus,
   ForwardedHandler,
@@ -255,6 +256,14 @@ export class FakeNodeService implements NodeService {
         { wallMs: 1_600_000_000_000, index: 0, bytes: 5_000, source: "archive" },
         { wallMs: 1_700_000_000_000, index: 9, bytes: 8_192, source: "log" },
       ];
+    });
+  }
+
+  readChanges({ database, format }: ChangesRequest): Promise<ChangesResponse> {
+    return this.#respond(() => {
+      if (!this.databases.has(database)) throw notFound(database);
+      const fields = encodeFields(`"changes":[]`, format);
+      return { fields, position: "9", index: 9, hasMore: false, isUnchanged: true };
     });
   }
 

@@ -49,6 +49,8 @@ export interface TableShape {
   readonly key: readonly KeyColumn[];
   /** Whether the key may contain NULL. SQLite does not enforce uniqueness for keys that contain NULL. */
   readonly keyMayBeNull: boolean;
+  /** Whether the key is an INTEGER PRIMARY KEY that is another name for the rowid. */
+  readonly keyIsRowid: boolean;
 }
 
 /** Advances to the next row and returns whether there is one. */
@@ -146,6 +148,7 @@ export class ComparedDatabase {
       // An INTEGER PRIMARY KEY is the rowid, so it has no index.
       key: indexed ?? declared.map(({ name }) => ({ name, collation: "BINARY", isDescending: false })),
       keyMayBeNull: indexed !== undefined && declared.some(({ isFilled }) => !isFilled),
+      keyIsRowid: indexed === undefined && declared.length > 0,
     };
   }
 

@@ -131,7 +131,7 @@ export function decodeValue(cell: unknown): SqlValue {
  */
 export function markReals(text: string): string {
   // Most responses contain no such reals, so skip the slower scan below.
-  if (!/\d\.0[,\]]/.test(text)) return text;
+  if (!/\d\.0[,\]}]/.test(text)) return text;
   let marked = "";
   let doneTo = 0;
   for (let at = 0; at < text.length;) {
@@ -139,7 +139,7 @@ export function markReals(text: string): string {
     const begin = quote < 0 ? text.length : quote;
     const between = text.slice(at, begin);
     if (between.includes(".0")) {
-      marked += text.slice(doneTo, at) + between.replace(/-?\d+\.0(?=[,\]])/g, '{"real":$&}');
+      marked += text.slice(doneTo, at) + between.replace(/-?\d+\.0(?=[,\]}])/g, '{"real":$&}');
       doneTo = begin;
     }
     at = endOfString(text, begin);

@@ -177,6 +177,24 @@ export const History = z.strictObject({
     source: z.enum(["log", "archive"]),
   })),
 });
+const NamedValues = z.record(z.string(), Value);
+export const Changes = z.strictObject({
+  changes: z.array(z.strictObject({
+    op: z.enum(["insert", "update", "delete"]),
+    table: z.string(),
+    key: NamedValues,
+    old: NamedValues.nullable(),
+    new: NamedValues.nullable(),
+    position: z.string(),
+  })),
+  /** The value of `after` for the next request. */
+  position: z.string(),
+  index: Index,
+  /** Whether more changes up to `index` may follow. */
+  more: z.boolean(),
+  /** If set, the client must replace its data with the state at `index`. */
+  reset: z.enum(["schema", "replaced", "expired"]).optional(),
+});
 export const RestoreAsOfAnswer = RestoreAnswer.extend({
   /** The last change that the restored database includes. */
   shows: z.strictObject({
@@ -510,6 +528,7 @@ export const RESPONSE_SCHEMAS = {
   Activity,
   CancelAnswer,
   History,
+  Changes,
   Diff,
   RestoreAnswer,
   RestoreAsOfAnswer,

@@ -18,6 +18,7 @@ export type RouteId =
   | "branch"
   | "rollback"
   | "history"
+  | "changes"
   | "diff"
   | "diff_all"
   | "backup"

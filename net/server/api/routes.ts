@@ -222,6 +222,17 @@ export const ROUTES: readonly Route[] = [
     errors: ["not_leader", "archive_failed", "database_not_found"],
   },
   {
+    id: "changes",
+    method: "GET",
+    path: `${DATABASE}/changes`,
+    needs: "read",
+    summary: "Get the rows that were inserted, updated or deleted after a position, with old and new values",
+    query: "ChangesQuery",
+    status: 200,
+    response: "Changes",
+    errors: [...new Set([...LEADER, ...STATEMENT, "index_not_reached", "view_expired"] as const)],
+  },
+  {
     ...DIFF,
     id: "diff",
     path: `${DATABASE}/diff`,

@@ -350,6 +350,21 @@ export const AcknowledgeQuery = TimeoutQuery.extend({
   ),
 });
 
+export const ChangesQuery = TimeoutQuery.extend({
+  after: z.string().optional().describe(
+    "A log index, or a position from an earlier response. 0 returns every row as an insert. Default: the current index.",
+  ),
+  until: z.int().min(1).optional().describe("The log index of the newer state. Default: the current index."),
+  table: z.string().optional().describe("Selects a table, and may be repeated. Default: all tables."),
+  limit: z.int().min(1).max(LIMITS.changesMax).default(LIMITS.changesDefault),
+  wait_ms: z.int().min(0).max(LIMITS.changeWaitMsMax).default(0).describe(
+    "How long to wait for a write if there was none after the position.",
+  ),
+  if_expired: z.enum(["reset", "fail"]).default("reset").describe(
+    "With fail, expired history causes the error view_expired, so that the client can try another node.",
+  ),
+});
+
 /** The query schemas, keyed by the names used in the route table. */
 export const QUERY_SCHEMAS = {
   TimeoutQuery,
@@ -360,6 +375,7 @@ export const QUERY_SCHEMAS = {
   CallQuery,
   HistoryQuery,
   AcknowledgeQuery,
+  ChangesQuery,
 } as const;
 
 export const REQUEST_SCHEMAS = {

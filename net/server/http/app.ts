@@ -7,6 +7,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import type { RouteId } from "../api/route.ts";
 import type { Access } from "../service/access.ts";
+import { ChangeWaits } from "../service/change_waits.ts";
 import { JobWaits } from "../service/job_waits.ts";
 import type { Principal } from "../../common/principal.ts";
 import { acceptedFormat } from "./response_encoding.ts";
@@ -17,6 +18,7 @@ import { EventStreams } from "./event_streams.ts";
 import { errorResponse } from "./error_response.ts";
 import { activity, cancel } from "./handlers/activity.ts";
 import { call } from "./handlers/call.ts";
+import { changes } from "./handlers/changes.ts";
 import {
   addMember,
   changeMember,
@@ -63,6 +65,8 @@ export interface AppOptions {
   readonly jobWaits?: JobWaits;
   /** The event streams, which must also be ended before the node stops. */
   readonly streams?: EventStreams;
+  /** The long polls for changes, which must also be ended. */
+  readonly changeWaits?: ChangeWaits;
   readonly events?: EventSink;
   /** The origins whose web pages may use the API, such as `https://app.example`. */
   readonly corsOrigins?: readonly string[];
@@ -110,6 +114,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   branch,
   rollback,
   history,
+  changes,
   diff,
   diff_all: diffAll,
   backup,
@@ -166,6 +171,7 @@ class App {
       metrics,
       jobWaits: options.jobWaits ?? new JobWaits(options.clock),
       streams: options.streams ?? new EventStreams(options.clock, options.events),
+      changeWaits: options.changeWaits ?? new ChangeWaits(options.clock),
       version: options.version,
       space: new BodySpace(metrics.memory.requests),
       requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,

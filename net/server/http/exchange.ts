@@ -5,6 +5,7 @@ import type { Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { KeyedRequest } from "../../../core/service/request_keys.ts";
 import type { Access } from "../service/access.ts";
+import type { ChangeWaits } from "../service/change_waits.ts";
 import type { JobWaits } from "../service/job_waits.ts";
 import { forbidden, type Principal } from "../../common/principal.ts";
 import { isTokenId, sha256 } from "../service/tokens.ts";
@@ -45,6 +46,7 @@ export interface AppDeps {
   readonly metrics: HttpMetrics;
   readonly jobWaits: JobWaits;
   readonly streams: EventStreams;
+  readonly changeWaits: ChangeWaits;
   readonly version: string;
   readonly space: BodySpace;
   readonly requestBodyBytesMax: number;

@@ -257,6 +257,10 @@ const CALLS: {
   branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
   rollback: ["schema", (node) => node.rollback("shop", { target: PAST, keepAs: "shop", timeoutMs: 1_000 })],
   changes: ["read", (node) => node.changes("shop")],
+  readChanges: [
+    "read",
+    (node) => node.readChanges({ database: "shop", changesMax: 1, format: "json", timeoutMs: 1_000 }),
+  ],
   diff: ["read", async (node) => (await node.diff("shop", DIFF)).rest.return?.()],
   activity: ["monitor", (node) => node.activity("shop")],
   listConsumers: ["read", (node) => node.listConsumers("shop", 1_000)],

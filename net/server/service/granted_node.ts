@@ -69,6 +69,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   beginTransaction: "statement",
   backup: "read",
   changes: "read",
+  readChanges: "read",
   branch: "read",
   diff: "read",
   openPages: "read",
@@ -153,6 +154,7 @@ const OVERRIDES: {
   backup: (client, name, timeoutMs, level, asOf) =>
     client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),
   changes: (client, name, untilMs) => client.node.changes(name, untilMs, client.tokenCreatedMs),
+  readChanges: (client, request) => client.node.readChanges({ ...request, tokenId: client.principal.id }),
   openPages: (client, name, at, timeoutMs) =>
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {

@@ -1,0 +1,206 @@
+import { type ChangePlace, formatPosition, invalidPosition } from "../../base/change_position.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, PageNumber } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { RecentMap } from "../../base/recent_map.ts";
+import { schemaCookieOf } from "../../pages/database_header.ts";
+import { type ComparedDatabase, folded } from "../diff/compared_database.ts";
+import type { PageSource } from "../page_source.ts";
+import type { EncodedFields, ResultFormat } from "../values.ts";
+import { BtreeFile } from "./btree_file.ts";
+import type { HolderHints } from "./changed_chains.ts";
+import { encodeChanges, type PlacedChange } from "./encode_changes.ts";
+import { type FeedTable, feedTables } from "./feed_tables.ts";
+import { changesOf, type Lookup, lookUp, lookupsOf, type Side } from "./row_lookups.ts";
+import { findTouchedTrees, type TouchedTrees } from "./touched_trees.ts";
+import { differingCells, TreeCursor } from "./tree_difference.ts";
+
+export interface ChangesTask {
+  /** The indexes for positions. If `from` is 0, the older state is an empty database. */
+  readonly from: LogIndex;
+  readonly to: LogIndex;
+  /** Where to continue. Defaults to the beginning. */
+  readonly place?: ChangePlace | undefined;
+  /** Defaults to all tables. */
+  readonly tables?: readonly string[] | undefined;
+  readonly changesMax: number;
+}
+
+export interface ChangesPart {
+  /** The field `changes`. */
+  readonly fields: EncodedFields;
+  /** Where the next part starts. Undefined if this part is the last. */
+  readonly next?: ChangePlace | undefined;
+  /** If true, a table was created, dropped or altered, and there are no changes. */
+  readonly isSchemaChanged: boolean;
+}
+
+export interface DatabaseState {
+  readonly pages: PageSource;
+  /** Runs SQL on this state. Switching between the states has a cost. */
+  inspect<T>(work: (database: ComparedDatabase) => T): T;
+}
+
+export interface ComparedStates {
+  /** Undefined for an empty database. */
+  readonly before: DatabaseState | undefined;
+  readonly after: DatabaseState;
+  /** Returns the pages that were written between the two states. */
+  changedPages(): readonly PageNumber[];
+}
+
+/** The keys of one differing b-tree entry. */
+interface Entry {
+  readonly place: ChangePlace;
+  readonly lookups: readonly Lookup[];
+}
+
+const NO_PAGES: PageSource = { pageSize: 512, pageCount: () => 0, readPage: () => false };
+/** The approximate size of a change without its rows. */
+const CHANGE_BYTES = 128;
+
+/** Computes the row changes of one database. It keeps caches between calls, but never depends on them. */
+export class ChangeReader {
+  readonly #tablesByCookie = new RecentMap<number, readonly FeedTable[]>(2);
+  readonly #hints: HolderHints = {};
+  /** Kept while a difference is read in parts, so that each part need not read all changed pages. */
+  #unfinished: { readonly key: string; readonly touched: TouchedTrees } | undefined;
+
+  /** @throws NodeError */
+  read(states: ComparedStates, task: ChangesTask, format: ResultFormat): ChangesPart {
+    const files = {
+      before: new BtreeFile(states.before?.pages ?? NO_PAGES),
+      after: new BtreeFile(states.after.pages),
+    };
+    const [older, newer] = selectTables(
+      this.#tablesOf(states.before, files.before),
+      this.#tablesOf(states.after, files.after),
+      task.tables,
+    );
+    if (states.before !== undefined && !haveSameDefinitions(older, newer)) {
+      return { fields: encodeChanges([], format), isSchemaChanged: true };
+    }
+    const key = JSON.stringify([task.from, task.to, task.tables]);
+    const touched = states.before &&
+      (this.#unfinished?.key === key
+        ? this.#unfinished.touched
+        : findTouchedTrees(files.after, newer, states.changedPages(), this.#hints));
+    const { entries, next: unscanned } = findEntries(files, older, newer, touched, task);
+    const count = readRows(entries, states, files.after);
+    const { changes, next = entries[count]?.place ?? unscanned } = placeChanges(
+      entries.slice(0, count),
+      task,
+    );
+    if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
+    if (next !== undefined && touched !== undefined) this.#unfinished = { key, touched };
+    else if (this.#unfinished?.key === key) this.#unfinished = undefined;
+    return { fields: encodeChanges(changes, format), next, isSchemaChanged: false };
+  }
+
+  #tablesOf(state: DatabaseState | undefined, file: BtreeFile): readonly FeedTable[] {
+    if (state === undefined || file.pageCount === 0) return [];
+    const cookie = schemaCookieOf(file.header);
+    const tables = this.#tablesByCookie.get(cookie) ??
+      state.inspect((database) => feedTables(database, file));
+    this.#tablesByCookie.set(cookie, tables);
+    return tables;
+  }
+}
+
+/** @throws NodeError not_found if neither state has one of the tables */
+function selectTables(
+  older: readonly FeedTable[],
+  newer: readonly FeedTable[],
+  names: readonly string[] | undefined,
+): [readonly FeedTable[], readonly FeedTable[]] {
+  if (names === undefined) return [older, newer];
+  const existing = new Set([...older, ...newer].map(({ name }) => folded(name)));
+  const missing = names.find((name) => !existing.has(folded(name)));
+  if (missing !== undefined) {
+    throw new NodeError(
+      "not_found",
+      `Cannot read changes of ${missing}: there is no such table in the change feed, ` +
+        "which excludes views, virtual tables and system tables",
+      { field: "table" },
+    );
+  }
+  const wanted = new Set(names.map(folded));
+  const isWanted = ({ name }: FeedTable): boolean => wanted.has(folded(name));
+  return [older.filter(isWanted), newer.filter(isWanted)];
+}
+
+function haveSameDefinitions(older: readonly FeedTable[], newer: readonly FeedTable[]): boolean {
+  const definitions = new Set(older.map(({ sql }) => sql));
+  return older.length === newer.length && newer.every(({ sql }) => definitions.has(sql));
+}
+
+/** Finds the differing entries for one part. `next` is set if the search stopped at a limit. */
+function findEntries(
+  files: Record<Side, BtreeFile>,
+  older: readonly FeedTable[],
+  newer: readonly FeedTable[],
+  touched: TouchedTrees | undefined,
+  { from, to, place: start, changesMax }: ChangesTask,
+): { entries: Entry[]; next?: ChangePlace } {
+  const olderRoots = new Map(older.map(({ name, root }) => [name, root]));
+  const entries: Entry[] = [];
+  let stepsLeft: number = LIMITS.changeStepsMax;
+  let bytesLeft: number = LIMITS.changeBytesMax;
+  for (const table of newer.filter(({ root }) => root >= (start?.root ?? 0))) {
+    const { root } = table;
+    const before = new TreeCursor(files.before, olderRoots.get(table.name) ?? 0);
+    const after = new TreeCursor(files.after, root);
+    let skip = 0;
+    if (root === start?.root) {
+      if (!before.seek(start.paths[0]) || !after.seek(start.paths[1])) {
+        throw invalidPosition(formatPosition({ from, partial: { to, place: start } }));
+      }
+      skip = start.skip;
+    }
+    for (const cells of differingCells(table, before, after, touched)) {
+      if (cells === undefined && --stepsLeft > 0) continue;
+      const place = { root, paths: [before.path, after.path], skip } as const;
+      // A resumed entry may have no changes left, so it does not count.
+      const isFull = entries.length >= changesMax + Math.sign(entries[0]?.place.skip ?? 0) || bytesLeft <= 0;
+      if (cells === undefined || isFull) return { entries, next: place };
+      entries.push({ place, lookups: lookupsOf(table, cells, files) });
+      bytesLeft -= (cells.before?.size ?? 0) + (cells.after?.size ?? 0);
+      skip = 0;
+    }
+  }
+  return { entries };
+}
+
+/** Reads the rows of as many entries as fit in a response, but of at least one. Returns that number. */
+function readRows(entries: readonly Entry[], states: ComparedStates, { encoding }: BtreeFile): number {
+  let count = entries.length;
+  for (const side of count === 0 ? [] : ["before", "after"] as const) {
+    states[side]?.inspect((database) => {
+      let bytesLeft = LIMITS.changeBytesMax / 2;
+      for (let at = 0; at < count; at++) {
+        for (const lookup of entries[at]!.lookups) {
+          bytesLeft -= CHANGE_BYTES + lookUp(lookup, side, database, encoding);
+        }
+        if (bytesLeft <= 0) count = at + 1;
+      }
+    });
+  }
+  return count;
+}
+
+/** Gives each change its position. `next` is set if some changes did not fit. */
+function placeChanges(
+  entries: readonly Entry[],
+  { from, to, changesMax }: ChangesTask,
+): { changes: PlacedChange[]; next?: ChangePlace } {
+  const changes: PlacedChange[] = [];
+  for (const { place, lookups } of entries) {
+    const all = lookups.flatMap(changesOf);
+    for (let at = place.skip; at < all.length; at++) {
+      if (changes.length === changesMax) return { changes, next: { ...place, skip: at } };
+      const position = formatPosition({ from, partial: { to, place: { ...place, skip: at + 1 } } });
+      changes.push({ ...all[at]!, position });
+    }
+  }
+  return { changes };
+}

@@ -1,0 +1,187 @@
+/** Implements `Database.changes`. */
+import type { Json } from "./calls/attempt.ts";
+import type { QueryTarget } from "./query_calls.ts";
+import { toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { decodeRowArrays, toRowObjects } from "./values/json_values.ts";
+import { rejectUnknown } from "./values/option_checks.ts";
+import type { CallOptions, QueryOptions, SqlRow } from "./values/row_types.ts";
+import { invalidArgument, isWalraftError } from "./walraft_error.ts";
+
+/** Maps table names to row types. */
+export type AnyTables = { readonly [table: string]: SqlRow };
+
+export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<QueryOptions, "integers"> {
+  /**
+   * A stored `position`, or a log index. With 0, the feed starts with every existing row as an insert.
+   * Default: the current index.
+   */
+  readonly after?: string | number | undefined;
+  /** Ends the feed at this log index. */
+  readonly until?: number | undefined;
+  /** If false, the feed ends once it has caught up, and connection errors are thrown. Default: true. */
+  readonly follow?: boolean | undefined;
+  /** Default: all tables. */
+  readonly tables?: readonly (keyof Tables & string)[] | undefined;
+  /** The maximum number of changes per batch. Default: 1,000. */
+  readonly limit?: number | undefined;
+}
+
+interface ChangeOf<Op, Table, Old, New> {
+  readonly op: Op;
+  readonly table: Table;
+  /** The row's primary key, or its `rowid` if it has none. An update never changes the key. */
+  readonly key: SqlRow;
+  readonly old: Old;
+  readonly new: New;
+  /** Store this after you have handled the change. As `after`, it continues with the next change. */
+  readonly position: string;
+}
+
+export type RowChange<Tables = AnyTables> = {
+  [Table in keyof Tables & string]:
+    | ChangeOf<"insert", Table, null, Tables[Table]>
+    | ChangeOf<"update", Table, Tables[Table], Tables[Table]>
+    | ChangeOf<"delete", Table, Tables[Table], null>;
+}[keyof Tables & string];
+
+/** The feed has a gap. Replace your data with the state at `index`; the later changes follow. */
+export interface ChangeReset {
+  readonly op: "reset";
+  /**
+   * `schema`: a table was created, dropped or altered. `replaced`: the database was restored, rolled back or
+   * re-created. `expired`: no node has the history any more.
+   */
+  readonly reason: "schema" | "replaced" | "expired";
+  readonly index: number;
+  readonly position: string;
+}
+
+export type Change<Tables = AnyTables> = RowChange<Tables> | ChangeReset;
+
+export interface ChangeBatch<Tables = AnyTables> {
+  /** May be empty. A reset is always alone in its batch. */
+  readonly changes: readonly Change<Tables>[];
+  /** The position after the whole batch. */
+  readonly position: string;
+  readonly index: number;
+  /** If false, the changes so far add up to the database's exact state at `index`. */
+  readonly more: boolean;
+}
+
+const OPTIONS = ["after", "until", "follow", "tables", "limit", "integers", "timeoutMs", "signal"];
+const WAIT_MS = 20_000;
+/** During a long poll, the client checks after this time that the node is still alive. */
+const PATIENCE_MS = 5_000;
+const OUTAGE_PAUSE_MS = 1_000;
+
+/** A database's row changes. Iteration ends without an error when the signal aborts. */
+export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tables>> {
+  readonly #target: QueryTarget;
+  readonly #options: ChangesOptions<Tables>;
+
+  constructor(target: QueryTarget, options: ChangesOptions<Tables>) {
+    rejectUnknown("changes", options, OPTIONS);
+    if (options.tables !== undefined && (!Array.isArray(options.tables) || options.tables.length === 0)) {
+      throw invalidArgument("Cannot call changes: tables must be an array of one or more names, or omitted");
+    }
+    this.#target = target;
+    this.#options = options;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Change<Tables>, void, undefined> {
+    for await (const { changes } of this.batches()) {
+      for (const change of changes) {
+        if (this.#options.signal?.aborted) return;
+        yield change;
+      }
+    }
+  }
+
+  /**
+   * Yields the changes in batches, one per response. Empty batches advance the position while only other tables
+   * change.
+   */
+  async *batches(): AsyncGenerator<ChangeBatch<Tables>, void, undefined> {
+    const { after, until, follow = true, signal } = this.#options;
+    let position = after === undefined ? undefined : String(after);
+    let lastIndex = until;
+    // The first request does not wait, so that the starting position is known before a node can fail. Only that
+    // request reports an unreachable cluster.
+    for (let isFirst = true; !signal?.aborted; isFirst = false) {
+      const batch = await this.#next(position, follow && !isFirst);
+      if (batch === undefined) continue;
+      // A partial position continues an earlier difference, so only other responses show the current index.
+      if (!follow && /^\d*$/.test(position ?? "")) lastIndex ??= batch.index;
+      if (batch.position !== position) yield batch;
+      position = batch.position;
+      if (!batch.more && batch.index >= (lastIndex ?? Infinity)) return;
+    }
+  }
+
+  /** Returns undefined if the request was aborted or should be repeated. */
+  async #next(after: string | undefined, isFollowing: boolean): Promise<ChangeBatch<Tables> | undefined> {
+    const { signal = new AbortController().signal } = this.#options;
+    try {
+      // Another node may still have history that one node has lost, so accept a reset only as a last resort.
+      return await this.#request(after, isFollowing, "fail").catch((error) => {
+        if (isWalraftError(error, "view_expired")) return this.#request(after, isFollowing, "reset");
+        throw error;
+      });
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
+      await this.#target.runner.runtime.sleep(OUTAGE_PAUSE_MS, signal);
+      return undefined;
+    }
+  }
+
+  async #request(
+    after: string | undefined,
+    waits: boolean,
+    ifExpired: "fail" | "reset",
+  ): Promise<ChangeBatch<Tables>> {
+    const { runner, path, defaults } = this.#target;
+    const { until, tables = [], limit, integers, timeoutMs = defaults.timeoutMs, signal } = this.#options;
+    const waitMs = waits ? WAIT_MS : 0;
+    const given = {
+      after,
+      until,
+      limit,
+      wait_ms: waitMs,
+      if_expired: ifExpired,
+      timeout_ms: toNodeTimeoutMs(timeoutMs),
+    };
+    const query = new URLSearchParams(tables.map((table) => ["table", table]));
+    for (const [name, value] of Object.entries(given)) {
+      if (value !== undefined) query.set(name, String(value));
+    }
+    const response = await runner.run({
+      method: "GET",
+      path: `${path}/changes?${query}`,
+      marksReals: integers === "bigint",
+      isWrite: false,
+      repeat: "always",
+      purpose: "any",
+      timeoutMs: timeoutMs + waitMs,
+      patienceMs: PATIENCE_MS,
+      signal,
+    });
+    return toBatch(response, integers === "bigint") as unknown as ChangeBatch<Tables>;
+  }
+}
+
+function toBatch(response: Json, asBigint: boolean): ChangeBatch {
+  const { position, index, more } = response as unknown as ChangeBatch;
+  const reason = response.reset as ChangeReset["reason"] | undefined;
+  if (reason !== undefined) {
+    return { changes: [{ op: "reset", reason, index, position }], position, index, more };
+  }
+  const toRow = (row: unknown) =>
+    row === null
+      ? null
+      : toRowObjects(decodeRowArrays([Object.values(row!)], asBigint), Object.keys(row!))[0];
+  const changes = (response.changes as Json[]).map((change) =>
+    ({ ...change, key: toRow(change.key), old: toRow(change.old), new: toRow(change.new) }) as RowChange
+  );
+  return { changes, position, index, more };
+}

@@ -1,0 +1,75 @@
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { ChangesRequest, ChangesResponse } from "../../../../core/service/changes.ts";
+import { ChangesQuery } from "../../api/schemas.ts";
+import { bearerToken } from "../auth.ts";
+import type { EventProducer } from "../event_streams.ts";
+import type { Exchange } from "../exchange.ts";
+import type { HttpResponse } from "../http_message.ts";
+import { acceptsEvents, type ResponseFacts, spliceFields } from "../response_encoding.ts";
+
+/** Reads the response that follows a position. */
+type ReadAfter = (after: string | undefined, waitMs: Milliseconds) => Promise<ChangesResponse>;
+
+/** `GET /v1/databases/{database}/changes` */
+export async function changes(exchange: Exchange): Promise<HttpResponse> {
+  const { node, database, deps, request: { query, headers, signal } } = exchange;
+  // `table` is the only query parameter that may be repeated.
+  const parameters = new URLSearchParams(query);
+  const tables = parameters.getAll("table");
+  parameters.delete("table");
+  const options = exchange.queryOf(ChangesQuery, parameters.toString());
+  const isStream = acceptsEvents(headers.get("accept"));
+  const request: ChangesRequest = {
+    database,
+    until: options.until,
+    tables: tables.length === 0 ? undefined : tables,
+    changesMax: options.limit,
+    format: isStream ? "json" : exchange.format,
+    timeoutMs: options.timeout_ms,
+    signal,
+  };
+  const read: ReadAfter = async (after, waitMs) => {
+    const response = await deps.changeWaits.read(node, { ...request, after }, waitMs);
+    if (response.reset === "expired" && options.if_expired === "fail") throw expired(database, after);
+    return response;
+  };
+  if (isStream) {
+    const first = await read(headers.get("last-event-id") || options.after, 0);
+    return deps.streams.respond(exchange, following(first, read, options.until));
+  }
+  const response = await read(options.after, options.wait_ms);
+  // The token or its signing key may have been removed during the wait.
+  if (options.wait_ms > 0) await deps.access.admit(bearerToken(exchange.request));
+  const rejection = deps.metrics.responses.queryRejection(response.fields.bytes.length);
+  if (rejection !== undefined) throw rejection;
+  return exchange.spliced(response.fields, factsOf(response), response.index);
+}
+
+/** Produces one event for each response that a polling client would receive. */
+function following(first: ChangesResponse, read: ReadAfter, until: number | undefined): EventProducer {
+  let last: Pick<ChangesResponse, "position" | "index" | "hasMore"> | undefined;
+  return {
+    async next() {
+      if (last !== undefined && !last.hasMore && last.index >= (until ?? Infinity)) return undefined;
+      const response = last === undefined ? first : await read(last.position, LIMITS.changeWaitMsMax);
+      const { position, index, hasMore } = response;
+      last = { position, index, hasMore };
+      return [{ id: position, data: spliceFields(response.fields, factsOf(response)) }];
+    },
+    // The request's signal ends a pending wait.
+    close() {},
+  };
+}
+
+function factsOf({ position, index, hasMore, reset }: ChangesResponse): ResponseFacts {
+  return { position, index, more: hasMore, reset };
+}
+
+function expired(database: string, after: string | undefined): NodeError {
+  const message =
+    `Cannot read changes of ${database} after ${after}: this node no longer has that history; ` +
+    "try another node, or start again with after=0";
+  return new NodeError("view_expired", message);
+}

@@ -175,7 +175,17 @@ export interface ErrorDetails {
     readonly name?: string;
   };
   /** The error that a procedure threw. `stack` refers to lines in the procedure's source. */
-  readonly thrown?: { readonly name?: string; readonly code?: string | number; readonly stack?: string };
+  readonly thrown?: {
+    readonly name?: string;
+    readonly code?: string | number;
+    readonly stack?: string;
+    /** The message of a `ProcedureError`, without the procedure's name or a source location. */
+    readonly message?: string;
+    /** The data of a `ProcedureError`, encoded like a procedure's result. */
+    readonly data?: unknown;
+    /** `data` as JSON text. Nodes use this form internally, because MessagePack cannot carry every JSON value. */
+    readonly data_json?: string;
+  };
   /** The output that the procedure printed before it failed. */
   readonly printed?: string;
   /** Hash of the shared module code that the call needed but did not find. */

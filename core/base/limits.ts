@@ -376,6 +376,10 @@ export const LIMITS = {
   sharedCodeKeptMs: 30 * 86_400_000,
   /** Maximum length of a procedure's printed output, which is returned with its result. */
   procedurePrintedLengthMax: 16 * KIB,
+  /** Maximum length of a `ProcedureError`'s data as JSON. Unlike results, errors are decoded on the main thread. */
+  errorDataLengthMax: 256 * KIB,
+  /** Maximum nesting depth of a `ProcedureError`'s data. MessagePack libraries commonly stop at 100 levels. */
+  errorDataDepthMax: 32,
   /**
    * Maximum nesting depth of a procedure's input, a job's data or a cached value. SQLite has the same limit,
    * and much deeper JSON overflows the stack of parsers.

@@ -16,6 +16,7 @@ import type { ChangesJob } from "./changes_job.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
 import type { PackedResults } from "./packed_results.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
+import type { ModuleRejection } from "../sql/procedures/built_in/built_in.ts";
 import type { SystemTableUpdate } from "../sql/procedures/system_table_changes.ts";
 import type { SharedModule } from "../sql/procedures/shared_code.ts";
 import type { KeyTableName } from "../sql/writer/key_table.ts";
@@ -127,6 +128,7 @@ interface WriterMessage extends GroupMessage {
   readonly sizeBytesMax?: number | undefined;
   /** If set, the reason why the session must not create system tables in this database. */
   readonly systemTablesRejection?: string | undefined;
+  readonly moduleRejection?: ModuleRejection | undefined;
 }
 
 export interface WriteMessage extends WriterMessage {

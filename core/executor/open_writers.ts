@@ -132,15 +132,15 @@ export class OpenWriters {
 
   /** Sets the session's size quota, its WAL size and whether it may create system tables. */
   limit(
-    { databaseId, sizeBytesMax, systemTablesRejection }: Pick<
+    { databaseId, sizeBytesMax, systemTablesRejection, moduleRejection }: Pick<
       WriteMessage,
-      "databaseId" | "sizeBytesMax" | "systemTablesRejection"
+      "databaseId" | "sizeBytesMax" | "systemTablesRejection" | "moduleRejection"
     >,
   ): void {
     const { session } = this.#writer(databaseId);
     session.limitSize(sizeBytesMax);
     session.limitWal(this.#options.sessions.walBytesMax(this.#writers.size));
-    session.rejectSystemTables(systemTablesRejection);
+    session.rejectSystemTables(systemTablesRejection, moduleRejection);
   }
 
   /** See `WriterSession`. */

@@ -242,8 +242,8 @@ export class WriterPool {
     const { groupId, id: databaseId } = database;
     const isNew = known === undefined;
     const schemaCookie = isNew ? session.schemaCookie : undefined;
-    const { batchNumber, sizeBytesMax, systemTablesRejection } = work;
-    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection };
+    const { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection } = work;
+    const forSession = { batchNumber, sizeBytesMax, systemTablesRejection, moduleRejection };
     const message = { jobId, groupId, databaseId, isNew, updates, schemaCookie, ...forSession };
     if (work.kind === "write") slot.post({ kind: "write", requests: work.requests, ...message });
     else slot.post({ kind: "transaction", step: work.step, ...message });

@@ -19,6 +19,8 @@ export type { DatabaseMigration, MigrateAllOptions } from "./migrate_all.ts";
 export { type BranchResult, Database, type RestoreSource, type SqlDatabase } from "./database.ts";
 export type { ModuleCallOptions, PrintOptions, UnknownModule } from "./module_calls.ts";
 export type { ModuleCalls } from "./procedures/procedure_types.ts";
+export type { InputIssue, WithInternal } from "./procedures/procedure_types.ts";
+export { asProcedureError, type ThrownError } from "./thrown_errors.ts";
 export type { Transaction, TransactionCallOptions } from "./transactions/transaction.ts";
 export type { Cache } from "./jobs/cache.ts";
 export type { Job } from "./jobs/job.ts";

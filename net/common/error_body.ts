@@ -65,7 +65,8 @@ export interface ErrorBody {
 }
 
 export function toErrorBody(error: NodeError): ErrorBody {
-  const constraint = constraintOf(error.details.sqlite_code, error.message);
+  const constraint = constraintOf(error.details.sqlite_code, withoutPlace(error));
+  const { data_json: data, ...thrown } = error.details.thrown ?? {};
   return {
     error: {
       code: error.code,
@@ -74,6 +75,13 @@ export function toErrorBody(error: NodeError): ErrorBody {
       may_have_committed: error.mayHaveCommitted,
       ...error.details,
       ...(constraint === undefined ? {} : { constraint }),
+      ...(data === undefined ? {} : { thrown: { ...thrown, data: JSON.parse(data) } }),
     },
   };
+}
+
+/** Returns the message without the source location that follows it if a procedure ran the statement. */
+function withoutPlace({ message, details }: NodeError): string {
+  const [suffix = "", place] = / \(([^\s()]+:\d+)\)$/.exec(message) ?? [];
+  return details.thrown?.stack?.includes(`${place}:`) ? message.slice(0, -suffix.length) : message;
 }

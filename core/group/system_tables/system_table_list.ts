@@ -10,6 +10,7 @@ import {
   SELECT_SYSTEM_TABLES,
   type SystemTableUpdate,
 } from "../../sql/procedures/system_table_changes.ts";
+import type { ModuleRejection } from "../../sql/procedures/built_in/built_in.ts";
 import { SELECT_SHARED } from "../../sql/procedures/shared_code.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { MemberVersions } from "../members/member_versions.ts";
@@ -38,7 +39,7 @@ const FIRST_TIDY_MS = 60_000;
 const TIDIED_MAX = 1_000;
 
 export interface SystemTableListDeps extends ModuleCodeDeps {
-  readonly versions: Pick<MemberVersions, "systemTablesRejection">;
+  readonly versions: Pick<MemberVersions, "systemTablesRejection" | "version7Rejection">;
   /**
    * On the leader, writes to the settings database (creating it if needed) or to an upload that will replace
    * it.
@@ -118,6 +119,16 @@ export class SystemTableList {
       return `the database ${SETTINGS_DATABASE} is reserved for the cluster's settings`;
     }
     return this.#deps.versions.systemTablesRejection(this.areReachable);
+  }
+
+  /** Returns the reasons why a module with contract 2 may not be deployed now, or undefined if it may. */
+  moduleRejection(): ModuleRejection | undefined {
+    const { versions } = this.#deps;
+    const features = "user argument, internal procedures, input schemas, ProcedureError or cron timers";
+    const ifFirst = versions.version7Rejection(features);
+    return ifFirst === undefined
+      ? undefined
+      : { ifFirst, ifInUse: versions.version7Rejection(features, true) };
   }
 
   /**

@@ -214,6 +214,7 @@ export class DatabaseWriter implements HeldWriter {
       batchNumber: nextBatchNumber(),
       sizeBytesMax: quotas.of(this.database.name).sizeBytes,
       systemTablesRejection: systemTables.rejection(this.database.name),
+      moduleRejection: systemTables.moduleRejection(),
       // Appending can end this node's leadership, which closes this writer. A closed writer must not open a
       // session, because it could not log the session's changes.
       beforeOpen: () => log.appendProposed() ?? this.#end,

@@ -34,7 +34,7 @@ export interface WriterDeps {
   readonly commits: Pick<CommitQueue, "add">;
   readonly versions: Pick<MemberVersions, "keyTable">;
   readonly quotas: Pick<Quotas, "of" | "countWrite" | "requireWithinQuota">;
-  readonly systemTables: Pick<SystemTableList, "rejection" | "add" | "addFrom" | "keep">;
+  readonly systemTables: Pick<SystemTableList, "rejection" | "moduleRejection" | "add" | "addFrom" | "keep">;
   /**
    * Returns a number that identifies a batch's pages until they are in the log. It never repeats within a
    * session.
@@ -54,6 +54,7 @@ export interface HeldWriter {
     readonly batchNumber: number;
     readonly sizeBytesMax: number | undefined;
     readonly systemTablesRejection: string | undefined;
+    readonly moduleRejection: ReturnType<SystemTableList["moduleRejection"]>;
     readonly beforeOpen: () => NodeError | undefined;
   };
   /**

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { rejected } from "../sql_errors.ts";
-import { parseStoredFacts } from "./built_in/module_facts.ts";
+import { internalOf, parseStoredFacts } from "./built_in/module_facts.ts";
 import { MODULE_TABLE } from "./built_in/modules.ts";
 import { ProcedureRun, type ProcedureRunDeps, type RunningScript, whileLoading } from "./procedure_run.ts";
 import type { Script, ScriptEngine, ScriptMemory } from "./script_engine.ts";
@@ -15,6 +15,7 @@ export interface KnownModule {
   readonly hash: string;
   readonly procedures: readonly string[];
   readonly reads: readonly string[];
+  readonly internal: readonly string[];
   readonly toSource: RunningScript["toSource"];
   /** Loaded on the first call that needs it. */
   script: Script | undefined;
@@ -86,9 +87,18 @@ export class LoadedModules {
     this.#modules.delete(name);
     const [row] = this.#tables.all(`SELECT hash, facts FROM ${TABLE} WHERE name = ?`, name);
     const { hash, facts } = row as { hash: string; facts: string };
-    const { procedures, reads } = parseStoredFacts(facts);
+    const described = parseStoredFacts(facts);
+    const { procedures, reads } = described;
     const toSource = linesOf(() => this.#mapOf(name));
-    const module = { name, hash, procedures, reads, toSource, script: undefined };
+    const module = {
+      name,
+      hash,
+      procedures,
+      reads,
+      internal: internalOf(described),
+      toSource,
+      script: undefined,
+    };
     this.#modules.set(name, module);
     return module;
   }

@@ -1,3 +1,4 @@
+import type { ProcedureCall } from "../../base/call_statement.ts";
 import { type ErrorDetails, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -8,6 +9,7 @@ import { ResultCode, SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import { isOrdinary, type SqlSession } from "../sql_session.ts";
 import type { EncodedFields, SqlParameter, SqlParameters, Statement } from "../values.ts";
+import { withErrorData } from "./built_in/error_data.ts";
 import {
   SCRIPT_FILE_NAME,
   type ScriptEngine,
@@ -33,6 +35,8 @@ export type RunStatement = (statement: Statement, target: ResponseTarget) => Enc
 /** Describes a procedure call or the initial load of a module. */
 export interface RunningScript {
   readonly title: string;
+  /** Absent while the module is loading. */
+  readonly call?: ProcedureCall;
   /** The time limit for JavaScript execution, excluding time spent in SQL statements. */
   readonly limit: { readonly name: string; readonly value: Milliseconds };
   readonly runStatement: RunStatement;
@@ -48,6 +52,8 @@ interface ThrownError {
   readonly message: string;
   readonly code?: string | number;
   readonly stack?: string;
+  /** Set for a `ProcedureError`: its data as tagged JSON, or "" if it has none. */
+  readonly data_json?: string;
   /** Set if a SQL statement caused the error. Statement errors are numbered sequentially within each call. */
   readonly statement?: number;
 }
@@ -95,7 +101,10 @@ export class ProcedureRun implements ScriptHost {
     if (text.startsWith("=")) return [text.slice(1), this.#takePrinted() ?? null];
     const { statement, message, ...thrown } = toThrown(text);
     const cause = statement === undefined ? undefined : this.#errors.get(statement);
-    if (cause === undefined) throw this.#failed(message, thrown);
+    if (cause === undefined) {
+      const failure = withErrorData({ message, thrown }, this.#script.call);
+      throw this.#failed(failure.message, failure.thrown);
+    }
     const own = this.#details({ stack: thrown.stack ?? "" });
     const words = `${this.#script.title}: ${cause.message}${placeIn(own)}`;
     throw new NodeError(cause.code, words, { ...cause.details, ...own }, { cause });
@@ -265,12 +274,13 @@ function toThrown(text: string): ThrownError {
       message: "The function walraft returned neither = followed by a result nor ! followed by an error",
     };
   }
-  const { name, message, code, stack, statement } = thrown;
+  const { name, message, code, stack, statement, data_json } = thrown;
   return {
     message,
     ...(typeof name === "string" && { name }),
     ...((typeof code === "string" || typeof code === "number") && { code }),
     ...(typeof stack === "string" && { stack }),
+    ...(typeof data_json === "string" && { data_json }),
     ...(typeof statement === "number" && { statement }),
   };
 }

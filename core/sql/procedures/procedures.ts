@@ -12,7 +12,14 @@ import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { ResponseTarget } from "../results/result_encoder.ts";
 import type { EncodedFields, SqlParameters, SqlValue, Statement } from "../values.ts";
-import { BUILT_IN, type BuiltInModule, type OwnRow, type UserStatement } from "./built_in/built_in.ts";
+import {
+  BUILT_IN,
+  type BuiltInModule,
+  type ModuleRejection,
+  type OwnRow,
+  type UserStatement,
+} from "./built_in/built_in.ts";
+import { requireAccess } from "./built_in/module_facts.ts";
 import { WriteFence } from "./built_in/write_fence.ts";
 import { CallCounts, type JobCount } from "./call_counts.ts";
 import { LoadedModules } from "./loaded_modules.ts";
@@ -28,6 +35,8 @@ export interface ProcedureContext {
   readonly runBatch?: (statements: readonly Statement[], target: ResponseTarget) => EncodedFields;
   /** Called before a system table is written. If absent, only read-only procedures may run. */
   readonly onWrite?: OnSystemTableWrite;
+  /** Returns the reasons why the cluster cannot accept a contract 2 module now, if there are any. */
+  readonly moduleRejection?: () => ModuleRejection | undefined;
   /** The context for procedures declared read-only. Defaults to this context. */
   readonly reading?: ProcedureContext;
 }
@@ -158,12 +167,13 @@ export class Procedures {
     const known = this.#modules.find(module);
     const { procedures, reads, toSource } = known;
     if (!procedures.includes(procedure)) throw noProcedure(call);
+    requireAccess(call, known.internal, caller);
     const { text } = readCallInput(call, input, true);
     if (context.onWrite === undefined && !reads.includes(procedure)) throw mayWrite(call);
     const script = this.#modules.scriptOf(known);
     const title = `${module}.${procedure}`;
     const { run } = (reads.includes(procedure) ? context.reading : undefined) ?? context;
-    const running = { title, limit: TIME_LIMIT, toSource, runStatement: run };
+    const running = { title, call, limit: TIME_LIMIT, toSource, runStatement: run };
     const beganMs = this.#clock.nowMs();
     try {
       const [result, printed] = this.#modules.run(
@@ -250,7 +260,7 @@ export class Procedures {
     module: BuiltInModule,
     call: ProcedureCall,
     input: string,
-    { onWrite, runBatch }: ProcedureContext,
+    { onWrite, runBatch, moduleRejection }: ProcedureContext,
   ): string {
     const found = Object.hasOwn(module, call.procedure) ? module[call.procedure] : undefined;
     if (found === undefined) throw noProcedure(call);
@@ -260,6 +270,7 @@ export class Procedures {
     const forbid = (error: NodeError) => this.#fence.forbid(error);
     const tables = new SessionTables(this.#session, this.#clock, onWrite, count, forbid);
     const host = {
+      rejection: moduleRejection?.(),
       pack: (code: string, name: string) => this.#pack(tables, code, name),
       unpack: (stored: SqlValue | undefined, name: string) => this.#code.unpack(stored, name),
       find: (hash: string, name: string) => this.#code.find(hash, name),

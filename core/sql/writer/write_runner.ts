@@ -223,6 +223,7 @@ export class WriteRunner {
   }
 
   readonly #procedureContext: ProcedureContext = {
+    moduleRejection: () => this.systemTables.moduleRejection,
     onWrite: (what) => {
       this.systemTables.onWrite(what);
       this.#changedSchema ||= what !== "rows";

@@ -10,6 +10,7 @@ import type { InstancePool } from "../instance_pool.ts";
 import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
 import { type PageSource, sqliteVersionIn } from "../page_source.ts";
+import type { ModuleRejection } from "../procedures/built_in/built_in.ts";
 import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
 import { needsScripts, type ProcedureOptions, Procedures } from "../procedures/procedures.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
@@ -219,7 +220,8 @@ export class WriterSession {
    * Prevents the creation of system tables. Attempts fail with `reason`. Pass undefined to allow creation
    * again.
    */
-  rejectSystemTables(reason: string | undefined): void {
+  rejectSystemTables(reason: string | undefined, forModules?: ModuleRejection): void {
+    this.#runner.systemTables.moduleRejection = forModules;
     this.#runner.systemTables.rejection = reason;
   }
 

@@ -45,12 +45,13 @@ export async function buildModule(
     const esbuild = await findEsbuild(dirname(file));
     if (joined !== undefined) await joinWithDeno(file, joined, esbuild);
     const bundle = { esbuild, file, source: joined ?? file, directory };
-    const first = await link(bundle, { hasMore: false, setsGlobals: false });
+    const first = await link(bundle, { hasMore: false, setsGlobals: false, throwsData: false });
     const parts = {
       hasMore: /\b(?:migrations|timers)\b/.test(first),
       setsGlobals: GLOBAL_OBJECT.test(first),
+      throwsData: first.includes("walraft.procedure-error.v1"),
     };
-    const code = parts.hasMore || parts.setsGlobals ? await link(bundle, parts) : first;
+    const code = Object.values(parts).includes(true) ? await link(bundle, parts) : first;
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
     const map = storedMap(await Deno.readTextFile(`${directory}/${OUTPUT}.map`), directory, file);
     const inputs = !listsSources ? [] : await (joined ? denoImports(file) : linkedFiles(bundle));
@@ -78,6 +79,8 @@ interface Parts {
   readonly hasMore: boolean;
   /** Whether to define all provided globals as properties of `globalThis`. */
   readonly setsGlobals: boolean;
+  /** Whether the module uses `ProcedureError`, whose data older nodes would drop. */
+  readonly throwsData: boolean;
 }
 
 async function linkedFiles({ file, directory }: Bundle): Promise<string[]> {
@@ -88,7 +91,7 @@ async function linkedFiles({ file, directory }: Bundle): Promise<string[]> {
 /** Bundles the module together with the procedure library. */
 async function link(
   { esbuild, file, source, directory }: Bundle,
-  { hasMore, setsGlobals }: Parts,
+  { hasMore, setsGlobals, throwsData }: Parts,
 ): Promise<string> {
   const { library, facts, globals } = libraryFiles();
   const entry = `${directory}/entry.js`;
@@ -106,7 +109,7 @@ async function link(
     import module from ${JSON.stringify(source)};
     import { answering } from "walraft/procedures";
     ${hasMore ? `import { moreFacts } from ${JSON.stringify(facts)};` : ""}
-    globalThis.walraft = answering(module, walraftAsk${hasMore ? ", moreFacts" : ""});`,
+    globalThis.walraft = answering(module, walraftAsk, ${hasMore ? "moreFacts" : undefined}, ${throwsData});`,
   );
   const { success, stderr } = await new Deno.Command(esbuild, {
     args: [

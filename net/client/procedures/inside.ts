@@ -2,7 +2,9 @@
  * The variant of `walraft/procedures` that is bundled into a deployed module. It also contains the entry
  * point that the node uses to call the module. `more_facts.ts` is bundled separately.
  */
-export { procedures, reads } from "./procedures.ts";
+export { internal, procedures, reads } from "./procedures.ts";
+export { ProcedureError } from "./procedure_error.ts";
+export { withInput } from "./with_input.ts";
 export { sql } from "../values/sql_tag.ts";
 export { answering } from "./module_contract.ts";
 

@@ -5,6 +5,8 @@
  * @module
  */
 export { local, type LocalDatabase } from "./local/local.ts";
-export { procedures, reads } from "./procedures.ts";
+export { internal, procedures, reads } from "./procedures.ts";
+export { ProcedureError } from "./procedure_error.ts";
+export { type InputSchema, withInput } from "./with_input.ts";
 export { sql } from "../values/sql_tag.ts";
 export type * from "./procedure_types.ts";

@@ -1,21 +1,21 @@
 /**
  * Implements the interface between a stored module and a node. This file is bundled with user code, so later
- * node versions must keep supporting it. Any change to the interface needs a new `CONTRACT` number.
+ * node versions must keep supporting it. Any change to the interface needs a new contract number (see `ModuleFacts`).
  */
 import { pack, unpack } from "../../common/packed_json.ts";
+import { contextFor, hasOwnParameter, needsCaller } from "./call_context.ts";
 import { describe } from "./globals/describe.ts";
 import { LIBRARY_VERSION } from "./library_version.ts";
+import type { ProcedureError } from "./procedure_error.ts";
 import type { Module, ModuleOptions } from "./procedure_types.ts";
-import { onlyReads } from "./procedures.ts";
+import { isInternal, onlyReads } from "./procedures.ts";
 import { type Ask, sessionDatabase } from "./session_database.ts";
 
-const CONTRACT = 1;
-
 /**
- * Takes a procedure name and its JSON input. Returns `=` followed by the JSON result, or `!` followed by the
+ * Takes a procedure name, its JSON input and its JSON caller. Returns `=` followed by the JSON result, or `!` followed by the
  * JSON error.
  */
-export type ModuleCall = (name: string, input: string) => string;
+export type ModuleCall = (name: string, input: string, caller?: string) => string;
 
 /**
  * Computes optional module metadata. The implementation is larger than most modules, so it is bundled only
@@ -23,18 +23,22 @@ export type ModuleCall = (name: string, input: string) => string;
  */
 export type MoreFacts = (options: ModuleOptions) => object;
 
-export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCall {
+/** @param throwsData whether the module's code contains `ProcedureError` */
+export function answering(module: Module, ask: Ask, more?: MoreFacts, throwsData = false): ModuleCall {
   const { procedures, options } = module ?? {};
   if (typeof procedures !== "object" || typeof options !== "object") {
     throw new TypeError("The file does not export a module; add export default procedures({ … })");
   }
   const db = sessionDatabase(ask);
-  return (name, input) => {
+  const withoutContext = new Set(Object.values(procedures).filter(hasOwnParameter));
+  return (name, input, caller) => {
     try {
-      if (name === "") return `=${JSON.stringify(factsOf(module, more))}`;
+      if (name === "") return `=${JSON.stringify(factsOf(module, throwsData, more))}`;
       const procedure = Object.hasOwn(procedures, name) ? procedures[name] : undefined;
       if (procedure === undefined) throw new Error("The module has no such procedure");
-      const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
+      const context = contextFor(procedure, caller);
+      const values = [db, unpack(JSON.parse(input)), ...withoutContext.has(procedure) ? [] : [context]];
+      const result = Reflect.apply(procedure, procedures, values);
       // TypeScript rejects async procedures at compile time, but not all modules are type-checked.
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
         throw new TypeError("A procedure cannot use async or await");
@@ -46,12 +50,15 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts): ModuleCal
   };
 }
 
-function factsOf({ procedures, options }: Module, more: MoreFacts = () => ({})): object {
+function factsOf({ procedures, options }: Module, throwsData: boolean, more: MoreFacts = () => ({})): object {
+  const internal = Object.keys(procedures).filter((name) => isInternal(procedures[name]!));
   return {
-    contract: CONTRACT,
+    // Declare the oldest contract that is sufficient, so that older nodes accept the module if they can run it.
+    contract: throwsData || Object.values(procedures).some(needsCaller) ? 2 : 1,
     library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),
+    ...(internal.length > 0 && { internal }),
     // The node validates the option names. Listing the valid names here would make `walraft deploy` bundle
     // `more_facts.ts` with every module.
     option_names: Object.entries(options).filter(([, value]) => value !== undefined).map(([name]) => name),
@@ -68,6 +75,21 @@ function thrownOf(thrown: unknown): object {
       : text;
     return { message, ...((typeof code === "string" || typeof code === "number") && { code }) };
   }
-  const { name, message, stack, code, statement } = thrown as Error & { code?: unknown; statement?: unknown };
-  return { name, message, stack, code, statement };
+  const { name, message, code, statement, walraftData } = thrown as Partial<
+    ProcedureError & { statement: unknown }
+  >;
+  return { name, message, stack: stackOf(thrown), code, statement, data_json: walraftData };
+}
+
+/** Removes the frames that QuickJS adds for the constructors of a subclass, so that the `throw` comes first. */
+function stackOf(error: Error): string | undefined {
+  let { stack } = error;
+  const classes: string[] = [];
+  for (let at = error.constructor; at?.prototype instanceof Error; at = Object.getPrototypeOf(at)) {
+    classes.unshift(`    at ${at.name || "<anonymous>"} (`);
+  }
+  for (const frame of classes) {
+    if (typeof stack === "string" && stack.startsWith(frame)) stack = stack.slice(stack.indexOf("\n") + 1);
+  }
+  return stack;
 }

@@ -62,9 +62,35 @@ export interface JobOptions {
   readonly unique?: string;
 }
 
+/** The end user that the caller's token identifies. */
+export interface User {
+  /** The token's `sub` claim. */
+  readonly id: string;
+  /** All of the token's claims. */
+  readonly claims: { readonly [name: string]: unknown };
+}
+
+/** A procedure's third argument. The server derives it from the caller's token, so clients cannot forge it. */
+export interface ProcedureContext {
+  /** Undefined for timers and for tokens without a subject. */
+  readonly user: User | undefined;
+}
+
+/** One reason why an input did not match its schema. */
+export interface InputIssue {
+  /** The property names and array indexes that lead to the invalid value. */
+  readonly path: readonly (string | number)[];
+  readonly message: string;
+}
+
+/** Marks the type of an internal procedure. The property does not exist at run time. */
+export interface Internal {
+  readonly "~internal": true;
+}
+
 /** A module's procedures, keyed by name. */
 export interface Procedures {
-  readonly [name: string]: (db: ProcedureDatabase, input: never) => unknown;
+  readonly [name: string]: (db: ProcedureDatabase, input: never, context: ProcedureContext) => unknown;
 }
 
 export interface ModuleOptions<Name extends string = string> {
@@ -88,14 +114,29 @@ export interface ModuleInDefault<Deployed = Module> {
   readonly default: Deployed;
 }
 
-/** The client-side type of a module. `db.module<typeof orders>("orders")` has one method per procedure. */
-export type ModuleCalls<Deployed> = Deployed extends Module<infer Own> ? {
-    readonly [Name in keyof Own]: Own[Name] extends (db: never, ...input: infer Input) => infer Result
-      ? (...input: Input) => Promise<Received<Result>>
+/** Includes a module's internal procedures in its client-side type: `db.module<WithInternal<typeof orders>>(…)`. */
+export interface WithInternal<Deployed> {
+  readonly withInternal: Deployed;
+}
+
+/**
+ * The client-side type of a module. `db.module<typeof orders>("orders")` has one method per procedure that is
+ * not internal.
+ */
+export type ModuleCalls<Deployed, Hidden = Internal> = Deployed extends Module<infer Own> ? {
+    readonly [Name in keyof Own as Own[Name] extends Hidden ? never : Name]: Own[Name] extends
+      (db: never, ...input: infer Input) => infer Result
+      ? (...input: Sent<Input>) => Promise<Received<Result>>
       : never;
   }
-  : Deployed extends ModuleInDefault<infer Inner> ? ModuleCalls<Inner>
+  : Deployed extends ModuleInDefault<infer Inner> ? ModuleCalls<Inner, Hidden>
+  : Deployed extends WithInternal<infer Inner> ? ModuleCalls<Inner, never>
   : never;
+
+/** Drops the context from a procedure's parameters. An input without a type annotation is not sent. */
+type Sent<Input extends unknown[]> = Input extends [infer First, unknown, ...unknown[]]
+  ? [First] extends [never] ? [] : undefined extends First ? [input?: First] : [input: First]
+  : Input;
 
 /** An undefined result arrives as null, because JSON has no undefined. */
 type Received<Result> = Result extends undefined | void ? null : Result;

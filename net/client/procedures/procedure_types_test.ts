@@ -1,6 +1,19 @@
 /** Compile-time assertions. `deno check` fails on this file if the module types change. */
 import assert from "node:assert/strict";
-import { type ModuleCalls, procedures, reads, sql } from "./mod.ts";
+import * as z from "zod/mini";
+import type notes from "../../../tests/support/notes.ts";
+import type { NoteErrors } from "../../../tests/support/notes.ts";
+import { asProcedureError } from "../mod.ts";
+import {
+  type ModuleCalls,
+  ProcedureError,
+  procedures,
+  reads,
+  sql,
+  type User,
+  withInput,
+  type WithInternal,
+} from "./mod.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B ? 1 : 2) ? true : false;
 /** Compiles only if the two types are identical. */
@@ -54,6 +67,36 @@ export function usesOfModules(calls: Calls): void {
   procedures({ buy: () => 1 }, { timers: { sell: { every: "1m" } } });
   // @ts-expect-error a read-only procedure cannot write
   reads({ stock: (db) => db.run("DELETE FROM item").changes });
+}
+
+/** This function is only type-checked, never called. */
+export async function usesOfCallers(
+  calls: ModuleCalls<typeof notes>,
+  all: ModuleCalls<WithInternal<typeof notes>>,
+): Promise<void> {
+  same<Parameters<typeof calls.add>, [input: { text: string; tags?: string[] | undefined }]>();
+  same<Parameters<typeof calls.remove>, [input: { id: number }]>();
+  same<Parameters<typeof calls.whoami>, []>();
+  same<ReturnType<typeof calls.whoami>, Promise<User | null>>();
+  same<ReturnType<typeof calls.list>, Promise<{ text: string }[]>>();
+  same<Extract<keyof typeof calls, "purge" | "count">, never>();
+  same<ReturnType<typeof all.count>, Promise<number>>();
+  const thrown = await calls.list().then(() => undefined, asProcedureError<NoteErrors>);
+  if (thrown?.code === "not_yours") same<typeof thrown.data, { id: bigint; owner: string }>();
+  if (thrown?.code === "invalid_input") same<typeof thrown.data.issues[0]["message"], string>();
+  // @ts-expect-error the caller may have no user
+  procedures({ me: (_db, _input, { user }) => user.id });
+  // @ts-expect-error a read-only procedure cannot write
+  reads({ stock: withInput(z.number(), (db) => db.run("DELETE FROM item").changes) });
+  // @ts-expect-error the input has the schema's type
+  procedures({ buy: withInput(z.number(), (_db, input) => input.length) });
+  // @ts-expect-error a procedure cannot be async
+  procedures({ buy: withInput(z.number(), () => Promise.resolve(1)) });
+  // @ts-expect-error there is no such code
+  new ProcedureError<NoteErrors>("sold_out", "Sold out");
+  // @ts-expect-error the data is missing
+  new ProcedureError<NoteErrors>("not_yours", "Not yours");
+  new ProcedureError("anything", "Without types", { a: 1 });
 }
 
 const REJECTED: readonly (readonly [source: string, word: RegExp])[] = [

@@ -458,6 +458,8 @@ const DETAILS = {
     name: z.string().optional(),
     code: z.union([z.string(), z.number()]).optional(),
     stack: z.string().optional(),
+    message: z.string().describe("The message of a ProcedureError").optional(),
+    data: z.unknown().describe("The data of a ProcedureError, encoded like a procedure's result").optional(),
   }).optional(),
   printed: z.string().describe("The output that the procedure printed before it failed").optional(),
   module_code: z.string().describe("The hash of the missing module code; deploy the module again")

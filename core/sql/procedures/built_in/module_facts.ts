@@ -1,3 +1,5 @@
+import type { ProcedureCall } from "../../../base/call_statement.ts";
+import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
@@ -5,17 +7,22 @@ import type { ModuleTimers } from "./timers.ts";
 
 /** A module's description of itself. Optional fields may be absent in modules built by other versions. */
 export interface ModuleFacts {
-  /** The version of the interface between the module and the node, called the contract. */
+  /**
+   * The version of the interface between the module and the node, called the contract. Contract 2 adds the
+   * caller, internal procedures, error data and cron timers. Modules without them still declare contract 1.
+   */
   readonly contract: number;
   readonly procedures: readonly string[];
   /** The read-only procedures, which any node can run. */
   readonly reads?: readonly string[];
+  /** The procedures that call-only tokens cannot call. */
+  readonly internal?: readonly string[];
   readonly timers?: ModuleTimers;
   readonly migrations?: readonly ModuleMigration[];
 }
 
 /** The newest contract version that this release supports. */
-const CONTRACT = 1;
+const CONTRACT = 2;
 
 /** @throws NodeError when this version cannot run the module */
 export function parseFacts(module: string, text: string): ModuleFacts {
@@ -33,12 +40,15 @@ export function parseFacts(module: string, text: string): ModuleFacts {
   throw new NodeError("bad_request", `Cannot deploy ${module}: ${problem}`);
 }
 
-function problemOf({ contract, procedures, reads = [], migrations = [] }: Facts): string | undefined {
-  if (contract !== CONTRACT) return "it was not built by walraft deploy";
+function problemOf(
+  { contract, procedures, reads = [], internal = [], migrations = [] }: Facts,
+): string | undefined {
+  if (contract !== 1 && contract !== CONTRACT) return "it was not built by walraft deploy";
   if (!isStringArray(procedures) || procedures.length === 0) {
     return "it has no procedures; export default procedures({ … })";
   }
   if (!isStringArray(reads)) return "its list of read-only procedures is not a list of strings";
+  if (!isStringArray(internal)) return "its list of internal procedures is not a list of strings";
   const areValid = Array.isArray(migrations) && migrations.every(isMigration);
   return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }
@@ -83,6 +93,27 @@ export function parseStoredFacts(text: string): StoredFacts {
     procedures: isStringArray(procedures) ? procedures : [],
     reads: isStringArray(reads) ? reads : [],
   };
+}
+
+/** Returns the internal procedures. If the stored list is invalid, every procedure counts as internal. */
+export function internalOf({ procedures, internal = [] }: StoredFacts): readonly string[] {
+  return isStringArray(internal) ? internal : procedures;
+}
+
+/**
+ * @param caller undefined if an older node forwarded the call
+ * @throws NodeError forbidden if the procedure is internal and the caller may not run it
+ */
+export function requireAccess(
+  { module, procedure }: ProcedureCall,
+  internal: readonly string[],
+  caller: Caller | undefined,
+): void {
+  if (caller?.mayRunInternal === true || !internal.includes(procedure)) return;
+  const fix = caller === undefined
+    ? ", and the node that received the call runs an older version of walraft; upgrade that node"
+    : "; use a token with the write permission";
+  throw new NodeError("forbidden", `Cannot call ${module}.${procedure}: the procedure is internal${fix}`);
 }
 
 function isStringArray(value: unknown): value is readonly string[] {

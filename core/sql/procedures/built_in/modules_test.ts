@@ -144,7 +144,7 @@ Deno.test("modules are listed, shown and removed", async () => {
 Deno.test("modules.deploy rejects a module that could not be called", async () => {
   const database = await open();
   const rejections: [object, RegExp][] = [
-    [{ contract: 2 }, /newer walraft deploy \(contract 2, .* upgrade the nodes/],
+    [{ contract: 3 }, /newer walraft deploy \(contract 3, .* upgrade the nodes/],
     [{ contract: undefined }, /was not built by walraft deploy/],
     [{ procedures: [] }, /has no procedures/],
     [{ reads: "buy" }, /list of read-only procedures/],

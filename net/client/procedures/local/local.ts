@@ -1,8 +1,9 @@
+import { type Caller, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
 import { clientDeps } from "../../client.ts";
 import { Database } from "../../database.ts";
 import { invalidArgument } from "../../walraft_error.ts";
 import { durationMs } from "../more_facts.ts";
-import type { Module, ModuleInDefault } from "../procedure_types.ts";
+import type { Module, ModuleInDefault, User } from "../procedure_types.ts";
 import { LocalNode } from "./local_node.ts";
 
 /** An in-process database with the same API as a database in a cluster. */
@@ -10,14 +11,32 @@ export class LocalDatabase extends Database {
   readonly #node: LocalNode;
 
   /** Do not call this directly. Use `local`. */
-  constructor(node: LocalNode) {
+  constructor(node: LocalNode, caller: Caller = TRUSTED_CALLER) {
     const { runner, defaults } = clientDeps("http://local.invalid", {
       discover: false,
       attemptsMax: 1,
-      fetch: node.fetch,
+      fetch: node.fetchAs(caller),
     });
     super("local", runner, defaults);
     this.#node = node;
+  }
+
+  /**
+   * Calls procedures as a user with a call-only token: `db.as("ann").module<typeof board>("board")`.
+   * @param id the token's subject, or undefined for a token without one
+   * @param claims the token's other claims
+   */
+  as(id: string | undefined, claims: User["claims"] = {}): Pick<Database, "module"> {
+    if (id !== undefined && (typeof id !== "string" || id === "")) {
+      throw invalidArgument(
+        `Cannot call as ${JSON.stringify(id)}: pass a user ID, as in db.as("ann", { role: "admin" })`,
+      );
+    }
+    const user = id === undefined
+      ? undefined
+      : { subject: id, claims: JSON.stringify({ ...claims, sub: id }) };
+    const db = new LocalDatabase(this.#node, { user, mayRunInternal: false, seesDiagnostics: true });
+    return { module: (name, options) => db.module(name, options) };
   }
 
   /**

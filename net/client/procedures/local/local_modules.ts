@@ -1,7 +1,14 @@
 import { readCallInput, writeCallResult } from "../../../../core/base/call_json.ts";
 import { parseCall, type ProcedureCall } from "../../../../core/base/call_statement.ts";
+import { type Caller, callerText, TRUSTED_CALLER } from "../../../../core/base/caller.ts";
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { BUILT_IN, type ModuleHost, type OwnRow } from "../../../../core/sql/procedures/built_in/built_in.ts";
+import { withErrorData } from "../../../../core/sql/procedures/built_in/error_data.ts";
+import {
+  internalOf,
+  parseStoredFacts,
+  requireAccess,
+} from "../../../../core/sql/procedures/built_in/module_facts.ts";
 import { decodeRowArrays, toRowObjects } from "../../values/json_values.ts";
 import { answering, type ModuleCall } from "../module_contract.ts";
 import { moreFacts } from "../more_facts.ts";
@@ -13,6 +20,7 @@ import { type LocalResult, type LocalSqlite, type LocalStatement, rowObjects } f
 interface LocalModule {
   readonly call: ModuleCall;
   readonly reads: readonly string[];
+  readonly internal: readonly string[];
 }
 
 interface Thrown extends NonNullable<ErrorDetails["thrown"]> {
@@ -45,7 +53,8 @@ export class LocalModules {
     for (const [name, module] of Object.entries(modules)) {
       const call = answering(module, (sql, values) => this.#ask(sql, values), moreFacts);
       const facts = this.#resultOf(`Module ${name}`, call("", ""));
-      this.#modules.set(name, { call, reads: (JSON.parse(facts) as { reads: string[] }).reads });
+      const described = parseStoredFacts(facts);
+      this.#modules.set(name, { call, reads: described.reads, internal: internalOf(described) });
       // Store the module's metadata where its code would normally go. The code is not needed, because it is
       // already loaded in this process.
       const input = JSON.stringify({ name, hash: "local", code: facts });
@@ -69,10 +78,15 @@ export class LocalModules {
    * @param mayWrite false for a read-only query
    * @throws NodeError
    */
-  async execute(statement: LocalStatement, mayWrite: boolean): Promise<LocalResult> {
+  async execute(
+    statement: LocalStatement,
+    mayWrite: boolean,
+    caller: Caller = TRUSTED_CALLER,
+  ): Promise<LocalResult> {
     const call = parseCall(statement.sql);
     const module = call && this.#modules.get(call.module);
     if (call === undefined || module === undefined) return this.run(statement, mayWrite);
+    requireAccess(call, module.internal, caller);
     const input = this.#inputOf(statement, call);
     const reads = module.reads.includes(call.procedure);
     if (!mayWrite && !reads) throw mayWriteError(call);
@@ -82,7 +96,8 @@ export class LocalModules {
       this.#errors = [];
       this.#running = { work, mayWrite: !reads };
       try {
-        return this.#resultOf(titleOf(call), await work.run(() => module.call(call.procedure, text)));
+        const output = await work.run(() => module.call(call.procedure, text, callerText(caller)));
+        return this.#resultOf(titleOf(call), output, call);
       } finally {
         this.#running = undefined;
       }
@@ -137,14 +152,17 @@ export class LocalModules {
   }
 
   /** @param text the module's output: `=` followed by a result, or `!` followed by an error */
-  #resultOf(title: string, text: string): string {
+  #resultOf(title: string, text: string, call?: ProcedureCall): string {
     if (text.startsWith("=")) return text.slice(1);
     const { statement, message, ...thrown } = JSON.parse(text.slice(1)) as Thrown;
     const cause = this.#errors[statement ?? -1];
     if (cause !== undefined) {
       throw new NodeError(cause.code, `${title}: ${cause.message}`, cause.details, { cause });
     }
-    throw new NodeError("procedure_failed", `${title} failed: ${message}`, { thrown });
+    const failure = withErrorData({ message, thrown }, call);
+    throw new NodeError("procedure_failed", `${title} failed: ${failure.message}`, {
+      thrown: failure.thrown,
+    });
   }
 
   #ask(sql: string, values: string): string {

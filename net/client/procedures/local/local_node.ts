@@ -1,4 +1,5 @@
 import { callText } from "../../../../core/base/call_statement.ts";
+import type { Caller } from "../../../../core/base/caller.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { foreignKeysSwitch } from "../../../../core/base/foreign_keys_switch.ts";
 import { toErrorBody } from "../../../common/error_body.ts";
@@ -52,7 +53,8 @@ export class LocalNode {
     }
   }
 
-  readonly fetch: Fetch = async (url, { body, signal }) => {
+  /** Returns a `fetch` function whose procedure calls have this caller. */
+  readonly fetchAs = (caller: Caller): Fetch => async (url, { body, signal }) => {
     const { pathname, searchParams } = new URL(url);
     const [, , , , ...call] = pathname.split("/").map(decodeURIComponent);
     const text = String(body ?? "null");
@@ -62,7 +64,7 @@ export class LocalNode {
       }
       const isWrite = call[0] !== "query" && !searchParams.has("level");
       if (isWrite && call[0] !== "v3") await this.#pipeline.ended();
-      const response = await this.#respond(call, text, isWrite);
+      const response = await this.#respond(call, text, isWrite, caller);
       if (isWrite) this.#wrote();
       return Response.json({ index: this.#index, time_ms: 0, ...response });
     } catch (error) {
@@ -73,10 +75,15 @@ export class LocalNode {
     }
   };
 
-  async #respond([kind, ...names]: readonly string[], text: string, mayWrite: boolean): Promise<object> {
+  async #respond(
+    [kind, ...names]: readonly string[],
+    text: string,
+    mayWrite: boolean,
+    caller: Caller,
+  ): Promise<object> {
     const modules = this.#modules;
     const execute = (statement: LocalStatement) =>
-      modules.exclusively(() => modules.execute(statement, mayWrite));
+      modules.exclusively(() => modules.execute(statement, mayWrite, caller));
     switch (kind) {
       case "query":
       case "execute": {

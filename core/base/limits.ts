@@ -410,6 +410,8 @@ export const LIMITS = {
   timerMsMin: 1_000,
   /** Maximum interval of a timer: one year. */
   timerMsMax: 31_536_000_000,
+  /** Maximum length of a timer's cron expression or time zone. A list of all 60 minutes has 169 characters. */
+  cronLengthMax: 256,
   /** Maximum number of timers that one module can define. */
   timersPerModuleMax: 100,
   /** Maximum number of databases whose timers run concurrently. This many timer writes can delay client writes by about 0.1 s. */

@@ -90,7 +90,10 @@ export class Group implements DriverListener {
     const writes = this.writes = new WritePath({ ...all, log, store, reads, quotas, systemTables });
     this.branches = new BranchMaker({ ...all, log, store, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...shared, store, reads, writes });
-    systemTables.onChanged = (database, names) => names.includes("timers") && timers.onChanged(database);
+    systemTables.onChanged = (database, names) => {
+      const hasCron = names.includes("cron");
+      if (hasCron || names.includes("timers")) timers.onChanged(database, hasCron);
+    };
     this.archive = new ArchiveService({ ...all, disk, log, store, reads });
     const admin = this.admin = new MemberAdmin({ ...all, writes });
     this.forks = new ForkJudge({ ...shared, disk, log, store });

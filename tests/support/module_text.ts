@@ -1,6 +1,4 @@
-interface Timers {
-  readonly [procedure: string]: { readonly every_ms: number };
-}
+import { isCron, type ModuleTimers as Timers } from "../../core/sql/procedures/built_in/timers.ts";
 
 /**
  * Returns a minimal module in the format that `walraft deploy` produces.
@@ -8,6 +6,7 @@ interface Timers {
  * `ask(sql, ...values)` and `walraftPrint(line)`. They receive the input and the caller.
  */
 export function moduleText(procedures: string, reads: readonly string[] = [], timers: Timers = {}): string {
+  const contract = Object.values(timers).some(isCron) ? 2 : 1;
   return `var own = {${procedures}};
     var ask = (sql, ...values) => {
       const answer = JSON.parse(walraftAsk(sql, JSON.stringify(values)));
@@ -15,7 +14,9 @@ export function moduleText(procedures: string, reads: readonly string[] = [], ti
       return answer.rows ?? answer;
     };
     function walraft(name, input, caller) {
-      const facts = { contract: 1, procedures: Object.keys(own), ...${JSON.stringify({ reads, timers })} };
+      const facts = { contract: ${contract}, procedures: Object.keys(own), ...${
+    JSON.stringify({ reads, timers })
+  } };
       if (name === "") return "=" + JSON.stringify(facts);
       try { return "=" + JSON.stringify(own[name](JSON.parse(input), caller && JSON.parse(caller)) ?? null); }
       catch ({ name, message, code, statement, stack }) { return "!" + JSON.stringify({ name, message, code, statement, stack }); }

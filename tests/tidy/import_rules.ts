@@ -44,6 +44,7 @@ const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "core/base/": /^$/,
   "core/raft/": /^$/,
   "core/sql/": /^node:(zlib|buffer|crypto)$|quickjs|trace-mapping/,
+  "core/sql/procedures/built_in/cron_times.ts": /^npm:croner@/,
   "core/sql/wasm/": /^node:(zlib|buffer|crypto|fs|url)$|^(wa-|@)sqlite/,
   "core/sql/procedures/script_file.ts": /^node:(fs|url)$|quickjs/,
   "core/host/": /^node:/,

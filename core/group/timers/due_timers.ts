@@ -6,6 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { LimitedEvents } from "../../base/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, toRows } from "../../base/settings.ts";
+import { ACTIVE_CRON, CRON_SPAN } from "../../sql/procedures/built_in/cron_timers.ts";
 import { nextRunTime, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
@@ -18,8 +19,16 @@ export interface DueTimersDeps {
 }
 
 const SELECT = `SELECT module, procedure, every_ms, moment, due_ms, error FROM ${TIMER_TABLE.name}`;
+const SELECT_CRON = `SELECT module, procedure, ${CRON_SPAN}, moment, due_ms, error FROM ${ACTIVE_CRON}`;
 type Selected = [string, string, Milliseconds, moment: number, dueMs: Milliseconds, error: string | null];
 type Timer = Omit<TimerRow, "ran_ms">;
+
+interface ReadTimers {
+  readonly timers: readonly Timer[];
+  readonly index: LogIndex;
+}
+
+const NO_TIMERS: ReadTimers = { timers: [], index: 0 };
 
 /** The result of checking a database's timers. */
 export interface Look {
@@ -31,7 +40,7 @@ export interface Look {
   readonly next: (Schedule & { readonly waitMs: Milliseconds }) | undefined;
 }
 
-/** A timer's next wall-clock due time and its interval. */
+/** A timer's next wall-clock due time and its interval. For a cron timer, see `CRON_SPAN`. */
 export type Schedule = Pick<TimerRow, "due_ms" | "every_ms">;
 
 /** A timer that runs at least this late is reported in the server log. */
@@ -54,18 +63,23 @@ export class DueTimers {
    * Runs the due timers sequentially, since a database has only one writer.
    * @throws NodeError if a timer could not run for a reason unrelated to its procedure
    */
-  async run(database: string): Promise<Look> {
+  async run(database: string, hasCron: boolean): Promise<Look> {
     const { clock } = this.#deps;
-    const { timers, index } = await this.#timersOf(database);
+    const crons = hasCron ? await this.#timersOf(database, SELECT_CRON) : NO_TIMERS;
+    const intervals = await this.#timersOf(database, SELECT);
+    const { index } = hasCron ? crons : intervals;
     let hasRun = false;
     let next: Schedule | undefined;
     let nextMs = Infinity;
-    for (const timer of timers) {
+    for (const timer of [...intervals.timers, ...crons.timers]) {
       let schedule: Schedule = timer;
       if (waitOf(schedule, clock.wallMs()) === 0) {
         await this.#runOne(database, timer);
         hasRun = true;
-        schedule = { ...timer, due_ms: nextRunTime(timer, clock.wallMs()) };
+        // The executor computes a cron timer's next time. Leave the timer due, so that it is read again.
+        if (!crons.timers.includes(timer)) {
+          schedule = { ...timer, due_ms: nextRunTime(timer, clock.wallMs()) };
+        }
       }
       const atMs = clock.nowMs() + waitOf(schedule, clock.wallMs());
       if (atMs < nextMs) [next, nextMs] = [schedule, atMs];
@@ -79,8 +93,9 @@ export class DueTimers {
    */
   async #timersOf(
     database: string,
-  ): Promise<{ readonly timers: readonly Timer[]; readonly index: LogIndex }> {
-    const request = { database, sql: SELECT, parameters: [], level: "stale", ...AS_ROWS } as const;
+    sql: string,
+  ): Promise<ReadTimers> {
+    const request = { database, sql, parameters: [], level: "stale", ...AS_ROWS } as const;
     try {
       const { fields, index } = await this.#deps.reads.query({
         ...request,
@@ -92,7 +107,7 @@ export class DueTimers {
         ));
       return { timers, index };
     } catch (error) {
-      if (isNothingSet(error)) return { timers: [], index: 0 };
+      if (isNothingSet(error)) return NO_TIMERS;
       throw error;
     }
   }

@@ -23,7 +23,8 @@ const CREATE =
 const ADD =
   `INSERT OR REPLACE INTO next_timers SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)`;
 const REMOVE =
-  "DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers')";
+  `DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers'
+  UNION ALL SELECT database || '/cron' FROM own_tables WHERE name = 'cron')`;
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
 /**
@@ -41,6 +42,14 @@ const PAUSE_MS = 10_000;
  * in SQLite.
  */
 const BATCH_SIZE_MAX = 1_000;
+
+/**
+ * Returns the key of a database's record. A database with cron timers has a different key, because a record
+ * that an older leader wrote does not account for them.
+ */
+export function recordKey(database: string, hasCron: boolean): string {
+  return hasCron ? `${database}/cron` : database;
+}
 
 /**
  * Records each database's next timer run in the settings database, if the run is far in the future. A new
@@ -61,9 +70,10 @@ export class ScheduledRuns {
     return waitMs >= WORTH_MS;
   }
 
-  add(database: string, next: ScheduledRun): void {
+  /** @param key see `recordKey` */
+  add(key: string, next: ScheduledRun): void {
     if (this.#new.size === 0) this.#writeMs = this.#deps.clock.nowMs() + PAUSE_MS;
-    this.#new.set(database, next);
+    this.#new.set(key, next);
   }
 
   /** Writes the buffered records. They are dropped if the write fails. */
@@ -97,7 +107,7 @@ export class ScheduledRuns {
     this.#new.clear();
   }
 
-  /** Returns the recorded runs by database name. */
+  /** Returns the recorded runs by `recordKey`. */
   async read(): Promise<ReadonlyMap<string, ScheduledRun>> {
     const request = { database: SETTINGS_DATABASE, sql: SELECT, parameters: [], ...AS_ROWS } as const;
     const timeoutMs = LIMITS.requestMsDefault;

@@ -3,8 +3,8 @@ import { LIMITS } from "../../base/limits.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import { describeDatabase } from "../reads/read_path.ts";
-import { DueTimers, type DueTimersDeps, type Look, waitOf } from "./due_timers.ts";
-import { type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } from "./scheduled_runs.ts";
+import { DueTimers, type DueTimersDeps, waitOf } from "./due_timers.ts";
+import { recordKey, type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } from "./scheduled_runs.ts";
 
 export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
   readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
@@ -14,6 +14,7 @@ export interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
 /** A database with timers. */
 interface TimerState {
   readonly name: string;
+  hasCron: boolean;
   /** When the next timer is due, on the monotonic clock. */
   dueMs: Milliseconds;
   /** When to make the next attempt. It is later than `dueMs` after a failed attempt. */
@@ -26,7 +27,10 @@ interface TimerState {
   failureCount: number;
 }
 
-const LISTED = "SELECT database FROM own_tables WHERE name = 'timers'";
+const LISTED =
+  "SELECT database, max(name = 'cron') FROM own_tables WHERE name IN ('timers', 'cron') GROUP BY database";
+/** If the wall clock jumps forward by this much, cron timers are checked again. */
+const JUMP_MS = 1_000;
 /** Delay after a failed attempt. It doubles after each failure. */
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 60_000;
@@ -48,6 +52,8 @@ export class TimerRunner {
   /** When to read the list of databases. Infinity if it has been read or this node is not the leader. */
   #listMs: Milliseconds = Infinity;
   #isLeader = false;
+  /** The wall clock minus the monotonic clock, as of the previous tick. */
+  #offsetMs: Milliseconds = Infinity;
 
   constructor(deps: TimerRunnerDeps) {
     this.#deps = deps;
@@ -72,10 +78,12 @@ export class TimerRunner {
   }
 
   /** Call when the database's timers may have changed. */
-  onChanged(name: string): void {
+  onChanged(name: string, hasCron: boolean): void {
     if (!this.#isLeader) return;
-    const timed = this.#databases.get(name);
-    if (timed?.beganMs === undefined) this.#wake(timed ?? this.#add(name), this.#deps.clock.nowMs());
+    const timed = this.#databases.get(name) ?? this.#add(name, hasCron);
+    // Never clear the flag, because the change may belong to an upload that has yet to replace the database.
+    timed.hasCron ||= hasCron;
+    if (timed.beganMs === undefined) this.#wake(timed, this.#deps.clock.nowMs());
     else timed.hasChanged = true;
   }
 
@@ -83,6 +91,7 @@ export class TimerRunner {
   tick(): void {
     this.#noted.tick();
     const nowMs = this.#deps.clock.nowMs();
+    this.#followWallClock(nowMs);
     if (nowMs < this.#nextMs) return;
     if (nowMs >= this.#listMs) void this.#readList();
     const due: TimerState[] = [];
@@ -102,13 +111,21 @@ export class TimerRunner {
     for (const timed of begun) void this.#run(timed, nowMs);
   }
 
+  /** Waits use the monotonic clock, which misses clock corrections and the time that a machine is suspended. */
+  #followWallClock(nowMs: Milliseconds): void {
+    const beforeMs = this.#offsetMs;
+    this.#offsetMs = this.#deps.clock.wallMs() - nowMs;
+    if (this.#offsetMs - beforeMs < JUMP_MS) return;
+    for (const { name, hasCron } of this.#databases.values()) if (hasCron) this.onChanged(name, true);
+  }
+
   async #readList(): Promise<void> {
     const databases = this.#databases;
     this.#listMs = Infinity;
     try {
-      const [names, noted] = await Promise.all([this.#listed(), this.#noted.read()]);
+      const [listed, noted] = await Promise.all([this.#listed(), this.#noted.read()]);
       if (databases !== this.#databases) return;
-      for (const name of names) this.#begin(name, noted.get(name));
+      for (const [name, hasCron] of listed) this.#begin(name, hasCron, noted.get(recordKey(name, hasCron)));
     } catch (error) {
       if (databases !== this.#databases) return;
       this.#deps.events.event("timers_unreadable", { error: String(error) });
@@ -117,7 +134,7 @@ export class TimerRunner {
     }
   }
 
-  async #listed(): Promise<string[]> {
+  async #listed(): Promise<(readonly [name: string, hasCron: boolean])[]> {
     try {
       const { fields } = await this.#deps.reads.query({
         database: SETTINGS_DATABASE,
@@ -128,7 +145,7 @@ export class TimerRunner {
         timeoutMs: LIMITS.requestMsDefault,
         ...AS_ROWS,
       });
-      return toRows<readonly [string]>(fields.bytes).map(([name]) => name);
+      return toRows<readonly [string, number]>(fields.bytes).map(([name, cron]) => [name, cron === 1]);
     } catch (error) {
       if (isNothingSet(error)) return [];
       throw error;
@@ -136,18 +153,19 @@ export class TimerRunner {
   }
 
   /** Schedules a check of the database, unless its next timer is already recorded. */
-  #begin(name: string, noted: ScheduledRun | undefined): void {
+  #begin(name: string, hasCron: boolean, noted: ScheduledRun | undefined): void {
     const { clock, store } = this.#deps;
     const database = store.find(name);
     const isKnown = noted !== undefined && database !== undefined &&
       describeDatabase(database).index <= noted.index && !this.#databases.has(name);
-    if (isKnown) this.#wake(this.#add(name), clock.nowMs() + waitOf(noted, clock.wallMs()));
-    else this.onChanged(name);
+    if (isKnown) this.#wake(this.#add(name, hasCron), clock.nowMs() + waitOf(noted, clock.wallMs()));
+    else this.onChanged(name, hasCron);
   }
 
-  #add(name: string): TimerState {
+  #add(name: string, hasCron: boolean): TimerState {
     const timed = {
       name,
+      hasCron,
       dueMs: Infinity,
       tryMs: Infinity,
       beganMs: undefined,
@@ -174,7 +192,7 @@ export class TimerRunner {
       // Skip a database that was replaced in a rollback and kept under a new name. The same timers already
       // run in its replacement.
       const isUndone = store.find(timed.name)?.isUndone === true;
-      waitMs = isUndone ? Infinity : this.#waitAfter(timed.name, await this.due.run(timed.name));
+      waitMs = isUndone ? Infinity : await this.#check(timed);
       timed.failureCount = 0;
     } catch {
       waitMs = Math.min(RETRY_MS * 2 ** timed.failureCount, RETRY_MS_MAX);
@@ -189,12 +207,14 @@ export class TimerRunner {
     else this.#wake(timed, clock.nowMs() + waitMs, dueMs);
   }
 
-  #waitAfter(name: string, { index, hasRun, next }: Look): Milliseconds {
+  /** Runs the due timers and returns the time until the next check. */
+  async #check({ name, hasCron }: TimerState): Promise<Milliseconds> {
+    const { index, hasRun, next } = await this.due.run(name, hasCron);
     if (next === undefined) return Infinity;
     if (!this.#noted.isWorth(next.waitMs)) return next.waitMs;
     // The run changed the database, so check it again before recording its next timer.
     if (hasRun) return 0;
-    this.#noted.add(name, { index, due_ms: next.due_ms, every_ms: next.every_ms });
+    this.#noted.add(recordKey(name, hasCron), { index, due_ms: next.due_ms, every_ms: next.every_ms });
     return next.waitMs;
   }
 }

@@ -142,9 +142,9 @@ Deno.test("a new leader checks only the databases without a valid record of thei
   for (const { node } of cluster.members) {
     const { due } = node.member.group.timers;
     const run = due.run.bind(due);
-    due.run = (database) => {
+    due.run = (database, hasCron) => {
       looked.push(database);
-      return run(database);
+      return run(database, hasCron);
     };
   }
   cluster.crash(1);

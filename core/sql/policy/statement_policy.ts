@@ -84,7 +84,7 @@ const NO_TABLES: readonly string[] = [];
 const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
 
 /** The system tables that any client may read. Only built-in procedures write to them (`procedures/built_in/`). */
-const READABLE_NAME = /^sqlite_walraft_(modules|jobs|timers|cache)$/i;
+const READABLE_NAME = /^sqlite_walraft_(modules|jobs|timers|cron|cache)$/i;
 
 /** The accesses that the authorizer observed while one statement was compiled. */
 export interface StatementFacts {

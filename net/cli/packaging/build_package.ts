@@ -11,7 +11,7 @@ import { gzipSync } from "node:zlib";
 import manifest from "../../../package.json" with { type: "json" };
 import project from "../../../deno.json" with { type: "json" };
 import { programVersion } from "../../../core/host/program_version.ts";
-import { bundleProgram } from "./bundle_program.ts";
+import { bundle, bundleProgram } from "./bundle_program.ts";
 import { runDeno } from "./run_deno.ts";
 import { tarArchive, type TarFile } from "./tar_archive.ts";
 
@@ -19,6 +19,8 @@ const ROOT = decodeURIComponent(new URL("../../../", import.meta.url).pathname);
 /** The build output directory. `package.json` lists it under `files` and points its exports into it. */
 const BUILT = "dist/npm/";
 const CLIENT_SOURCES = ["net/client/mod.ts", "net/client/procedures/mod.ts", "net/embedded/types.ts"];
+/** The only client source that imports a package. It is bundled, so that the npm package needs no dependencies. */
+const WITH_LIBRARY = "core/sql/procedures/built_in/cron_times";
 /** npm always includes these files, regardless of `files`. */
 const ALWAYS_PACKED = ["README.md", "LICENSE"];
 
@@ -92,6 +94,8 @@ async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promis
   const directory = await Deno.makeTempDir({ prefix: "walraft-package-" });
   try {
     const sources = CLIENT_SOURCES.map((name) => `${ROOT}${name}`);
+    const untyped = `${directory}/untyped.d.ts`;
+    await Deno.writeTextFile(untyped, 'declare module "npm:*";');
     const compiled = await runDeno([
       ...TSC,
       ...TSC_OPTIONS.split(" "),
@@ -100,8 +104,15 @@ async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promis
       "--outDir",
       directory,
       ...sources,
+      untyped,
     ]);
     if (!compiled.success) throw new Error(`Cannot compile the client: ${compiled.output}`);
+    await Deno.remove(untyped);
+    await bundle(
+      `${ROOT}${WITH_LIBRARY}.ts`,
+      ["--output", `${directory}/${WITH_LIBRARY}.js`],
+      "--platform=browser",
+    );
     await Deno.mkdir(`${directory}/program`);
     const { programName } = await bundleProgram(`${ROOT}main.ts`, `${directory}/program`);
     await Deno.writeTextFile(`${directory}/program/launch.json`, launchText(programName));

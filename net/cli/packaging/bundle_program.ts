@@ -73,7 +73,7 @@ export async function bundleProgram(entryPath: string, directory: string): Promi
   return { directory, programName, assetNames };
 }
 
-async function bundle(
+export async function bundle(
   entryPath: string,
   target: readonly [option: "--output" | "--outdir", path: string],
   ...options: readonly string[]

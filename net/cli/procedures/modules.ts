@@ -1,3 +1,4 @@
+import type { ModuleTimers } from "../../../core/sql/procedures/built_in/timers.ts";
 import { LIBRARY_VERSION } from "../../client/procedures/library_version.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
@@ -20,7 +21,8 @@ interface StoredModule {
   readonly library?: number;
   readonly procedures: readonly string[];
   readonly reads?: readonly string[];
-  readonly timers?: { readonly [procedure: string]: { readonly every_ms: number } };
+  readonly internal?: readonly string[];
+  readonly timers?: ModuleTimers;
 }
 
 export const MODULES = clientCommand({
@@ -70,9 +72,9 @@ export const MODULES = clientCommand({
   },
 });
 
-const toRow = ({ name, procedures, length, deployed_ms }: StoredModule): string[] => [
+const toRow = ({ name, procedures, internal = [], length, deployed_ms }: StoredModule): string[] => [
   name,
-  procedures.join(", "),
+  procedures.map((each) => internal.includes(each) ? `${each} (internal)` : each).join(", "),
   formatBytes(length),
   new Date(deployed_ms).toISOString(),
 ];
@@ -89,12 +91,16 @@ function redeployNotes(database: string, modules: readonly StoredModule[]): stri
   return notes.length === 0 ? "" : `\n${notes.join("")}`;
 }
 
+function describeTimer(timer: ModuleTimers[string]): string {
+  return "cron" in timer ? `${timer.cron} (${timer.time_zone})` : `every ${timer.every_ms / 1_000} s`;
+}
+
 function describe(module: StoredModule, columns: number | undefined): string {
-  const { name, hash, deployed_ms, procedures, reads = [], timers = {} } = module;
+  const { name, hash, deployed_ms, procedures, reads = [], internal = [], timers = {} } = module;
   const rows = procedures.map((procedure) => [
     procedure,
-    reads.includes(procedure) ? "reads" : "writes",
-    Object.hasOwn(timers, procedure) ? `every ${timers[procedure]!.every_ms / 1_000} s` : "",
+    (reads.includes(procedure) ? "reads" : "writes") + (internal.includes(procedure) ? ", internal" : ""),
+    Object.hasOwn(timers, procedure) ? describeTimer(timers[procedure]!) : "",
   ]);
   const deployed = new Date(deployed_ms).toISOString();
   return `${name}, ${formatBytes(module.length)}, deployed ${deployed}, hash ${hash}\n\n` +

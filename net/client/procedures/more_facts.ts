@@ -1,7 +1,7 @@
 import { toSteps } from "../migrate.ts";
 import { encodeParameters } from "../values/json_values.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
-import type { ModuleOptions } from "./procedure_types.ts";
+import type { ModuleOptions, Timer } from "./procedure_types.ts";
 
 const UNITS: { readonly [unit: string]: number } = {
   ms: 1,
@@ -16,12 +16,7 @@ const UNITS: { readonly [unit: string]: number } = {
  * module's code mentions migrations or timers.
  */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
-  const every = Object.entries(timers).map(([name, timer]) => {
-    if (typeof timer === "object" && timer !== null) {
-      rejectUnknown(`procedures with the timer ${name}`, timer, ["every"]);
-    }
-    return [name, { every_ms: toMs(name, timer?.every) }];
-  });
+  const schedules = Object.entries(timers).map(([name, timer]) => [name, toSchedule(name, timer)] as const);
   const steps = toSteps(migrations).map(({ text, statements }) => ({
     text,
     statements: statements().map((statement) => {
@@ -29,7 +24,18 @@ export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): obje
       return { sql, params: encodeParameters(params) };
     }),
   }));
-  return { migrations: steps, timers: Object.fromEntries(every) };
+  const hasCron = schedules.some(([, schedule]) => "cron" in schedule);
+  return { migrations: steps, timers: Object.fromEntries(schedules), ...(hasCron && { contract: 2 }) };
+}
+
+function toSchedule(name: string, timer: Timer | undefined): object {
+  if (typeof timer === "object" && timer !== null) {
+    rejectUnknown(`procedures with the timer ${name}`, timer, ["every", "cron", "timeZone"]);
+  }
+  const { every, cron, timeZone } = timer ?? {};
+  if (cron === undefined && timeZone === undefined) return { every_ms: toMs(name, every) };
+  if (cron !== undefined && every === undefined) return { cron, time_zone: timeZone ?? "UTC" };
+  throw new TypeError(`Cannot schedule ${name}: specify either every, or cron with an optional timeZone`);
 }
 
 /** Parses a duration such as "30s". Returns undefined if it is invalid. */

@@ -97,8 +97,18 @@ export interface ModuleOptions<Name extends string = string> {
   /** Migrations, as for `db.migrate()`. Each runs once, in the transaction that deploys the module. */
   readonly migrations?: readonly Migration[];
   /** Procedures that run on a schedule, such as `{ cleanup: { every: "1m" } }`. */
-  readonly timers?: { readonly [Procedure in Name]?: { readonly every: string } };
+  readonly timers?: { readonly [Procedure in Name]?: Timer };
 }
+
+/** A schedule: either an interval such as `"5m"`, or a cron expression such as `"0 9 * * MON"`. */
+export type Timer =
+  | { readonly every: string; readonly cron?: never; readonly timeZone?: never }
+  | {
+    readonly cron: string;
+    /** An IANA time zone, such as `"Europe/Berlin"`. Default: UTC. */
+    readonly timeZone?: string;
+    readonly every?: never;
+  };
 
 /** The default export of a file passed to `walraft deploy`. */
 export interface Module<Own extends Procedures = Procedures> {

@@ -16,7 +16,8 @@ export interface ProcedureInfo {
 }
 
 export interface TimerInfo {
-  readonly everyMs: number;
+  /** An interval in milliseconds, or a cron expression with its time zone. */
+  readonly schedule: number | string;
   readonly next: Date;
   /** The time of the last run, or undefined if the timer has not run yet. */
   readonly last: Date | undefined;
@@ -34,7 +35,9 @@ interface ModuleRow {
 interface TimerRow {
   readonly module: string;
   readonly procedure: string;
-  readonly every_ms: number;
+  readonly every_ms?: number;
+  readonly cron?: string;
+  readonly time_zone?: string;
   readonly due_ms: number;
   readonly ran_ms: number | null;
   readonly error: string | null;
@@ -59,9 +62,11 @@ export async function readModules(read: ReadList): Promise<readonly ModuleInfo[]
   }));
 }
 
-function toTimer({ every_ms: everyMs, due_ms: dueMs, ran_ms: ranMs, error }: TimerRow): TimerInfo {
+function toTimer(
+  { every_ms: everyMs, cron, time_zone: zone, due_ms: dueMs, ran_ms: ranMs, error }: TimerRow,
+): TimerInfo {
   return {
-    everyMs,
+    schedule: everyMs ?? `${cron} (${zone})`,
     next: new Date(dueMs),
     last: ranMs === null ? undefined : new Date(ranMs),
     error: error ?? undefined,

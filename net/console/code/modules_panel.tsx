@@ -104,12 +104,14 @@ function ModuleTable(
 function TimerNote({ timer }: Pick<ProcedureInfo, "timer">) {
   if (timer === undefined) return null;
   const now = new Date();
-  const { everyMs, last, next, error } = timer;
+  const { schedule, last, next, error } = timer;
   const describe = (time: Date) => describePointInTime(time.toISOString(), now);
   return (
     <>
       <p class="quiet">
-        Runs every {formatDuration(everyMs).replace(".0 ", " ")}
+        {typeof schedule === "string"
+          ? `Runs at ${schedule}`
+          : `Runs every ${formatDuration(schedule).replace(".0 ", " ")}`}
         {last === undefined ? "" : `, last at ${describe(last)}`}, next at {describe(next)}
       </p>
       {error === undefined ? null : (

@@ -3,6 +3,7 @@ import type { SqlParameter, SqlValue } from "../../values.ts";
 import type { JobCount } from "../call_counts.ts";
 import { JOB_TABLE } from "./job_table.ts";
 import { CACHE, CACHE_TABLE } from "./cache.ts";
+import { CRON_TABLE } from "./cron_timers.ts";
 import { JOBS } from "./jobs.ts";
 import { MODULE_TABLE, MODULES } from "./modules.ts";
 import { cleanupProcedure } from "./cleanup.ts";
@@ -120,7 +121,13 @@ export interface UserStatement {
   readonly params?: unknown;
 }
 
-export const SYSTEM_TABLES: readonly SystemTable[] = [JOB_TABLE, MODULE_TABLE, TIMER_TABLE, CACHE_TABLE];
+export const SYSTEM_TABLES: readonly SystemTable[] = [
+  JOB_TABLE,
+  MODULE_TABLE,
+  TIMER_TABLE,
+  CRON_TABLE,
+  CACHE_TABLE,
+];
 
 export const BUILT_IN: { readonly [module: string]: BuiltInModule } = {
   cache: CACHE,

@@ -3,7 +3,7 @@ import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
 import { FIELD_LENGTH_MAX, suggestName } from "../../../base/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
-import type { ModuleTimers } from "./timers.ts";
+import { isCron, type ModuleTimers } from "./timers.ts";
 
 /** A module's description of itself. Optional fields may be absent in modules built by other versions. */
 export interface ModuleFacts {
@@ -41,7 +41,7 @@ export function parseFacts(module: string, text: string): ModuleFacts {
 }
 
 function problemOf(
-  { contract, procedures, reads = [], internal = [], migrations = [] }: Facts,
+  { contract, procedures, reads = [], internal = [], timers, migrations = [] }: Facts,
 ): string | undefined {
   if (contract !== 1 && contract !== CONTRACT) return "it was not built by walraft deploy";
   if (!isStringArray(procedures) || procedures.length === 0) {
@@ -49,6 +49,7 @@ function problemOf(
   }
   if (!isStringArray(reads)) return "its list of read-only procedures is not a list of strings";
   if (!isStringArray(internal)) return "its list of internal procedures is not a list of strings";
+  if (contract === 1 && Object.values(timers ?? {}).some(isCron)) return "cron timers require contract 2";
   const areValid = Array.isArray(migrations) && migrations.every(isMigration);
   return areValid ? undefined : 'a migration is not { "text": "…", "statements": [{ "sql": "…" }] }';
 }

@@ -3,6 +3,7 @@ import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { SqlParameter } from "../../values.ts";
 import type { BuiltInModule, SystemTable, SystemTables } from "./built_in.ts";
+import { type CronSchedule, fireCronTimer, listCronTimers, setCronTimers } from "./cron_timers.ts";
 import { fieldsOf } from "./job_input.ts";
 
 /** The per-database timers, which run procedures at a fixed interval. */
@@ -31,8 +32,10 @@ export interface TimerRow {
 
 /** The timers that a module declares, by procedure name. */
 export interface ModuleTimers {
-  readonly [procedure: string]: { readonly every_ms: Milliseconds };
+  readonly [procedure: string]: Interval | CronSchedule;
 }
+
+type Interval = Pick<TimerRow, "every_ms">;
 
 /** Identifies one run of a timer. */
 interface TimerRun {
@@ -58,7 +61,10 @@ export const TIMERS: BuiltInModule = {
         procedure,
         moment,
       );
+      const text = error?.slice(0, LIMITS.timerErrorLengthMax) ?? null;
       if (timer === undefined) {
+        const dueMs = fireCronTimer(tables, { module, procedure, moment }, text);
+        if (dueMs !== undefined) return { due_ms: dueMs };
         throw new NodeError(
           "not_found",
           `Run ${moment} of the timer ${module}.${procedure} is no longer pending`,
@@ -66,7 +72,6 @@ export const TIMERS: BuiltInModule = {
       }
       const { nowMs } = tables;
       const dueMs = nextRunTime(timer, nowMs);
-      const text = error?.slice(0, LIMITS.timerErrorLengthMax) ?? null;
       tables.run(
         `UPDATE ${TABLE} SET moment = moment + 1, due_ms = ?, ran_ms = ?, error = ? WHERE module = ? AND procedure = ?`,
         dueMs,
@@ -82,7 +87,7 @@ export const TIMERS: BuiltInModule = {
     reads: true,
     run(tables, input) {
       fieldsOf(input, []);
-      return find(tables, "ORDER BY module, procedure");
+      return [...find(tables, "ORDER BY module, procedure"), ...listCronTimers(tables)];
     },
   },
 };
@@ -93,11 +98,17 @@ export const TIMERS: BuiltInModule = {
  * @throws NodeError
  */
 export function setTimers(tables: SystemTables, module: string, timers: ModuleTimers = {}): void {
-  const wanted = Object.entries(timers);
-  validateTimers(module, wanted);
+  const wanted: (readonly [string, Interval])[] = [];
+  const crons = new Map<string, CronSchedule>();
+  for (const [procedure, timer] of Object.entries(timers)) {
+    if (isCron(timer)) crons.set(procedure, timer);
+    else wanted.push([procedure, timer]);
+  }
+  validateTimers(module, wanted, crons.size);
+  setCronTimers(tables, module, crons);
   const had = find(tables, "WHERE module = ?", module);
   for (const { procedure } of had) {
-    if (Object.hasOwn(timers, procedure)) continue;
+    if (wanted.some(([name]) => name === procedure)) continue;
     tables.run(`DELETE FROM ${TABLE} WHERE module = ? AND procedure = ?`, module, procedure);
   }
   if (had.length > 0 && wanted.length === 0) tables.close(TIMER_TABLE);
@@ -118,6 +129,10 @@ export function setTimers(tables: SystemTables, module: string, timers: ModuleTi
   if (changed.length > 0) tables.notifyLeader();
 }
 
+export function isCron(timer: unknown): timer is CronSchedule {
+  return (timer as Partial<CronSchedule> | null)?.cron !== undefined;
+}
+
 function find(tables: SystemTables, which: string, ...values: readonly SqlParameter[]): readonly TimerRow[] {
   return tables.all(`SELECT * FROM ${TABLE} ${which}`, ...values) as unknown as readonly TimerRow[];
 }
@@ -134,11 +149,16 @@ export function nextRunTime(
   return lateMs < 0 ? nowMs + every_ms : due_ms + every_ms * (Math.floor(lateMs / every_ms) + 1);
 }
 
-function validateTimers(module: string, timers: readonly (readonly [string, { every_ms: unknown }])[]): void {
+function validateTimers(
+  module: string,
+  timers: readonly (readonly [string, { every_ms: unknown }])[],
+  cronCount: number,
+): void {
   const { timersPerModuleMax, timerMsMin, timerMsMax } = LIMITS;
-  if (timers.length > timersPerModuleMax) {
+  const count = timers.length + cronCount;
+  if (count > timersPerModuleMax) {
     const limit = { name: "timers_per_module", value: timersPerModuleMax };
-    const message = `Cannot deploy ${module}: it has ${timers.length} timers; the limit is ${limit.value}`;
+    const message = `Cannot deploy ${module}: it has ${count} timers; the limit is ${limit.value}`;
     throw new NodeError("bad_request", message, { limit });
   }
   for (const [procedure, timer] of timers) {

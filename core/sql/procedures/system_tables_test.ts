@@ -11,7 +11,10 @@ import { DEFAULT_ENGINE } from "../engine.ts";
 import { enginesOf } from "../wasm/load_engine.ts";
 import { SYSTEM_TABLES } from "./built_in/built_in.ts";
 
-const SHOP = deployment("shop", "buy: () => 7", [], { buy: { every_ms: 60_000 } });
+const SHOP = deployment("shop", "buy: () => 7, report: () => 1", [], {
+  buy: { every_ms: 60_000 },
+  report: { cron: "@daily", time_zone: "UTC" },
+});
 
 async function shop(): Promise<SqlDatabase> {
   const database = await SqlDatabase.open();

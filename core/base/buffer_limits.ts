@@ -16,6 +16,7 @@ export interface BufferLimits {
   readonly keptBytesMax: number;
   readonly queuedWritesBytesMax: number;
   readonly queuedFailuresBytesMax: number;
+  readonly liveQueriesBytesMax: number;
   readonly logCacheBytesMax: number;
   readonly appendBytesInFlightMax: number;
   readonly uncommittedBytesMax: number;
@@ -42,6 +43,7 @@ export function bufferLimits(shares: MemoryShares | undefined): BufferLimits {
     keptBytesMax: atMost("keptBytesMax", clients / 8),
     queuedWritesBytesMax: atMost("queuedWritesBytesMax", clients / 16),
     queuedFailuresBytesMax: atMost("queuedFailuresBytesMax", clients / 64),
+    liveQueriesBytesMax: atMost("liveQueriesBytesMax", clients / 64),
     logCacheBytesMax: atMost("logCacheBytesMax", replication / 8),
     appendBytesInFlightMax: atMost("appendBytesInFlightMax", replication / 8),
     uncommittedBytesMax: atMost("uncommittedBytesMax", replication / 2),

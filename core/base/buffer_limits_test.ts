@@ -20,6 +20,7 @@ Deno.test("bufferLimits() fits the client limits in their share, and never raise
     }
     const sum = limits.requestBodiesBytesMax + limits.responsesBytesMax + limits.strangersBytesMax +
       limits.keptBytesMax + limits.queuedWritesBytesMax + limits.queuedFailuresBytesMax +
+      limits.liveQueriesBytesMax +
       connectionCountOf(shares) * LIMITS.connectionBufferBytes;
     ok(sum <= shares.clientBufferBytes, `${sum} of ${shares.clientBufferBytes} bytes`);
     ok(limits.requestBodiesBytesMax > LIMITS.statementBytesMax, "the longest statement fits");

@@ -406,6 +406,23 @@ export const LIMITS = {
   jobWaitsMax: 4_096,
   /** Maximum duration of a long poll for jobs. It stays below the 60 s timeout that is common in proxies. */
   jobWaitMsMax: 30_000,
+  /** Maximum number of live query subscriptions on one node. Each takes about 1 KiB of memory. */
+  liveSubscriptionsMax: 65_536,
+  /** Maximum number of live query subscriptions to one database on one node, so that one tenant cannot take them all. */
+  liveSubscriptionsPerDatabaseMax: 16_384,
+  /**
+   * Maximum number of live query subscriptions of one user or token on one node, so that one client cannot take a
+   * database's share. The admin token is exempt.
+   */
+  liveSubscriptionsPerClientMax: 2_048,
+  /** Maximum memory of the distinct live queries on one node, without their results. `--memory` can lower it. */
+  liveQueriesBytesMax: 64 * MIB,
+  /** Maximum number of pages that are tracked for one live query. A query that reads more reruns after every write. */
+  livePagesMax: 8_192,
+  /** Maximum CPU time for reruns of live queries, in percent of a core for each of `--readers`. Beyond it, updates are less frequent. */
+  liveCpuPercentMax: 25,
+  /** Maximum time that a node serves live queries without catching up with a leader. It then ends them, so that clients move. */
+  liveStaleMsMax: 10_000,
   /** Minimum interval of a timer. Each run is a write that costs the leader a few milliseconds. */
   timerMsMin: 1_000,
   /** Maximum interval of a timer: one year. */

@@ -31,6 +31,7 @@ import { runChangesJob } from "./changes_job.ts";
 import { runDiffJob } from "./diff_job.ts";
 import type { MemoryKeeper } from "./executor_memory.ts";
 import { HeldResults } from "./held_results.ts";
+import { LiveRunner } from "./live_job.ts";
 import { isRequestError, type RunGuard } from "./run_guard.ts";
 import { OpenReaders } from "./open_readers.ts";
 import { OpenSessions, SESSION_BYTES_DEFAULT } from "./open_sessions.ts";
@@ -123,6 +124,7 @@ export class ExecutorCore {
   readonly #groups = new Map<GroupId, OpenGroup>();
   readonly #held: HeldResults;
   readonly #cpu: StatementCpu;
+  readonly #live: LiveRunner;
   readonly #openFiles: OpenFiles;
   readonly #sessions: OpenSessions;
   readonly #seen = new SeenSql();
@@ -144,6 +146,7 @@ export class ExecutorCore {
       this.#held.sendLate(nowMs);
       this.#returnWaiting(nowMs);
       this.#cpu.check(nowMs);
+      if (this.#live.isOverdue) return true;
       return this.#runningJobId !== 0 && this.#options.jobToStop(nowMs) === this.#runningJobId;
     },
   };
@@ -158,7 +161,11 @@ export class ExecutorCore {
     this.#sessions = new OpenSessions(options.sessionBytesMax ?? SESSION_BYTES_DEFAULT);
     this.#held = new HeldResults(options.clock, post);
     const counters = options.cpu ?? { processMs: () => options.clock.nowMs() };
-    this.#cpu = new StatementCpu(counters, (cpuMs) => post({ kind: "cpu_used", cpuMs }));
+    this.#cpu = new StatementCpu(
+      counters,
+      (cpuMs) => this.#live.onSlow() || post({ kind: "cpu_used", cpuMs }),
+    );
+    this.#live = new LiveRunner(options.clock, this.#cpu);
   }
 
   #openGroup(groupId: GroupId): OpenGroup {
@@ -315,6 +322,11 @@ export class ExecutorCore {
           ok: true,
           value: { format: job.format, count: 0, bytes: runChangesJob(job.changes, job, deps) },
         };
+      }
+      if (job.live !== undefined) {
+        const context = { ...job, session, deadlineMs, prepareCalls: () => this.#prepareCalls(session) };
+        const bytes = await this.#live.run(job.live, context);
+        return { ok: true, value: { format: job.format, count: 0, bytes } };
       }
       const query = () => session.query({ ...job, deadlineMs }).fields;
       try {

@@ -25,7 +25,8 @@ export interface InlineQuery {
 }
 
 /** A query that any executor can run. */
-export interface PoolQuery extends InlineQuery, Pick<ReadJob, "pages" | "diff" | "changes" | "caller"> {
+export interface PoolQuery
+  extends InlineQuery, Pick<ReadJob, "pages" | "diff" | "changes" | "live" | "caller"> {
   /** Additional views that the query reads. */
   readonly otherViews?: readonly View[] | undefined;
   readonly isDescribed?: boolean | undefined;
@@ -131,7 +132,7 @@ export interface FileJob {
 
 export type Job = QueryJob | WriterJob | FileJob;
 
-/** Returns the parts of a job that could have crashed its executor. Page reads have no statements. */
+/** Returns the parts of a job that could have crashed its executor. Page reads and shared live jobs have no statements. */
 export function worksOf(job: Job): Work[] {
   if (job.kind === "file") return [];
   if (job.kind === "query") return [workOf(job.view.database, job.job)];
@@ -142,6 +143,7 @@ export function worksOf(job: Job): Work[] {
   return work.requests.map(({ statements, bundle }) => ({ database: database.name, statements, bundle }));
 }
 
-export function workOf(database: Database, query: Statement & Pick<ReadJob, "pages">): Work {
-  return { database: database.name, statements: query.pages === undefined ? [query] : [] };
+export function workOf(database: Database, query: Statement & Pick<ReadJob, "pages" | "live">): Work {
+  const isStatement = query.pages === undefined && (query.live?.lane ?? "long") === "long";
+  return { database: database.name, statements: isStatement ? [query] : [] };
 }

@@ -14,6 +14,7 @@ import type { PageCorruption } from "../pages/page_corruption.ts";
 import type { Bundle } from "./bundle.ts";
 import type { ChangesJob } from "./changes_job.ts";
 import type { DatabaseFile, DiffJob } from "./diff_job.ts";
+import type { LiveJob } from "./live_job.ts";
 import type { PackedResults } from "./packed_results.ts";
 import type { CallTotals } from "../sql/procedures/call_counts.ts";
 import type { ModuleRejection } from "../sql/procedures/built_in/built_in.ts";
@@ -39,6 +40,8 @@ export interface ReadJob {
   readonly diff?: DiffJob | undefined;
   /** If set, the job reads the change feed instead of running a query. */
   readonly changes?: ChangesJob | undefined;
+  /** If set, the job runs these live queries, and `sql` only describes it. */
+  readonly live?: LiveJob | undefined;
   /**
    * If true, the statement is only compiled, and its parameters and columns are returned
    * (`statement_description.ts`).

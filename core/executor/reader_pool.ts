@@ -87,7 +87,7 @@ export class ReaderPool {
       const onAbort = (): void => void this.#cancel(jobId);
       signal?.addEventListener("abort", onAbort);
       const isAlone = isOnProbation || query.diff !== undefined;
-      const lane = isAlone ? "long" : this.#costs.laneOf(query.sql);
+      const lane = isAlone ? "long" : query.live?.lane ?? this.#costs.laneOf(query.sql);
       const isEstimated = lane === "long" && !isAlone && query.pages === undefined;
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({

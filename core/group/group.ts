@@ -10,6 +10,7 @@ import type { GroupOptions } from "./group_options.ts";
 import { DiskRelief } from "./health/disk_relief.ts";
 import { ForkJudge } from "./health/fork_judge.ts";
 import { HistoryHolds } from "./holds/history_holds.ts";
+import { LiveQueries } from "./live/live_queries.ts";
 import { KnownMembers } from "./members/known_members.ts";
 import { namedEvents } from "./members/named_events.ts";
 import { LeaderLost } from "./members/leader_lost.ts";
@@ -49,6 +50,7 @@ export class Group implements DriverListener {
   readonly storage: Storage;
   readonly reads: ReadPath;
   readonly watches: DatabaseWatches;
+  readonly live: LiveQueries;
   readonly writes: WritePath;
   readonly branches: BranchMaker;
   readonly timers: TimerRunner;
@@ -86,7 +88,11 @@ export class Group implements DriverListener {
     const onPublished = (index: LogIndex): void => this.onPublished(index);
     const storage = this.storage = new Storage({ ...all, disk, log, store, onPublished });
     const reads = this.reads = new ReadPath({ ...shared, log, store, gate, install: storage.install });
-    this.watches = new DatabaseWatches(store, options.endOfTurn);
+    const watches = this.watches = new DatabaseWatches(store, options.endOfTurn);
+    const requireServing = (): void => {
+      if (known.isSpare) throw this.spareError("subscribe to a query");
+    };
+    this.live = new LiveQueries({ ...shared, store, reads, watches, requireServing });
     const writes = this.writes = new WritePath({ ...all, log, store, reads, quotas, systemTables });
     this.branches = new BranchMaker({ ...all, log, store, writes, copies: storage.branches });
     const timers = this.timers = new TimerRunner({ ...shared, store, reads, writes });
@@ -127,6 +133,7 @@ export class Group implements DriverListener {
     this.holds.tick();
     this.storage.tick();
     this.timers.tick();
+    this.live.tick();
     this.archive.tick();
     if (this.driver.role === "leader") this.systemTables.tick();
   }

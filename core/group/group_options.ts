@@ -33,6 +33,8 @@ export interface GroupOptions extends GroupFiles {
   readonly pool: SqlPool;
   readonly slow: SlowStatements;
   readonly quarantine: Quarantine;
+  /** The number of executors that may run queries concurrently. */
+  readonly readerCount: number;
   /**
    * The first request number. It should be random, so that a late response to a request from before a restart
    * does not match a new request.

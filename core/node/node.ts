@@ -56,6 +56,7 @@ import type {
   WatchedDatabases,
   WatchListener,
 } from "../service/databases.ts";
+import type { LiveListener, LiveRequest } from "../service/live.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
 import { RequestKeys } from "../service/request_keys.ts";
@@ -172,6 +173,10 @@ export class Node implements NodeService {
     // A spare has no usable data, so it forwards even stale reads.
     const { signal: _signal, ...forwarded } = request;
     return this.#atLeader("query", forwarded, request.timeoutMs);
+  }
+
+  live(request: LiveRequest, listener: LiveListener): () => void {
+    return this.#group.live.subscribe(trustedStatement(request), listener);
   }
 
   async write(request: WriteRequest): Promise<WriteResponse> {

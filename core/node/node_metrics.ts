@@ -81,6 +81,7 @@ export function nodeMetrics({ group, options, pool, quarantine }: NodeRuntime): 
     ),
     ...callMetrics(pool),
     ...timerMetrics(group),
+    ...liveMetrics(group),
     ...archiveMetrics(group),
     counter("peer_sent_bytes_total", "Bytes sent to other nodes", traffic.sentBytes),
     counter("peer_received_bytes_total", "Bytes received from other nodes", traffic.receivedBytes),
@@ -100,6 +101,18 @@ const FORMER_NAMES: Readonly<Record<string, string>> = {
 function withFormerName(metric: Metric): Metric[] {
   const name = FORMER_NAMES[metric.name];
   return name === undefined ? [metric] : [metric, { ...metric, name, help: `Former name of ${metric.name}` }];
+}
+
+function liveMetrics({ live }: Group): Metric[] {
+  const { runs, updates, cpuMs } = live.totals;
+  return [
+    gauge("live_subscriptions", "Subscriptions to live queries", live.subscriptionCount),
+    gauge("live_queries", "Distinct live queries, which identical subscriptions share", live.entryCount),
+    gauge("live_queries_bytes", "Estimated memory of the distinct live queries", live.budget.bytes),
+    counter("live_runs_total", "Runs of live queries", runs),
+    counter("live_updates_total", "Live query results passed to subscribers", updates),
+    counter("live_cpu_seconds_total", "CPU time that executors spent on live queries", cpuMs / 1_000),
+  ];
 }
 
 function storageMetrics({ storage }: Group): Metric[] {

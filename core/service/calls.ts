@@ -158,6 +158,7 @@ const NODE: Members<NodeService> = {
   changeIndex: READS,
   schemaIndex: READS,
   watch: "local",
+  live: "local",
   listDatabases: READS,
   describeDatabase: READS,
   createDatabase: CHANGES,

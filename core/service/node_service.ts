@@ -2,6 +2,7 @@ import type { Changes } from "./changes.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Consumers } from "./consumers.ts";
 import type { Databases } from "./databases.ts";
+import type { Live } from "./live.ts";
 import type { Pages } from "./pages.ts";
 import type { Sql } from "./sql.ts";
 
@@ -9,4 +10,4 @@ import type { Sql } from "./sql.ts";
  * Everything that a node offers to the protocols in `net/`. Code that needs only one part, such as `Sql`,
  * should depend on that part's interface.
  */
-export interface NodeService extends Sql, Databases, Changes, Pages, Cluster, Consumers {}
+export interface NodeService extends Sql, Live, Databases, Changes, Pages, Cluster, Consumers {}

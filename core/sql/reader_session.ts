@@ -1,10 +1,13 @@
 import { isCall } from "../base/call_statement.ts";
-import type { LogIndex, Milliseconds } from "../base/ids.ts";
+import { NodeError } from "../base/errors.ts";
+import type { LogIndex, Milliseconds, PageNumber } from "../base/ids.ts";
+import { LIMITS } from "../base/limits.ts";
 import type { Random } from "../base/ports.ts";
 import { type ResultFormats, ResultWriters } from "./results/result_formats.ts";
 import type { CompiledStatement } from "./compiled_statement.ts";
 import type { AddedFunctions, EngineModule } from "./engine.ts";
 import type { InstancePool } from "./instance_pool.ts";
+import type { PageCopies } from "./page_copies.ts";
 import type { ViewSource } from "./page_source.ts";
 import { bindParameters } from "./parameters.ts";
 import { type ResponseTarget, type ResultLimits, writeRows } from "./results/result_encoder.ts";
@@ -46,6 +49,15 @@ export interface QueryJob extends Statement {
   readonly isDescribed?: boolean | undefined;
   /** Overrides the time that `datetime('now')` returns. Defaults to the wall clock. */
   readonly wallMs?: Milliseconds | undefined;
+}
+
+export interface RecordedQuery {
+  readonly fields: EncodedFields;
+  /**
+   * The result depends only on the schema and on these pages, which are in ascending order. Undefined if it
+   * may depend on any page.
+   */
+  readonly pages: Uint32Array | undefined;
 }
 
 /** A read-only connection that can be moved between views. Calls are synchronous and must not overlap. */
@@ -138,6 +150,30 @@ export class ReaderSession {
     return this.#session;
   }
 
+  /**
+   * Like `query`, but also returns the pages that the statement read. It empties the session's page cache.
+   *
+   * @throws NodeError as `query` does, or `statement_refused` if the result can change without a write
+   */
+  queryRecording(job: QueryJob, copies: PageCopies): RecordedQuery {
+    const session = this.#session;
+    const { pragmaCount } = session.policy;
+    const pages = new Set<PageNumber>();
+    session.volatileInput = undefined;
+    session.hasReadRawPages = false;
+    this.#files.record({ pages, countMax: LIMITS.livePagesMax, copies });
+    try {
+      const { fields } = this.query(job);
+      if (session.volatileInput !== undefined) throw volatile(session.volatileInput);
+      // A PRAGMA can read the header on page 1, which is not recorded.
+      const mayReadHeader = session.hasReadRawPages || session.policy.pragmaCount > pragmaCount;
+      const isComplete = !mayReadHeader && pages.size <= LIMITS.livePagesMax;
+      return { fields, pages: isComplete ? Uint32Array.from(pages).sort() : undefined };
+    } finally {
+      this.#files.record(undefined);
+    }
+  }
+
   #call(statement: Statement, target: ResponseTarget): EncodedFields {
     const response = this.#procedures.call(statement, this.#procedureContext);
     return this.#session.use(PROCEDURE_RESPONSE, (compiled) => this.#run(compiled, response, target));
@@ -168,16 +204,18 @@ export class ReaderSession {
   /**
    * Moves the connection to the view at `index`. The first query on a view runs outside a transaction. Later
    * queries share an open transaction, so that SQLite can skip its check for changes. The transaction blocks
-   * nothing, because views are immutable.
+   * nothing, because views are immutable. A recorded query needs that check, and always runs outside it.
    */
   #moveTo(index: LogIndex): void {
     const session = this.#session;
     const isInTransaction = !session.connection.isAutocommit();
-    if (index === this.#files.viewIndex) {
+    const isSame = index === this.#files.viewIndex;
+    if (isSame && !this.#files.isRecording) {
       if (!isInTransaction) session.internal("BEGIN");
       return;
     }
     if (isInTransaction) session.internal("COMMIT");
+    if (isSame) return;
     const isFirst = this.#files.viewIndex < 0;
     this.#files.moveTo(index);
     if (isFirst) session.configure();
@@ -213,4 +251,12 @@ export class ReaderSession {
     this.#procedures.close();
     this.#session.close();
   }
+}
+
+function volatile(input: string): NodeError {
+  return new NodeError(
+    "statement_refused",
+    `Cannot keep the query up to date: it uses ${input}, so its result can change without a write; ` +
+      "pass the value as a parameter, or send an ordinary query",
+  );
 }

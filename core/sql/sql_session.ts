@@ -59,7 +59,10 @@ export interface SqlSessionOptions {
  */
 export class SqlSession {
   readonly connection: EngineConnection;
-  readonly policy = new StatementPolicy();
+  readonly policy = new StatementPolicy((name) => {
+    const added = this.#options.functions?.get(name.toLowerCase());
+    return added !== undefined && "run" in added && !added.isDeterministic;
+  });
   readonly #options: SqlSessionOptions;
   readonly #cache: StatementCache;
   readonly #internal = new Map<string, EngineStatement>();
@@ -69,6 +72,12 @@ export class SqlSession {
   #acceptsQuotedTexts = false;
   /** Overrides the time that `datetime('now')` returns. Defaults to the wall clock. */
   wallMs: Milliseconds | undefined;
+  /**
+   * The last input that a statement used and that can change without a write, such as the current time. The
+   * session only sets this field and `hasReadRawPages`; the code that reads them clears them.
+   */
+  volatileInput: string | undefined;
+  hasReadRawPages = false;
   /** Returns the limit that made the WAL reject a frame. Set by the writer. */
   exceededByWrite: () => { readonly name: string; readonly value: number } | undefined = () => undefined;
 
@@ -77,7 +86,7 @@ export class SqlSession {
     let session: SqlSession | undefined;
     const engine = await module.createInstance({
       fileSystem,
-      clock: { wallMs: () => session?.wallMs ?? clock.wallMs() },
+      clock: { wallMs: () => session?.readTime(session.wallMs) ?? clock.wallMs() },
       random,
       heapBytesMax: limits.heapBytesMax,
       pool: options.pool,
@@ -119,6 +128,12 @@ export class SqlSession {
    */
   get isDead(): boolean {
     return this.#isDead;
+  }
+
+  /** Returns the current time for a statement, or `fixedMs` if that is given. */
+  readTime(fixedMs?: Milliseconds): Milliseconds {
+    this.volatileInput = "the current time";
+    return fixedMs ?? this.#options.clock.wallMs();
   }
 
   get memoryBytes(): number {
@@ -176,6 +191,9 @@ export class SqlSession {
    */
   use<T>(sql: string, work: (compiled: CompiledStatement) => T): T {
     const compiled = this.#compile(sql);
+    const { volatileFunction, readsRawPages } = compiled.facts;
+    if (volatileFunction !== undefined) this.volatileInput = `${volatileFunction}()`;
+    this.hasReadRawPages ||= readsRawPages;
     if (compiled.needsQuotedTexts) this.#acceptQuotedTexts(true);
     return finishing(() => work(compiled), () => this.#release(sql, compiled));
   }

@@ -1,5 +1,5 @@
 import { assert } from "../base/assert.ts";
-import type { LogIndex } from "../base/ids.ts";
+import type { LogIndex, PageNumber } from "../base/ids.ts";
 import { presentAsView, schemaCookieOf } from "../pages/database_header.ts";
 import {
   type EngineFile,
@@ -8,11 +8,20 @@ import {
   FILE_VERSION,
   READ_REJECTED,
 } from "./engine.ts";
+import type { PageCopies } from "./page_copies.ts";
 import type { ViewSource } from "./page_source.ts";
 import { TemporaryFile, TemporarySpace } from "./temporary_file.ts";
 
 /** In a header filled with this byte, the freelist would be as large as the whole database. */
 const IMPOSSIBLE_VERSION_BYTE = 0xfe;
+
+/** Collects the pages that SQLite reads, except page 1. */
+export interface PageRecording {
+  readonly pages: Set<PageNumber>;
+  /** `pages` stops growing once it has more than this many. */
+  readonly countMax: number;
+  readonly copies: PageCopies;
+}
 
 /** A reader's file system, which exposes one read-only database as of one Raft log index. */
 export class ViewFiles implements EngineFileSystem {
@@ -41,6 +50,18 @@ export class ViewFiles implements EngineFileSystem {
   /** Must not be called while a transaction is open. */
   moveTo(index: LogIndex): void {
     this.#database.moveTo(index);
+  }
+
+  /**
+   * Starts or stops recording. SQLite reads only the pages that it has not cached, so the next transaction
+   * after a start finds the file changed. It empties SQLite's cache, and FTS5 reloads its index structure.
+   */
+  record(recording: PageRecording | undefined): void {
+    this.#database.record(recording);
+  }
+
+  get isRecording(): boolean {
+    return this.#database.recording !== undefined;
   }
 
   /**
@@ -79,6 +100,7 @@ class ViewDatabaseFile implements EngineFile {
    */
   #cachedIndex: LogIndex | undefined;
   shouldStop: () => boolean = () => false;
+  recording: PageRecording | undefined;
 
   constructor(source: ViewSource) {
     this.#source = source;
@@ -99,6 +121,11 @@ class ViewDatabaseFile implements EngineFile {
     if (this.#pageCount === 0) this.#cachedIndex = undefined;
   }
 
+  record(recording: PageRecording | undefined): void {
+    this.recording = recording;
+    if (recording !== undefined) this.#cachedIndex = undefined;
+  }
+
   read(into: Uint8Array, offset: number): number {
     if (this.shouldStop()) return READ_REJECTED;
     const pageNumber = Math.floor(offset / this.#pageSize) + 1;
@@ -111,7 +138,7 @@ class ViewDatabaseFile implements EngineFile {
     const start = offset % this.#pageSize;
     const isWhole = start === 0 && into.length === this.#pageSize;
     if (pageNumber > 1 && isWhole) {
-      if (!this.#source.readPage(pageNumber, into)) into.fill(0);
+      this.#readPage(pageNumber, into);
       return into.length;
     }
     const length = Math.min(into.length, this.#pageSize - start);
@@ -134,6 +161,16 @@ class ViewDatabaseFile implements EngineFile {
     return schemaCookieOf(this.#readFirstPage());
   }
 
+  #readPage(pageNumber: PageNumber, into: Uint8Array): void {
+    const { recording } = this;
+    const isRecorded = recording !== undefined && recording.pages.size <= recording.countMax;
+    if (isRecorded) recording.pages.add(pageNumber);
+    const isFound = isRecorded
+      ? recording.copies.readPage(this.#source, pageNumber, into)
+      : this.#source.readPage(pageNumber, into);
+    if (!isFound) into.fill(0);
+  }
+
   #readFirstPage(): Uint8Array {
     if (this.#hasFirstPage) return this.#firstPage;
     const found = this.#source.readPage(1, this.#firstPage);
@@ -148,7 +185,7 @@ class ViewDatabaseFile implements EngineFile {
    * its cache at the end of an overflow chain.
    */
   #readScratch(pageNumber: number): Uint8Array {
-    if (!this.#source.readPage(pageNumber, this.#scratch)) this.#scratch.fill(0);
+    this.#readPage(pageNumber, this.#scratch);
     return this.#scratch;
   }
 

@@ -25,6 +25,7 @@ import type {
   RollbackResponse,
 } from "../../core/service/databases.ts";
 import type { Consumer } from "../../core/service/consumers.ts";
+import type { LiveListener, LiveRequest } from "../../core/service/live.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { PageView, PageWriter } from "../../core/service/pages.ts";
 import type {
@@ -78,6 +79,14 @@ export class FakeNodeService implements NodeService {
     this.#throwFailure();
     if (this.onQuery !== undefined) return await this.onQuery(request);
     return { fields: encodeFields(this.queryFields, request.format), index: 12, ageMs: 0 };
+  }
+
+  /** Sends one result, because the fake's databases never change. */
+  live(request: LiveRequest, listener: LiveListener): () => void {
+    let isStopped = false;
+    this.query(request).then(({ fields, index }) => ({ index, hash: "0", result: fields }), (error) => error)
+      .then((update) => isStopped || listener(update));
+    return () => void (isStopped = true);
   }
 
   write(request: WriteRequest): Promise<WriteResponse> {

@@ -80,6 +80,9 @@ const TABLE_CHANGES: ReadonlySet<number> = new Set([
 ]);
 const NO_TABLES: readonly string[] = [];
 
+const RANDOM_FUNCTION = /^random(blob)?$/i;
+const RAW_PAGE_TABLE = /^(sqlite_dbpage|dbstat)$/i;
+
 /** Names reserved for walraft, including the shadow tables of a virtual table named `walraft`. */
 const RESERVED_NAME = /^(sqlite_)?walraft(_|$)/i;
 
@@ -109,6 +112,10 @@ export interface StatementFacts {
    * inside a transaction and a cache hit skips that check.
    */
   readonly savepoint: "BEGIN" | "RELEASE" | "ROLLBACK" | undefined;
+  /** A function in the statement, such as `random`, whose result differs from call to call. */
+  readonly volatileFunction: string | undefined;
+  /** Whether the statement reads raw pages, including the database header. */
+  readonly readsRawPages: boolean;
 }
 
 type Mode = "user" | "transaction" | "internal" | "vacuum";
@@ -129,6 +136,19 @@ export class StatementPolicy {
   #hasInner = false;
   #isPragma = false;
   #savepoint: StatementFacts["savepoint"];
+  #volatileFunction: string | undefined;
+  #readsRawPages = false;
+  readonly #isVolatile: (name: string) => boolean;
+  /**
+   * The number of PRAGMAs that users' statements have compiled. A table-valued PRAGMA function compiles one
+   * each time it runs. `data_version` does not count, because FTS5 uses it internally.
+   */
+  pragmaCount = 0;
+
+  /** @param isVolatile identifies the added functions that are not deterministic */
+  constructor(isVolatile: (name: string) => boolean = () => false) {
+    this.#isVolatile = isVolatile;
+  }
 
   readonly authorize: Authorizer = (action, first, second, database, inner): AuthorizerVerdict => {
     this.#hasAccess = true;
@@ -141,6 +161,11 @@ export class StatementPolicy {
     }
     this.#hasInner ||= inner !== "";
     this.#isPragma ||= action === Action.pragma;
+    if (action === Action.pragma && first !== "data_version") this.pragmaCount++;
+    if (action === Action.function && (RANDOM_FUNCTION.test(second) || this.#isVolatile(second))) {
+      this.#volatileFunction = second;
+    }
+    this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);
     if (rejection === undefined) return "allow";
@@ -170,6 +195,8 @@ export class StatementPolicy {
     this.#hasInner = false;
     this.#isPragma = false;
     this.#savepoint = undefined;
+    this.#volatileFunction = undefined;
+    this.#readsRawPages = false;
   }
 
   facts(): StatementFacts {
@@ -182,6 +209,8 @@ export class StatementPolicy {
       hasInner: this.#hasInner,
       isPragma: this.#isPragma,
       savepoint: this.#savepoint,
+      volatileFunction: this.#volatileFunction,
+      readsRawPages: this.#readsRawPages,
     };
   }
 

@@ -39,7 +39,7 @@ export class SessionTables implements SystemTables {
   }
 
   get nowMs(): number {
-    return Math.floor(this.#clock.wallMs());
+    return Math.floor(this.#session.readTime(this.#clock.wallMs()));
   }
 
   all(sql: string, ...values: readonly SqlParameter[]): OwnRow[] {

@@ -242,6 +242,17 @@ const CALLS: {
   changeIndex: ["nothing", (node) => node.changeIndex("shop")],
   schemaIndex: ["nothing", (node) => node.schemaIndex("shop")],
   watch: ["nothing", (node) => node.watch("shop", () => {})()],
+  live: ["read", (node) =>
+    new Promise((resolve, reject) => {
+      const request = {
+        ...RESPONSE,
+        database: "shop",
+        sql: "SELECT 1",
+        parameters: [],
+        level: "stale",
+      } as const;
+      const stop = node.live(request, (update) => update instanceof Error ? reject(update) : resolve(stop()));
+    })],
   listDatabases: ["nothing", (node) => node.listDatabases()],
   describeDatabase: ["monitor", (node) => node.describeDatabase("shop")],
   createDatabase: ["schema", (node) => node.createDatabase("shop", false, 1_000)],

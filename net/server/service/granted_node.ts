@@ -4,11 +4,13 @@ import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/er
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { NODE_KIND } from "../../../core/service/calls.ts";
+import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
+import { whileAuthorized } from "./granted_live.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import {
   forbidden,
@@ -58,6 +60,8 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   changeIndex: "nothing",
   schemaIndex: "nothing",
   watch: "nothing",
+  // The override authorizes the subscription, because its errors must go to the listener.
+  live: "nothing",
   // Clients use this to discover the leader and the other nodes.
   cluster: "token",
   traffic: "token",
@@ -150,6 +154,20 @@ const OVERRIDES: {
       caller: client.callerFor(request, request.database),
       tokenId: client.principal.id,
     });
+  },
+  live(client, request, listener) {
+    const start = (checked: LiveListener): () => void => {
+      const { id, user } = client.principal;
+      client.authorizeRead(request, request.database);
+      const caller = client.callerFor(request, request.database);
+      const clientId = typeof user === "object" && user !== null ? `user ${user.subject}` : id;
+      return client.node.live({ ...request, caller, clientId, tokenId: id }, checked);
+    };
+    return whileAuthorized(
+      client.checkToken,
+      start,
+      (update) => listener(client.visibleError(update, request.database) as typeof update),
+    );
   },
   backup: (client, name, timeoutMs, level, asOf) =>
     client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),

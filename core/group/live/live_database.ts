@@ -1,0 +1,260 @@
+import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { fromBytes } from "../../codec/frames.ts";
+import type { ReadLane } from "../../executor/costs.ts";
+import type { LiveOutcome, LiveOutcomes } from "../../executor/live_job.ts";
+import type { SqlPool } from "../../executor/pool.ts";
+import type { View } from "../../pages/database.ts";
+import type { PageStore } from "../../pages/page_store.ts";
+import type { DatabaseWatches } from "../reads/database_watches.ts";
+import type { ReadPath } from "../reads/read_path.ts";
+import { ChangedPages } from "./changed_pages.ts";
+import type { CpuShare } from "./cpu_share.ts";
+import type { LiveEntry, Subscriber } from "./live_entry.ts";
+
+export interface LiveTotals {
+  runs: number;
+  updates: number;
+  cpuMs: Milliseconds;
+}
+
+export interface LiveDatabaseDeps {
+  readonly clock: Clock;
+  readonly store: PageStore;
+  readonly pool: Pick<SqlPool, "read">;
+  readonly reads: Pick<ReadPath, "openView">;
+  readonly watches: DatabaseWatches;
+  readonly share: CpuShare;
+  readonly totals: LiveTotals;
+}
+
+/** A queue that runs one job at a time. */
+interface Lane {
+  readonly queue: Set<LiveEntry>;
+  /** The index of the running job, or Infinity. */
+  runningIndex: LogIndex;
+  /** The end of the pause that `CpuShare` imposed. */
+  freeAtMs: Milliseconds;
+  cancelTimer: (() => void) | undefined;
+}
+
+/** The minimum interval between scans for outdated results. The writes in one interval cause one rerun. */
+const SCAN_MS = 50;
+/** A query that takes more CPU time than this runs in the `long` lane. */
+const SHARED_MS_MAX = 10;
+/** The limits on a shared job. Its time limit allows for loading a procedure's module. */
+const JOB_MAX = { queries: 128, bytes: 256 * 1024, expectedMs: 5, timeoutMs: 10_000 };
+/** The pool runs a job among short queries only if it is expected to take at most this long. */
+const SHORT_JOB_MS_MAX = 1;
+/** How long subscriptions wait while a snapshot or a branch copy makes the database unreadable. */
+const UNREADABLE_MS_MAX = 10_000;
+/** The most time that is charged for one step on the main thread. Anything longer is probably a stall. */
+const STEP_MS_MAX = 50;
+
+/**
+ * Reruns the live queries of one database name. First runs, fast queries and slow queries have separate
+ * lanes, so that a slow query delays only other slow queries in the same database.
+ */
+export class LiveDatabase {
+  readonly #name: string;
+  readonly #deps: LiveDatabaseDeps;
+  readonly entries = new Map<string, LiveEntry>();
+  readonly #changes: ChangedPages;
+  readonly #lanes: Readonly<Record<ReadLane, Lane>> = {
+    unknown: newLane(),
+    short: newLane(),
+    long: newLane(),
+  };
+  readonly #stopWatch: () => void;
+  #scannedMs: Milliseconds = -Infinity;
+  #cancelScan: (() => void) | undefined;
+  #unreadableSinceMs: Milliseconds | undefined;
+
+  /** @param onEnd called if this node can no longer follow the database */
+  constructor(name: string, deps: LiveDatabaseDeps, onEnd: (error: NodeError) => void) {
+    this.#name = name;
+    this.#deps = deps;
+    this.#changes = new ChangedPages(deps.store, name);
+    this.#stopWatch = deps.watches.add(name, () => {
+      this.#changes.collect();
+      this.#scanSoon();
+    }, onEnd);
+  }
+
+  /** Adds a subscriber. If the subscriber already has the current result, no query runs. */
+  join(entry: LiveEntry, subscriber: Subscriber): void {
+    const { store, totals } = this.#deps;
+    entry.subscribers.add(subscriber);
+    if (entry.state === "queued" || entry.state === "running") return;
+    this.#changes.collect();
+    const { state, hash, pages, index } = entry;
+    if (state === "outdated" || hash !== subscriber.hash || this.#changes.affects(pages, index)) {
+      return this.#enqueue(entry);
+    }
+    totals.updates += entry.send({ index: store.publishedIndex, hash: hash!, result: undefined });
+  }
+
+  /** Removes an entry that has no subscribers. */
+  remove(key: string, entry: LiveEntry): void {
+    this.entries.delete(key);
+    this.#lanes[entry.lane].queue.delete(entry);
+    entry.state = "outdated";
+    entry.release();
+  }
+
+  /** Call after the last entry is removed. */
+  close(): void {
+    this.#stopWatch();
+    this.#cancelScan?.();
+    for (const lane of Object.values(this.#lanes)) lane.cancelTimer?.();
+  }
+
+  #scanSoon(): void {
+    if (this.#cancelScan !== undefined || this.entries.size === 0) return;
+    const { clock } = this.#deps;
+    const dueMs = Math.max(this.#scannedMs + SCAN_MS, this.#lanes.short.freeAtMs);
+    this.#cancelScan = clock.after(Math.max(0, dueMs - clock.nowMs()), () => this.#scan());
+  }
+
+  #scan(): void {
+    const changes = this.#changes;
+    const { unknown, short, long } = this.#lanes;
+    this.#cancelScan = undefined;
+    this.#scannedMs = this.#deps.clock.nowMs();
+    changes.collect();
+    for (const entry of this.entries.values()) {
+      if (entry.state === "current" && changes.affects(entry.pages, entry.index)) this.#enqueue(entry);
+    }
+    changes.forgetThrough(Math.min(unknown.runningIndex, short.runningIndex, long.runningIndex));
+    this.#charge(short, 0, this.#scannedMs);
+  }
+
+  /** Marks the entry as outdated, and queues it unless it has no subscribers. */
+  #enqueue(entry: LiveEntry): void {
+    entry.state = entry.subscribers.size === 0 ? "outdated" : "queued";
+    if (entry.state === "outdated") return;
+    this.#lanes[entry.lane].queue.add(entry);
+    this.#runSoon(entry.lane);
+  }
+
+  #runSoon(name: ReadLane): void {
+    const lane = this.#lanes[name];
+    if (lane.cancelTimer !== undefined || lane.runningIndex < Infinity || lane.queue.size === 0) return;
+    const { clock } = this.#deps;
+    lane.cancelTimer = clock.after(Math.max(0, lane.freeAtMs - clock.nowMs()), () => {
+      lane.cancelTimer = undefined;
+      void this.#run(name);
+    });
+  }
+
+  async #run(name: ReadLane): Promise<void> {
+    const { store, clock, totals } = this.#deps;
+    const lane = this.#lanes[name];
+    const entries = takeJob(lane.queue, name === "long" ? 1 : JOB_MAX.queries);
+    if (entries.length === 0) return;
+    this.#changes.collect();
+    const index = lane.runningIndex = store.publishedIndex;
+    const outcomes = await this.#execute(name, entries);
+    const endMs = clock.nowMs();
+    let cpuMs = 0;
+    const unstarted: LiveEntry[] = [];
+    entries.forEach((entry, i) => {
+      const outcome = outcomes[i];
+      cpuMs += outcome?.cpuMs ?? 0;
+      // The entry may have been removed while it ran.
+      if (entry.state !== "running") return;
+      if (outcome === undefined) unstarted.push(entry);
+      else this.#finish(entry, index, outcome);
+    });
+    // Keep the order of the queue, so that no entry is skipped repeatedly.
+    if (unstarted.length > 0) this.#requeue(lane, unstarted);
+    totals.runs += outcomes.length;
+    totals.cpuMs += cpuMs;
+    // A first run replaces an ordinary query, so it causes no pause.
+    if (name !== "unknown") this.#charge(lane, cpuMs, endMs);
+    if (outcomes.length === 0) lane.freeAtMs = Math.max(lane.freeAtMs, endMs + SCAN_MS);
+    lane.runningIndex = Infinity;
+    if (this.#changes.latestIndex > index) this.#scanSoon();
+    this.#runSoon(name);
+  }
+
+  #requeue(lane: Lane, unstarted: readonly LiveEntry[]): void {
+    const waiting = [...unstarted, ...lane.queue];
+    lane.queue.clear();
+    for (const entry of waiting) if (entry.state !== "outdated") this.#enqueue(entry);
+  }
+
+  /** Runs a job at the published index. Returns the outcomes of the entries that ran, which come first. */
+  async #execute(name: ReadLane, entries: readonly LiveEntry[]): Promise<readonly LiveOutcome[]> {
+    const { reads, pool, clock } = this.#deps;
+    const queries = entries.map((entry) => entry.nextQuery());
+    const isShort = entries.reduce((sum, { cpuMs }) => sum + cpuMs, 0) <= SHORT_JOB_MS_MAX;
+    const live = { lane: name === "short" && !isShort ? "unknown" : name, queries } as const;
+    // Activity reports, the slow statement log and the quarantine see a query only if it runs alone.
+    const { sql, parameters, timeoutMs } = name === "long"
+      ? queries[0]!
+      : { sql: "live queries", parameters: [], timeoutMs: JOB_MAX.timeoutMs };
+    const deadlineMs = clock.nowMs() + timeoutMs;
+    let view: View | undefined;
+    try {
+      view = reads.openView(this.#name);
+      const query = { sql, parameters, format: "live", rowShape: "arrays", deadlineMs, live } as const;
+      const { outcomes } = fromBytes((await pool.read(view, query)).bytes) as LiveOutcomes;
+      this.#unreadableSinceMs = undefined;
+      return outcomes;
+    } catch (thrown) {
+      const error = toErrorRecord(thrown);
+      if (error.code === "view_expired" || error.code === "index_not_reached") {
+        this.#unreadableSinceMs ??= clock.nowMs();
+        if (clock.nowMs() - this.#unreadableSinceMs < UNREADABLE_MS_MAX) return [];
+      }
+      // If a shared job failed for a reason that one query may have caused, each query runs again alone.
+      const isSuspect = name !== "long" && view !== undefined && fromErrorRecord(error).retry !== "safe";
+      return entries.map(() => isSuspect ? { cpuMs: 0, alone: true } : { cpuMs: 0, error });
+    } finally {
+      view?.close();
+    }
+  }
+
+  #finish(entry: LiveEntry, index: LogIndex, outcome: LiveOutcome): void {
+    entry.cpuMs = outcome.cpuMs;
+    entry.lane = "alone" in outcome || outcome.cpuMs > SHARED_MS_MAX ? "long" : "short";
+    if ("error" in outcome) entry.fail(fromErrorRecord(outcome.error), index);
+    if (!("hash" in outcome)) return this.#enqueue(entry);
+    entry.record(index, outcome);
+    // Copy the result, so that a slow subscriber does not keep the whole job's results in memory.
+    const result = outcome.result && { ...outcome.result, bytes: outcome.result.bytes.slice() };
+    entry.state = "current";
+    this.#deps.totals.updates += entry.send({ index, hash: outcome.hash, result });
+    // A subscriber that joined during the run may need a later index, or a result that was not requested.
+    if (entry.subscribers.values().some(({ isNew }) => isNew)) this.#enqueue(entry);
+  }
+
+  /** Charges a lane for an executor's CPU time, and for the main thread's time since `sinceMs`. */
+  #charge(lane: Lane, cpuMs: Milliseconds, sinceMs: Milliseconds): void {
+    const { clock, share } = this.#deps;
+    const nowMs = clock.nowMs();
+    lane.freeAtMs = share.charge(lane.freeAtMs, cpuMs + Math.min(nowMs - sinceMs, STEP_MS_MAX), nowMs);
+  }
+}
+
+function newLane(): Lane {
+  return { queue: new Set(), runningIndex: Infinity, freeAtMs: -Infinity, cancelTimer: undefined };
+}
+
+/** Removes the entries for one job from the front of a queue, skipping those that lost their subscribers. */
+function takeJob(queue: Set<LiveEntry>, countMax: number): LiveEntry[] {
+  const entries: LiveEntry[] = [];
+  let [bytes, expectedMs] = [0, 0];
+  for (const entry of queue) {
+    if (entries.length === countMax || bytes >= JOB_MAX.bytes || expectedMs >= JOB_MAX.expectedMs) break;
+    queue.delete(entry);
+    entry.state = entry.subscribers.size === 0 ? "outdated" : "running";
+    if (entry.state === "outdated") continue;
+    entries.push(entry);
+    bytes += entry.queryBytes;
+    expectedMs += entry.cpuMs;
+  }
+  return entries;
+}

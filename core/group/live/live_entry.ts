@@ -1,0 +1,91 @@
+import type { ByteBudget } from "../../base/buffer_limits.ts";
+import type { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { ReadLane } from "../../executor/costs.ts";
+import type { LiveQuery, LiveRun } from "../../executor/live_job.ts";
+import type { LiveUpdate } from "../../service/live.ts";
+
+export interface Subscriber {
+  /** The lowest index that the subscriber accepts. */
+  readonly minIndex: LogIndex;
+  /** The hash of the result that the subscriber has. */
+  hash: string | undefined;
+  /** Whether the subscriber still waits for its first update. */
+  isNew: boolean;
+  /** An error also ends the subscription. */
+  readonly send: (update: LiveUpdate | NodeError) => void;
+}
+
+/**
+ * One distinct query and its subscribers. It keeps only the hash of its result, so a subscriber that lacks the
+ * result causes another run.
+ */
+export class LiveEntry {
+  readonly query: LiveQuery;
+  /** The size of the query's SQL, parameters and caller. */
+  readonly queryBytes: number;
+  readonly subscribers = new Set<Subscriber>();
+  readonly #budget: ByteBudget;
+  /** `current` means that no change up to the last scan affects the result. */
+  state: "current" | "outdated" | "queued" | "running" = "outdated";
+  lane: ReadLane = "unknown";
+  /** The CPU time of the last run. */
+  cpuMs: Milliseconds = 0;
+  /** The index, hash and pages of the last successful run. */
+  index: LogIndex = 0;
+  hash: string | undefined;
+  pages: Uint32Array | undefined;
+
+  constructor(query: LiveQuery, queryBytes: number, budget: ByteBudget) {
+    this.query = query;
+    this.queryBytes = queryBytes;
+    this.#budget = budget;
+    budget.bytes += entryBytes(queryBytes);
+  }
+
+  /** Returns the query for the next run. Its result is requested if it changed or a subscriber lacks it. */
+  nextQuery(): LiveQuery {
+    const { hash, subscribers } = this;
+    return subscribers.values().every((each) => each.hash === hash) ? { ...this.query, hash } : this.query;
+  }
+
+  /** If the pages do not fit in the memory budget, the entry depends on every page instead. */
+  record(index: LogIndex, { hash, pages }: LiveRun): void {
+    const budget = this.#budget;
+    budget.bytes -= this.pages?.byteLength ?? 0;
+    this.pages = budget.bytes + (pages?.byteLength ?? 0) <= budget.bytesMax ? pages : undefined;
+    budget.bytes += this.pages?.byteLength ?? 0;
+    this.index = index;
+    this.hash = hash;
+  }
+
+  /** Sends an update to the subscribers that need it and can use it. Returns the number of updates sent. */
+  send(update: LiveUpdate): number {
+    let count = 0;
+    for (const subscriber of this.subscribers) {
+      const hasResult = subscriber.hash === update.hash;
+      if (update.index < subscriber.minIndex) continue;
+      if (hasResult ? !subscriber.isNew : update.result === undefined) continue;
+      subscriber.hash = update.hash;
+      subscriber.isNew = false;
+      subscriber.send(hasResult ? { ...update, result: undefined } : update);
+      count++;
+    }
+    return count;
+  }
+
+  /** Ends the subscriptions, except those that need a later state than the one in which the query failed. */
+  fail(error: NodeError, index: LogIndex = Infinity): void {
+    for (const { minIndex, send } of this.subscribers) if (minIndex <= index) send(error);
+  }
+
+  release(): void {
+    this.#budget.bytes -= entryBytes(this.queryBytes) + (this.pages?.byteLength ?? 0);
+    this.pages = undefined;
+  }
+}
+
+/** Estimates the memory of an entry without its pages. A string may take two bytes per character. */
+export function entryBytes(queryBytes: number): number {
+  return 768 + 2 * queryBytes;
+}

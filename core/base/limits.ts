@@ -410,10 +410,7 @@ export const LIMITS = {
   liveSubscriptionsMax: 65_536,
   /** Maximum number of live query subscriptions to one database on one node, so that one tenant cannot take them all. */
   liveSubscriptionsPerDatabaseMax: 16_384,
-  /**
-   * Maximum number of live query subscriptions of one user or token on one node, so that one client cannot take a
-   * database's share. The admin token is exempt.
-   */
+  /** Maximum number of live query subscriptions of one user or token on one node. The admin token is exempt. */
   liveSubscriptionsPerClientMax: 2_048,
   /** Maximum memory of the distinct live queries on one node, without their results. `--memory` can lower it. */
   liveQueriesBytesMax: 64 * MIB,

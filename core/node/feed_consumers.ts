@@ -1,3 +1,4 @@
+import { parsePosition } from "../base/change_position.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -8,18 +9,22 @@ import {
   advanceConsumer,
   deleteConsumer,
   deleteOrphans,
+  type Delivery,
+  type Hold,
   type HoldRow,
   renewLease,
   SELECT_CONSUMERS,
   toHold,
 } from "../group/holds/hold_table.ts";
 import { describeDatabase } from "../group/reads/read_path.ts";
+import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
 import type { Consumer } from "../service/consumers.ts";
 import type { Databases } from "../service/databases.ts";
 import type { Sql } from "../service/sql.ts";
 import type { Statement } from "../sql/values.ts";
 
 type SettingsNode = Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
+type StoredConsumer = Hold & { readonly position: LogIndex };
 
 const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 const NAME_RULE =
@@ -51,7 +56,7 @@ export class FeedConsumers {
    */
   async follow(database: string): Promise<void> {
     const { holds, options: { clock, clusterId, events } } = this.#group;
-    holds.follow(database);
+    holds.pin(database);
     const wallMs = Math.floor(clock.wallMs());
     const leftMs = holds.leasedUntilMs(database) - wallMs;
     // A lease on the settings database would appear in that database's own feed.
@@ -65,62 +70,69 @@ export class FeedConsumers {
     if (leftMs <= 0) await attempt.done;
   }
 
+  /**
+   * Reads the feed for a consumer. The request's position acknowledges everything before it.
+   *
+   * The end of each difference is stored before it is returned, and an unacknowledged difference is repeated with
+   * the same end. Otherwise, a row that the consumer received before a crash and that was deleted since would be in
+   * no later net difference, and the consumer would keep it forever.
+   */
+  async deliver(
+    name: string,
+    request: ChangesRequest,
+    read: (request: ChangesRequest) => Promise<ChangesResponse>,
+  ): Promise<ChangesResponse> {
+    const deadlineMs = this.#begin("read changes", request.timeoutMs);
+    const given = request.after === undefined ? undefined : parsePosition(request.after);
+    const known = await this.#findOrCreate(request.database, name, given?.from, deadlineMs);
+    const from = given?.from ?? known.position;
+    const after = request.after ?? String(from);
+    // A reader that is behind the stored position keeps track of its own.
+    if (from < known.position) return await read({ ...request, after });
+    const repeat = async ({ index, reset }: Delivery): Promise<ChangesResponse> => {
+      if (reset !== undefined) {
+        return { ...await read({ ...request, after: undefined }), reset, isUnchanged: false };
+      }
+      const until = given?.partial?.to ?? Math.min(index, request.until ?? Infinity);
+      return await read({ ...request, after, until });
+    };
+    const earlier = known.delivery !== undefined && known.delivery.index > from ? known.delivery : undefined;
+    const response = await (earlier === undefined ? read({ ...request, after }) : repeat(earlier));
+    const { index, reset, isUnchanged } = response;
+    const isNew = earlier === undefined ? !isUnchanged : reset !== earlier.reset;
+    if (!isNew && !this.#passesChange(known, from)) return response;
+    const stored = await this.#advance({
+      ...known,
+      position: from,
+      delivery: isNew ? { index, reset } : undefined,
+    }, deadlineMs);
+    const { delivery } = stored ?? {};
+    // A concurrent request, such as an attempt that its client gave up on, may have stored another end first.
+    const isOvertaken = isNew && reset === undefined && stored?.position === from &&
+      delivery?.index !== index;
+    return isOvertaken && delivery !== undefined ? await repeat(delivery) : response;
+  }
+
   /** See `Consumers.listConsumers`. */
   async list(database: string, timeoutMs: Milliseconds): Promise<Consumer[]> {
     const consumers = await this.#read(database, this.#begin("list consumers", timeoutMs));
     // A dropped database can still have consumers. Otherwise, report that it does not exist.
     if (consumers.length === 0) this.#group.reads.find(database);
-    return consumers;
-  }
-
-  /** @throws NodeError `not_found` if the consumer does not exist */
-  async find(database: string, name: string, timeoutMs: Milliseconds): Promise<Consumer> {
-    requireConsumerName(name);
-    const consumer = (await this.list(database, timeoutMs)).find((each) => each.name === name);
-    if (consumer !== undefined) return consumer;
-    throw new NodeError(
-      "not_found",
-      `Database ${database} has no consumer ${name}; create it with PUT /v1/databases/${database}/consumers/${name}`,
-    );
+    return consumers.map((consumer) => this.#describe(consumer));
   }
 
   /** See `Consumers.acknowledge`. */
   async acknowledge(
     database: string,
     name: string,
-    given: LogIndex | undefined,
+    position: LogIndex | undefined,
     timeoutMs: Milliseconds,
   ): Promise<Consumer> {
-    const { holds, reads, options: { clock, clusterId, store } } = this.#group;
     const deadlineMs = this.#begin("store a consumer's position", timeoutMs);
-    requireConsumerName(name);
-    if (database === SETTINGS_DATABASE) throw settingsHaveNoConsumers();
-    const before = await this.#read(database, deadlineMs);
-    const changedAt = describeDatabase(reads.find(database)).index;
-    const position = given ?? changedAt;
-    if (position > store.publishedIndex) throw beyondLog(position, store.publishedIndex);
-    const known = before.find((each) => each.name === name);
-    if (known !== undefined && (given === undefined || known.position >= Math.min(given, changedAt))) {
-      return known;
-    }
-    if (known === undefined && before.length >= LIMITS.consumersPerDatabaseMax) {
-      throw tooMany(name, `database ${database}`, "consumersPerDatabaseMax");
-    }
-    // Keep the history from now on, because the database may change before the new consumer is replicated.
-    if (known === undefined) holds.follow(database);
-    const advance = advanceConsumer(
-      { database, name, position, updatedMs: Math.floor(clock.wallMs()) },
-      clusterId,
-    );
-    const attempt = async (first: readonly Statement[]): Promise<Consumer | undefined> => {
-      await this.#write([...first, ...advance], deadlineMs);
-      return (await this.#read(database, deadlineMs)).find((each) => each.name === name);
-    };
-    // If the cluster is at its limit, delete the consumers of dropped databases and try again.
-    const consumer = await attempt([]) ??
-      await attempt([deleteOrphans(holds.orphans, store.publishedIndex, clusterId)]);
-    if (consumer === undefined) throw tooMany(name, "the cluster", "historyHoldsMax");
-    return consumer;
+    const known = await this.#findOrCreate(database, name, position, deadlineMs);
+    if (position === undefined || !this.#passesChange(known, position)) return this.#describe(known);
+    const moved = { ...known, position, delivery: undefined };
+    return this.#describe(await this.#advance(moved, deadlineMs) ?? moved);
   }
 
   /** See `Consumers.deleteConsumer`. */
@@ -132,6 +144,65 @@ export class FeedConsumers {
     return true;
   }
 
+  /** @param position the position of a new consumer; defaults to the current index */
+  async #findOrCreate(
+    database: string,
+    name: string,
+    position: LogIndex | undefined,
+    deadlineMs: Milliseconds,
+  ): Promise<StoredConsumer> {
+    const { holds, reads, options: { clusterId, store } } = this.#group;
+    requireConsumerName(name);
+    if (database === SETTINGS_DATABASE) throw settingsHaveNoConsumers();
+    const others = await this.#read(database, deadlineMs);
+    const current = describeDatabase(reads.find(database)).index;
+    if (position !== undefined && position > store.publishedIndex) {
+      throw beyondLog(position, store.publishedIndex);
+    }
+    const known = others.find((each) => each.name === name);
+    if (known !== undefined) return known;
+    if (others.length >= LIMITS.consumersPerDatabaseMax) {
+      throw tooMany(name, `database ${database}`, "consumersPerDatabaseMax");
+    }
+    const wanted = { database, name, position: position ?? current };
+    // The database may change before the new consumer is replicated.
+    holds.pin(database, wanted.position);
+    const created = await this.#advance(wanted, deadlineMs);
+    if (created !== undefined) return created;
+    // The cluster is at its limit, so delete the consumers of dropped databases and try again.
+    await this.#write([deleteOrphans(holds.orphans, store.publishedIndex, clusterId)], deadlineMs);
+    const retried = await this.#advance(wanted, deadlineMs);
+    if (retried === undefined) throw tooMany(name, "the cluster", "historyHoldsMax");
+    return retried;
+  }
+
+  /**
+   * Whether a new position is worth storing. Storing a position advances the log index, so a reader that
+   * acknowledged every index would otherwise never stop writing.
+   */
+  #passesChange({ database, position: stored, delivery }: StoredConsumer, position: LogIndex): boolean {
+    const changedAt = describeDatabase(this.#group.reads.find(database)).index;
+    return stored < Math.min(position, Math.max(changedAt, delivery?.index ?? 0));
+  }
+
+  /** Returns the consumer's resulting state, or undefined if it does not exist. */
+  async #advance(
+    consumer: Omit<StoredConsumer, "updatedMs" | "expiresMs">,
+    deadlineMs: Milliseconds,
+  ): Promise<StoredConsumer | undefined> {
+    const { clock, clusterId } = this.#group.options;
+    await this.#write(
+      advanceConsumer({ ...consumer, updatedMs: Math.floor(clock.wallMs()) }, clusterId),
+      deadlineMs,
+    );
+    return (await this.#read(consumer.database, deadlineMs)).find(({ name }) => name === consumer.name);
+  }
+
+  #describe(consumer: StoredConsumer): Consumer {
+    const { name, position, updatedMs } = consumer;
+    return { name, position, updatedMs, ...this.#group.holds.lagOf(consumer) };
+  }
+
   /** Returns a call's deadline. */
   #begin(action: string, timeoutMs: Milliseconds): Milliseconds {
     this.#requireDatabases(action);
@@ -139,8 +210,8 @@ export class FeedConsumers {
   }
 
   /** The query is linearizable, so this node has caught up when it returns, even if there is no table. */
-  async #read(database: string, deadlineMs: Milliseconds): Promise<Consumer[]> {
-    const { holds, options: { clock, clusterId } } = this.#group;
+  async #read(database: string, deadlineMs: Milliseconds): Promise<StoredConsumer[]> {
+    const { clock, clusterId } = this.#group.options;
     try {
       const { fields } = await this.#node.query({
         database: SETTINGS_DATABASE,
@@ -150,10 +221,7 @@ export class FeedConsumers {
         timeoutMs: deadlineMs - clock.nowMs(),
         ...AS_ROWS,
       });
-      return toRows<HoldRow>(fields.bytes).map((row) => toHold(row, clusterId)).map((hold) => {
-        const { name, position = 0, updatedMs } = hold;
-        return { name, position, updatedMs, ...holds.lagOf(hold) };
-      });
+      return toRows<HoldRow>(fields.bytes).map((row) => toHold(row, clusterId)) as StoredConsumer[];
     } catch (error) {
       if (isNothingSet(error)) return [];
       throw error;

@@ -155,12 +155,12 @@ Deno.test("consumers are limited per database and per cluster, and a full cluste
   const fill = (database: string, count: number) =>
     cluster.execute(
       `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})
-        INSERT INTO history_holds_1 SELECT '${database}', 'c' || i, 'another cluster', 999999, 0, NULL FROM n`,
+        INSERT INTO history_holds_1 SELECT '${database}', 'c' || i, 'another cluster', 999999, 0, NULL, NULL, NULL FROM n`,
       SETTINGS_DATABASE,
     );
   await fill("main", LIMITS.consumersPerDatabaseMax - 1);
   // A position from another cluster means nothing here.
-  strictEqual((await list(cluster))[0]!.position, 0);
+  strictEqual((await list(cluster))[0]!.position, 1);
   await rejects(acknowledge(cluster, undefined, "extra"), /database main already has 100 consumers/);
   for (const name of ["large", "small"]) await cluster.execute("CREATE TABLE t (v)", name);
   await fill("large", LIMITS.historyHoldsMax - LIMITS.consumersPerDatabaseMax);

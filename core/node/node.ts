@@ -20,10 +20,10 @@ import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_c
 import { RemoteTransaction } from "./calls/remote_transactions.ts";
 import { listInChunks } from "./database_list.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
-import { readChanges } from "./change_feed.ts";
 import { clusterStatus } from "./cluster_status.ts";
 import { diffDatabases } from "./diffs.ts";
 import { FeedConsumers } from "./feed_consumers.ts";
+import { readHeldChanges } from "./held_feed.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
@@ -386,8 +386,7 @@ export class Node implements NodeService {
 
   async readChanges(request: ChangesRequest): Promise<ChangesResponse> {
     this.#requireDatabases("read changes");
-    const { reads, options: { clock, store } } = this.#group;
-    return await readChanges({ clock, store, reads, pool: this.member.pool }, request);
+    return await readHeldChanges(this.member, this.#consumers, request);
   }
 
   async diff(name: string, options: DiffOptions): Promise<DiffResponse> {

@@ -15,6 +15,11 @@ export interface ChangesRequest {
   readonly database: string;
   /** A position (`change_position.ts`). Defaults to the current index, so that there are no changes. */
   readonly after?: string | undefined;
+  /**
+   * Reads as this named consumer, which is created if necessary. `after` then defaults to its stored position, and
+   * acknowledges everything before it.
+   */
+  readonly consumer?: string | undefined;
   /** The index of the newer state. Defaults to the current index. */
   readonly until?: LogIndex | undefined;
   /** Defaults to all tables. */
@@ -31,7 +36,7 @@ export interface ChangesRequest {
  * Why the feed cannot continue from a position:
  * - `schema`: a table was created, dropped or altered
  * - `replaced`: the database was created, restored or rolled back after the position
- * - `expired`: this node no longer has the history
+ * - `expired`: no reachable node has the history
  */
 export type ResetReason = "schema" | "replaced" | "expired";
 

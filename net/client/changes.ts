@@ -1,5 +1,6 @@
 /** Implements `Database.changes`. */
 import type { Json } from "./calls/attempt.ts";
+import { Consumers } from "./consumers.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { decodeRowArrays, toRowObjects } from "./values/json_values.ts";
@@ -16,6 +17,11 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
    * Default: the current index.
    */
   readonly after?: string | number | undefined;
+  /**
+   * Reads as a named consumer, whose position the cluster stores. A batch is acknowledged when you ask for the
+   * next one, so every change is delivered at least once. `after` defaults to the stored position.
+   */
+  readonly consumer?: string | undefined;
   /** Ends the feed at this log index. */
   readonly until?: number | undefined;
   /** If false, the feed ends once it has caught up, and connection errors are thrown. Default: true. */
@@ -68,11 +74,23 @@ export interface ChangeBatch<Tables = AnyTables> {
   readonly more: boolean;
 }
 
-const OPTIONS = ["after", "until", "follow", "tables", "limit", "integers", "timeoutMs", "signal"];
+const OPTIONS = [
+  "after",
+  "consumer",
+  "until",
+  "follow",
+  "tables",
+  "limit",
+  "integers",
+  "timeoutMs",
+  "signal",
+];
 const WAIT_MS = 20_000;
 /** During a long poll, the client checks after this time that the node is still alive. */
 const PATIENCE_MS = 5_000;
 const OUTAGE_PAUSE_MS = 1_000;
+/** Each batch costs a consumer one replicated write, so a consumer that has caught up lets changes accumulate. */
+const CONSUMER_PAUSE_MS = 200;
 
 /** A database's row changes. Iteration ends without an error when the signal aborts. */
 export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tables>> {
@@ -102,19 +120,28 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
    * change.
    */
   async *batches(): AsyncGenerator<ChangeBatch<Tables>, void, undefined> {
-    const { after, until, follow = true, signal } = this.#options;
+    const { after, consumer, until, follow = true, signal = new AbortController().signal } = this.#options;
     let position = after === undefined ? undefined : String(after);
     let lastIndex = until;
     // The first request does not wait, so that the starting position is known before a node can fail. Only that
     // request reports an unreachable cluster.
-    for (let isFirst = true; !signal?.aborted; isFirst = false) {
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
       const batch = await this.#next(position, follow && !isFirst);
       if (batch === undefined) continue;
-      // A partial position continues an earlier difference, so only other responses show the current index.
-      if (!follow && /^\d*$/.test(position ?? "")) lastIndex ??= batch.index;
+      // A partial position continues an earlier difference, and a consumer's first response may repeat one. Only
+      // other responses show the current index.
+      const isCurrent = /^\d*$/.test(position ?? "") && (consumer === undefined || !isFirst);
+      if (!follow && isCurrent) lastIndex ??= batch.index;
       if (batch.position !== position) yield batch;
       position = batch.position;
-      if (!batch.more && batch.index >= (lastIndex ?? Infinity)) return;
+      if (batch.more) continue;
+      if (batch.index >= (lastIndex ?? Infinity)) {
+        if (consumer === undefined || signal.aborted) return;
+        return void await new Consumers(this.#target).acknowledge(consumer, batch.index, { signal });
+      }
+      if (consumer !== undefined && follow) {
+        await this.#target.runner.runtime.sleep(CONSUMER_PAUSE_MS, signal);
+      }
     }
   }
 
@@ -122,11 +149,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   async #next(after: string | undefined, isFollowing: boolean): Promise<ChangeBatch<Tables> | undefined> {
     const { signal = new AbortController().signal } = this.#options;
     try {
-      // Another node may still have history that one node has lost, so accept a reset only as a last resort.
-      return await this.#request(after, isFollowing, "fail").catch((error) => {
-        if (isWalraftError(error, "view_expired")) return this.#request(after, isFollowing, "reset");
-        throw error;
-      });
+      return await this.#request(after, isFollowing);
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
@@ -138,7 +161,6 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   async #request(
     after: string | undefined,
     waits: boolean,
-    ifExpired: "fail" | "reset",
   ): Promise<ChangeBatch<Tables>> {
     const { runner, path, defaults } = this.#target;
     const { until, tables = [], limit, integers, timeoutMs = defaults.timeoutMs, signal } = this.#options;
@@ -148,7 +170,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       until,
       limit,
       wait_ms: waitMs,
-      if_expired: ifExpired,
+      consumer: this.#options.consumer,
       timeout_ms: toNodeTimeoutMs(timeoutMs),
     };
     const query = new URLSearchParams(tables.map((table) => ["table", table]));

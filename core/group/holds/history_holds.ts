@@ -32,6 +32,10 @@ const STEP_MS = 5_000;
 /** After reading the table, the next read waits 1 ms for this many rows. This limits the CPU cost of many consumers. */
 const ROWS_PER_MS = 10;
 const ROWS_WITHOUT_PAUSE = 100;
+/** Stands for the start of the window of recent history. */
+const RECENT = -1;
+/** Maximum number of local holds per database, because every read of the database visits them. */
+const LOCAL_HOLDS_MAX = 64;
 
 /**
  * Applies the replicated history holds on this node. A hold stops a database's checkpoints at an earlier index,
@@ -41,8 +45,8 @@ export class HistoryHolds {
   readonly #deps: HistoryHoldsDeps;
   readonly #reader: SettingsReader<HoldRow>;
   #holds: ReadonlyMap<string, readonly Hold[]> = new Map();
-  /** For each database with a feed reader on this node, the time at which its local hold ends. */
-  readonly #followed = new Map<string, Milliseconds>();
+  /** The holds that apply only on this node, by database. Each maps an index, or `RECENT`, to the time it ends. */
+  readonly #local = new Map<string, Map<LogIndex, Milliseconds>>();
   /**
    * The index from which all databases keep their history while the table has unread changes, which may add a
    * hold. Otherwise Infinity.
@@ -79,7 +83,7 @@ export class HistoryHolds {
   /** Call on every tick. */
   tick(): void {
     const { clock, log, logBytesMax, store } = this.#deps;
-    if (this.#holds.size > 0 || this.#followed.size > 0 || this.#unreadFrom < Infinity) {
+    if (this.#holds.size > 0 || this.#local.size > 0 || this.#unreadFrom < Infinity) {
       const { list } = log.segments();
       const startMin = log.endPosition - logBytesMax * HELD_SHARE;
       const oldest = list.find(({ startPosition }) => startPosition >= startMin) ?? list.at(-1);
@@ -90,7 +94,10 @@ export class HistoryHolds {
     this.#nextStepMs = nowMs + STEP_MS;
     this.#window.shift();
     this.#window.push(store.publishedIndex);
-    for (const [name, untilMs] of this.#followed) if (untilMs <= nowMs) this.#followed.delete(name);
+    for (const [name, local] of this.#local) {
+      for (const [index, untilMs] of local) if (untilMs <= nowMs) local.delete(index);
+      if (local.size === 0) this.#local.delete(name);
+    }
     this.#reportExpired();
   }
 
@@ -102,9 +109,14 @@ export class HistoryHolds {
     if (this.#reader.index > 0) this.#unreadFrom = Infinity;
   }
 
-  /** Keeps a database's recent history on this node, without waiting for a lease to be replicated. */
-  follow(name: string): void {
-    this.#followed.set(name, this.#deps.clock.nowMs() + LIMITS.feedWindowMs);
+  /**
+   * Keeps a database's history on this node for the length of the window, without waiting for replication.
+   * @param index the oldest index to keep; defaults to the start of the window of recent history
+   */
+  pin(name: string, index: LogIndex = RECENT): void {
+    const local = this.#local.get(name) ?? new Map<LogIndex, Milliseconds>();
+    if (local.size >= LOCAL_HOLDS_MAX && !local.has(index)) return;
+    this.#local.set(name, local.set(index, this.#deps.clock.nowMs() + LIMITS.feedWindowMs));
   }
 
   /** Returns the wall-clock time until which all nodes keep the database's recent history, or 0. */
@@ -137,8 +149,12 @@ export class HistoryHolds {
 
   #heldFrom(name: string): LogIndex {
     if (this.#unreadFrom < Infinity && !this.#reader.isOutdated) this.#unreadFrom = Infinity;
+    if (this.#unreadFrom === Infinity && !this.#local.has(name) && !this.#holds.has(name)) return Infinity;
     const recent = this.#window[0] as LogIndex;
-    let index = Math.min(this.#unreadFrom, this.#followed.has(name) ? recent : Infinity);
+    let index = this.#unreadFrom;
+    for (const pinned of this.#local.get(name)?.keys() ?? []) {
+      index = Math.min(index, pinned === RECENT ? recent : pinned);
+    }
     for (const { position = recent, expiresMs } of this.#holds.get(name) ?? []) {
       if (expiresMs > this.#deps.clock.wallMs()) index = Math.min(index, position);
     }

@@ -4,6 +4,7 @@
  */
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { ResetReason } from "../../service/changes.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /** The table name includes the format version. Older releases replicate the table without reading it. */
@@ -11,7 +12,8 @@ const TABLE = "history_holds_1";
 const CREATE: Statement = {
   sql:
     `CREATE TABLE IF NOT EXISTS ${TABLE} (database TEXT, name TEXT, cluster TEXT NOT NULL, position INTEGER,
-    updated_ms INTEGER NOT NULL, expires_ms INTEGER, PRIMARY KEY (database, name)) STRICT, WITHOUT ROWID`,
+    updated_ms INTEGER NOT NULL, expires_ms INTEGER, delivered INTEGER, reset TEXT,
+    PRIMARY KEY (database, name)) STRICT, WITHOUT ROWID`,
   parameters: [],
 };
 const IS_CONSUMER = "expires_ms IS NULL";
@@ -19,7 +21,8 @@ const IS_KNOWN = `EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = 
 /** The name of the lease that all readers of a database's change feed share. It is not a valid consumer name. */
 const READERS = "";
 
-export const SELECT_HOLDS = `SELECT database, name, cluster, position, updated_ms, expires_ms FROM ${TABLE}`;
+export const SELECT_HOLDS =
+  `SELECT database, name, cluster, position, updated_ms, expires_ms, delivered, reset FROM ${TABLE}`;
 export const SELECT_CONSUMERS = `${SELECT_HOLDS} WHERE database = ? AND ${IS_CONSUMER} ORDER BY name`;
 
 export type HoldRow = readonly [
@@ -29,6 +32,8 @@ export type HoldRow = readonly [
   position: LogIndex | null,
   updatedMs: Milliseconds,
   expiresMs: Milliseconds | null,
+  delivered: LogIndex | null,
+  reset: ResetReason | null,
 ];
 
 /** Keeps a database's history readable. It belongs to the name, so it survives a restore or a rollback. */
@@ -40,28 +45,47 @@ export interface Hold {
   readonly updatedMs: Milliseconds;
   /** The wall-clock time at which a lease lapses, or Infinity for a consumer. */
   readonly expiresMs: Milliseconds;
+  /** The delivery that the consumer has not acknowledged yet, if any. */
+  readonly delivery?: Delivery | undefined;
+}
+
+/** A response that a consumer may have received: the difference from its position to `index`, or a reset. */
+export interface Delivery {
+  readonly index: LogIndex;
+  readonly reset?: ResetReason | undefined;
 }
 
 /**
  * Converts a row. If the settings were restored from another cluster, the position refers to a different Raft
- * log. It becomes 0, which precedes every database, so that the consumer receives a reset.
+ * log. It becomes 1, which precedes every database, so that the consumer receives a reset.
  */
 export function toHold(row: HoldRow, clusterId: string): Hold {
-  const [database, name, cluster, stored, updatedMs, expiresMs] = row;
-  const position = stored === null ? undefined : cluster === clusterId ? stored : 0;
-  return { database, name, position, updatedMs, expiresMs: expiresMs ?? Infinity };
+  const [database, name, cluster, stored, updatedMs, expiresMs, index, reset] = row;
+  const isOwn = cluster === clusterId;
+  const position = stored === null ? undefined : isOwn ? stored : 1;
+  const delivery = isOwn && index !== null ? { index, reset: reset ?? undefined } : undefined;
+  return { database, name, position, updatedMs, expiresMs: expiresMs ?? Infinity, delivery };
 }
 
-/** Creates a consumer or moves it forward. Changes nothing if a new consumer would exceed a limit. */
+/**
+ * Creates a consumer or moves it forward, and records its next delivery. An unacknowledged delivery stays, unless
+ * a reset replaces a difference. Changes nothing if a new consumer would exceed a limit.
+ */
 export function advanceConsumer(
-  { database, name, position, updatedMs }: Omit<Hold, "expiresMs"> & { readonly position: LogIndex },
+  { database, name, position, updatedMs, delivery }: Omit<Hold, "expiresMs"> & {
+    readonly position: LogIndex;
+  },
   clusterId: string,
 ): Statement[] {
   const count = `SELECT count(*) FROM ${TABLE} WHERE ${IS_CONSUMER}`;
-  const sql = `INSERT INTO ${TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL WHERE ${IS_KNOWN} OR
+  const stays = "cluster = ?3 AND delivered > ?4 AND (?7 IS NULL OR reset IS NOT NULL)";
+  const sql = `INSERT INTO ${TABLE} SELECT ?1, ?2, ?3, ?4, ?5, NULL, ?6, ?7 WHERE ${IS_KNOWN} OR
       ((${count} AND database = ?1) < ${LIMITS.consumersPerDatabaseMax} AND (${count}) < ${LIMITS.historyHoldsMax})
-    ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = ?5 WHERE cluster != ?3 OR position < ?4`;
-  return [CREATE, { sql, parameters: [database, name, clusterId, position, updatedMs] }];
+    ON CONFLICT DO UPDATE SET cluster = ?3, position = ?4, updated_ms = iif(position = ?4, updated_ms, ?5),
+      delivered = iif(${stays}, delivered, ?6), reset = iif(${stays}, reset, ?7)
+    WHERE cluster != ?3 OR position <= ?4`;
+  const next = [delivery?.index ?? null, delivery?.reset ?? null];
+  return [CREATE, { sql, parameters: [database, name, clusterId, position, updatedMs, ...next] }];
 }
 
 export function deleteConsumer(database: string, name: string): Statement {
@@ -81,7 +105,8 @@ export function deleteOrphans(databases: readonly string[], index: LogIndex, clu
 
 /** Creates or renews the lease of a database's feed readers, and deletes lapsed leases. */
 export function renewLease(database: string, wallMs: Milliseconds, clusterId: string): Statement[] {
-  const sql = `INSERT OR REPLACE INTO ${TABLE} SELECT ?1, ?2, ?3, NULL, ?4, ?5 WHERE ${IS_KNOWN} OR
+  const sql =
+    `INSERT OR REPLACE INTO ${TABLE} SELECT ?1, ?2, ?3, NULL, ?4, ?5, NULL, NULL WHERE ${IS_KNOWN} OR
     (SELECT count(expires_ms) FROM ${TABLE}) < ${LIMITS.historyHoldsMax}`;
   return [
     CREATE,

@@ -9,6 +9,7 @@ import type { Caller } from "../../base/ports.ts";
 import type { EndedExecutors } from "../../executor/quarantine.ts";
 import type { GroupMethods } from "../../group/group_calls.ts";
 import type { Membership } from "../../raft/membership.ts";
+import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";
 import type { DatabaseTraffic, MemberTraffic, NewMember, PassedMessage } from "../../service/cluster.ts";
 import type {
   Activity,
@@ -33,6 +34,11 @@ export interface PeerMethods extends GroupMethods {
   write_queued: { request: Omit<QueuedWrite, "timeoutMs">; response: WriteResponse };
   /** Returns the state of a queued write, as known to the leader. */
   queued_write: { request: { database: string; key: string }; response: QueuedWriteState };
+  /** Reads the change feed from the called node's own history, for a node that lacks it. */
+  read_changes: {
+    request: Omit<ChangesRequest, "timeoutMs" | "signal" | "consumer">;
+    response: ChangesResponse;
+  };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */

@@ -3,6 +3,7 @@ import type { Quarantine } from "../../executor/quarantine.ts";
 import type { Group } from "../../group/group.ts";
 import { groupHandlers, requireLeadership, withCertificate } from "../../group/group_handlers.ts";
 import type { Activities } from "../activities.ts";
+import { readOwnChanges } from "../held_feed.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import { beganWithFirstRelease } from "../start/first_release.ts";
 import type { Traffic } from "../traffic/traffic.ts";
@@ -46,6 +47,7 @@ export function peerHandlers(
     },
     activity: ({ database }) => Promise.try(() => activities.here(database)),
     cancel: ({ database, id }) => Promise.try(() => activities.cancelHere(database, id)),
+    read_changes: (request, timeoutMs) => readOwnChanges(group, { ...request, timeoutMs }),
     traffic: () => Promise.try(() => traffic.here()),
     executor_ended: (ended) => {
       quarantine.learn(ended);

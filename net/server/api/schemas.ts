@@ -311,7 +311,7 @@ export const ListQuery = LevelQuery.extend({
   limit: z.int().min(1).optional(),
 });
 /** The query parameters that stay strings even if they consist only of digits. */
-export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after"]);
+export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after", "consumer"]);
 export const BackupQuery = TimeoutQuery.extend({ ...LevelQuery.shape, as_of: PointInTime.optional() });
 
 /** A call's options go in the query string, because the whole body is the procedure's input. */
@@ -360,8 +360,9 @@ export const ChangesQuery = TimeoutQuery.extend({
   wait_ms: z.int().min(0).max(LIMITS.changeWaitMsMax).default(0).describe(
     "How long to wait for a write if there was none after the position.",
   ),
-  if_expired: z.enum(["reset", "fail"]).default("reset").describe(
-    "With fail, expired history causes the error view_expired, so that the client can try another node.",
+  consumer: z.string().optional().describe(
+    "Reads as a named consumer, which needs write permission. after then defaults to the consumer's position, and " +
+      "acknowledges everything before it.",
   ),
 });
 

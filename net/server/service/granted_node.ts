@@ -172,7 +172,10 @@ const OVERRIDES: {
   backup: (client, name, timeoutMs, level, asOf) =>
     client.node.backup(name, timeoutMs, level, asOf && client.limit(asOf)),
   changes: (client, name, untilMs) => client.node.changes(name, untilMs, client.tokenCreatedMs),
-  readChanges: (client, request) => client.node.readChanges({ ...request, tokenId: client.principal.id }),
+  readChanges({ node, principal }, request) {
+    if (request.consumer !== undefined) requirePermission(principal, "write", request.database);
+    return node.readChanges({ ...request, tokenId: principal.id });
+  },
   openPages: (client, name, at, timeoutMs) =>
     client.node.openPages(name, at, timeoutMs, client.tokenCreatedMs),
   async write(client, request) {

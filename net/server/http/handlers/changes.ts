@@ -23,6 +23,7 @@ export async function changes(exchange: Exchange): Promise<HttpResponse> {
   const isStream = acceptsEvents(headers.get("accept"));
   const request: ChangesRequest = {
     database,
+    consumer: options.consumer,
     until: options.until,
     tables: tables.length === 0 ? undefined : tables,
     changesMax: options.limit,
@@ -30,12 +31,9 @@ export async function changes(exchange: Exchange): Promise<HttpResponse> {
     timeoutMs: options.timeout_ms,
     signal,
   };
-  const read: ReadAfter = async (after, waitMs) => {
-    const response = await deps.changeWaits.read(node, { ...request, after }, waitMs);
-    if (response.reset === "expired" && options.if_expired === "fail") throw expired(database, after);
-    return response;
-  };
+  const read: ReadAfter = (after, waitMs) => deps.changeWaits.read(node, { ...request, after }, waitMs);
   if (isStream) {
+    if (options.consumer !== undefined) throw streamHasNoConsumer();
     const first = await read(headers.get("last-event-id") || options.after, 0);
     return deps.streams.respond(exchange, following(first, read, options.until));
   }
@@ -67,9 +65,8 @@ function factsOf({ position, index, hasMore, reset }: ChangesResponse): Response
   return { position, index, more: hasMore, reset };
 }
 
-function expired(database: string, after: string | undefined): NodeError {
+function streamHasNoConsumer(): NodeError {
   const message =
-    `Cannot read changes of ${database} after ${after}: this node no longer has that history; ` +
-    "try another node, or start again with after=0";
-  return new NodeError("view_expired", message);
+    "Cannot stream events to a consumer: a stream cannot acknowledge them; poll with wait_ms instead";
+  return new NodeError("bad_request", message, { field: "query.consumer" });
 }

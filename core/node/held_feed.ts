@@ -1,0 +1,71 @@
+/** Serves the change feed on top of history holds, with the help of other nodes if this one lacks the history. */
+import { parsePosition } from "../base/change_position.ts";
+import { NodeError } from "../base/errors.ts";
+import type { Group } from "../group/group.ts";
+import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
+import type { MemberCalls } from "./calls/member_calls.ts";
+import { isUnknownCall } from "./calls/peer_calls.ts";
+import { readChanges } from "./change_feed.ts";
+import type { FeedConsumers } from "./feed_consumers.ts";
+
+/** The errors of a node that is unreachable, is stopping or has no data. */
+const ABSENT: ReadonlySet<string> = new Set(["no_leader", "not_leader", "stopping"]);
+
+/** See `Changes.readChanges`. */
+export async function readHeldChanges(
+  { group, calls }: { readonly group: Group; readonly calls: Pick<MemberCalls, "to"> },
+  consumers: FeedConsumers,
+  { consumer, ...request }: ChangesRequest,
+): Promise<ChangesResponse> {
+  const read = (request: ChangesRequest) => readAnywhere(group, calls, request);
+  if (consumer !== undefined) return await consumers.deliver(consumer, request, read);
+  const { reads, options: { clock, store } } = group;
+  if (store.find(request.database) === undefined) await reads.catchUp(clock.nowMs() + request.timeoutMs);
+  await consumers.follow(reads.find(request.database).name);
+  return await read(request);
+}
+
+/** Reads from this node's history only. */
+export async function readOwnChanges(
+  { holds, reads, options: { clock, pool, store } }: Group,
+  request: ChangesRequest,
+): Promise<ChangesResponse> {
+  const response = await readChanges({ clock, store, reads, pool }, request);
+  if (response.hasMore) {
+    // Paging through a large difference can take longer than the window of recent history.
+    holds.pin(request.database, parsePosition(response.position).from || response.index);
+  }
+  return response;
+}
+
+/**
+ * A node lacks held history after a snapshot, a full checkpoint or a full disk. The other nodes return the same
+ * changes (promise 4), so the history has expired only if no reachable node has it.
+ */
+async function readAnywhere(
+  group: Group,
+  calls: Pick<MemberCalls, "to">,
+  request: ChangesRequest,
+): Promise<ChangesResponse> {
+  const own = await readOwnChanges(group, request);
+  if (own.reset !== "expired") return own;
+  const { known: { current: { members, spares } }, options: { nodeId, transport } } = group;
+  const { signal: _signal, timeoutMs, ...forwarded } = request;
+  let failure: unknown;
+  for (const { id } of members) {
+    if (id === nodeId || spares.includes(id) || !transport.reached().some((peer) => peer.id === id)) continue;
+    try {
+      const response = await calls.to(id, "read_changes", forwarded, timeoutMs);
+      if (response.reset !== "expired") return response;
+    } catch (error) {
+      if (!isUnknownCall(error) && !(error instanceof NodeError && ABSENT.has(error.code))) failure = error;
+    }
+  }
+  // A node that failed may still have the history, so let the reader retry instead of resetting it.
+  if (failure === undefined) return own;
+  if (!(failure instanceof NodeError) || !failure.mayHaveCommitted) throw failure;
+  const message =
+    `Cannot read changes of ${request.database}: this node lacks the history, and another node did ` +
+    "not respond; try again";
+  throw new NodeError("timeout", message, {}, { cause: failure });
+}

@@ -1,6 +1,9 @@
 /** Tests what an identity provider's token can do and see, through the HTTP API and the client. */
 import assert from "node:assert/strict";
 import { createPublicKey } from "node:crypto";
+import { NodeError } from "../../../core/base/errors.ts";
+import { toRows } from "../../../core/base/settings.ts";
+import type { LiveUpdate } from "../../../core/service/live.ts";
 import { AUDIENCE, ISSUER, keySetText, SigningKey } from "../../../tests/support/identity_provider.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -19,6 +22,7 @@ import { SignedTokens } from "./signed_tokens.ts";
 const BOARD = `
   add: (title, { user }) => { walraftPrint("secret"); return ask("INSERT INTO task VALUES (?, ?) RETURNING *", title, user?.id ?? null); },
   who: (_, { user }) => user.id,
+  peek: () => own.fail(),
   fail: () => { walraftPrint("secret"); throw { message: "no", code: "mine", stack: "at fail (board.ts:16:3)" }; }`;
 const MAIN = "/v1/databases/main";
 
@@ -28,7 +32,7 @@ async function board() {
   await cluster.execute("CREATE TABLE task (title, owner)");
   const statements = ["board", "other"].map((name) => ({
     sql: "CALL modules.deploy(?)",
-    parameters: [deployment(name, BOARD, ["who"])],
+    parameters: [deployment(name, BOARD, ["who", "peek"])],
   }));
   await cluster.finish(cluster.write(1, "", { kind: "batch", statements }));
   const [{ clock }, node, random] = [cluster.network, cluster.node(2), new SeededRandom(1)];
@@ -97,8 +101,9 @@ Deno.test("end users", async (t) => {
     }
     const allowed = ["root", "live", "ready", "openapi", "me", "outcome", "open_link"];
     for (const { id, path } of ROUTES.filter(({ id, method }) => method === "GET" && !allowed.includes(id))) {
-      const { status } = await send(ann, `GET ${path.replace(/\{\w+\}/g, "main")}`);
-      assert.ok(status === 403 || status === 400, `${id} returned ${status}`);
+      const query = id.startsWith("diff") ? "?from_as_of=1" : "";
+      const { error } = await send(ann, `GET ${path.replace(/\{\w+\}/g, "main")}${query}`);
+      assert.equal(error.code, "forbidden", `${id}: ${error.message}`);
     }
     await assert.rejects(access.admitProgram(ann), { code: "forbidden" });
     const node = access.nodeFor(await access.admit(ann));
@@ -139,6 +144,31 @@ Deno.test("end users", async (t) => {
     await cluster.finish(transaction.rollback());
   });
 
+  await t.step("get their own results, and no diagnostics, from identical subscriptions", async () => {
+    const subscribe = async (token: string, sql: string) => {
+      const node = access.nodeFor(await access.admit(token));
+      const request = {
+        database: "main",
+        sql,
+        parameters: [],
+        level: "linearizable",
+        timeoutMs: 10_000,
+      } as const;
+      const { promise, resolve } = Promise.withResolvers<LiveUpdate | NodeError>();
+      const stop = node.live({ ...request, format: "json", rowShape: "arrays" }, resolve);
+      const update = await cluster.finish(promise).finally(stop);
+      return update instanceof NodeError ? [update.message, update.details] : toRows(update.result!.bytes)[0];
+    };
+    assert.deepEqual(await subscribe(ann, "CALL board.who()"), ['"ann"', null]);
+    assert.deepEqual(await subscribe(bob, "CALL board.who()"), ['"bob"', null]);
+    assert.deepEqual(await subscribe(ann, "CALL board.peek()"), ["board.peek failed: no", {
+      thrown: { code: "mine" },
+    }]);
+    for (const sql of ["SELECT 1", "CALL other.who()"]) {
+      assert.match(String(await subscribe(ann, sql)), /does not grant/);
+    }
+  });
+
   await t.step("have private idempotency keys, which survive a token refresh", async () => {
     const add = (token: string, title: string) => send(token, `POST ${MAIN}/call/board/add`, title, "k");
     const outcome = (token: string) => send(token, `GET ${MAIN}/outcome`, undefined, "k");
@@ -165,10 +195,10 @@ Deno.test("end users", async (t) => {
     const { members } = await send(callOnly, "GET /v1/cluster");
     assert.deepEqual(members.map((each: { raft_address: string }) => each.raft_address), ["", ""]);
     cluster.crash(1);
-    for (const token of [ann, callOnly]) {
+    for (const token of [ann, callOnly, "admin"]) {
       const { error } = await send(token, `POST ${MAIN}/call/board/add?timeout_ms=3000`, 1);
       assert.notEqual(error.retry, "never");
-      assert.doesNotMatch(JSON.stringify(error), /\w:\d{4}/);
+      assert.equal(/\w:\d{4}/.test(JSON.stringify(error)), token === "admin", JSON.stringify(error));
     }
   });
   await cluster.close();

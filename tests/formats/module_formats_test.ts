@@ -1,6 +1,7 @@
 /** Checks that modules stored in databases keep running on later versions. */
 import assert from "node:assert/strict";
 import { callText } from "../../core/base/call_statement.ts";
+import type { Caller } from "../../core/base/caller.ts";
 import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import { errorOf, SqlDatabase } from "../support/sql_database.ts";
 
@@ -52,3 +53,32 @@ for (const origin of ["contract_1.txt", "everything.ts"]) {
     database.close();
   });
 }
+
+Deno.test("the module in contract_2.txt runs", async () => {
+  const code = await Deno.readTextFile(`${directory}contract_2.txt`);
+  const database = await SqlDatabase.open();
+  await database.writer.prepareCalls();
+  const user = { subject: "ann", claims: '{"role":"editor"}' };
+  const call = (name: string, input: unknown = null, mayRunInternal = false) => {
+    const caller: Caller = { user, mayRunInternal, seesDiagnostics: true };
+    return JSON.parse(
+      database.execute(`CALL ${name}(?)`, [JSON.stringify(input)], { caller }).rows![0]![0] as string,
+    );
+  };
+  const { contract, internal } = call("modules.deploy", { name: "m", hash: "golden", code });
+  assert.deepEqual([contract, internal], [2, ["report", "secret"]]);
+  assert.deepEqual(call("m.whoami"), { id: "ann", claims: { role: "editor" } });
+  assert.equal(call("m.double", 2), 4);
+  const dataOf = (name: string) => JSON.parse(errorOf(() => call(name)).details.thrown!.data_json!);
+  assert.deepEqual(dataOf("m.double"), { issues: [{ path: [], message: "Not a number" }] });
+  assert.deepEqual(dataOf("m.fail"), { big: BIG });
+  assert.equal(errorOf(() => call("m.secret")).code, "forbidden");
+  assert.equal(call("m.secret", null, true), 7);
+  const [{ cron, time_zone, due_ms }] = call("timers.list");
+  assert.deepEqual([cron, time_zone, due_ms], [
+    "0 9 1 1 *",
+    "Europe/Berlin",
+    Date.parse("2026-01-01T08:00Z"),
+  ]);
+  database.close();
+});

@@ -55,6 +55,7 @@ export class WriterFixture {
     versions: { keyTable: undefined },
     systemTables: {
       rejection: () => undefined,
+      moduleRejection: () => undefined,
       add: () => Promise.resolve(),
       addFrom: () => Promise.resolve([]),
       keep: () => {},

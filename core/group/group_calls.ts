@@ -44,6 +44,8 @@ export interface GroupMethods {
    * the option.
    */
   write_since_0_3: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
+  /** A write with `mustExist`, which older nodes would ignore. */
+  write_existing: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   create_database: {
     request: { name: string; mustBeNew: boolean };
     response: { index: LogIndex; created: boolean };

@@ -23,6 +23,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     write_for_protocol: write,
     write_since_0_2: write,
     write_since_0_3: write,
+    write_existing: write,
     create_database: (request, timeoutMs) =>
       catalog.create(request.name, request.mustBeNew, until(timeoutMs)),
     drop_database: (request, timeoutMs) => catalog.drop(request.name, until(timeoutMs), request.expectedId),
@@ -35,9 +36,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     import_finish_unchanged: (request, timeoutMs) =>
       catalog.finishImport(request.databaseId, until(timeoutMs), request),
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
-    branch: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
-    copy_template: (request, timeoutMs) => group.branches.make(request, until(timeoutMs)),
-    branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
+    ...branchHandlers(group),
     rollback_check: (names, timeoutMs) => writes.rollbacks.check(names, until(timeoutMs)).then(() => null),
     rollback: ({ databaseId, ...names }, timeoutMs) => {
       const findStaged = databaseId === undefined ? undefined : () => catalog.stagedOrThrow(databaseId);
@@ -186,4 +185,14 @@ export function requireLeadership(driver: Driver, what: string): void {
   const leader = driver.raft.membership.members.find((member) => member.id === driver.leader);
   const details = leader === undefined ? {} : { leader: leader.raftAddress };
   throw new NodeError("not_leader", `Cannot ${what}: this node is not the leader`, details);
+}
+
+function branchHandlers(group: Group): Pick<GroupHandlers, "branch" | "copy_template" | "branch_state"> {
+  const branch: GroupHandlers["branch"] = (request, timeoutMs) =>
+    group.branches.make(request, group.options.clock.nowMs() + timeoutMs);
+  return {
+    branch,
+    copy_template: branch,
+    branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
+  };
 }

@@ -97,9 +97,16 @@ const PROTOCOL_FORMATS_0_1: ReadonlySet<string> = new Set([
  * the write instead of silently ignoring the options.
  */
 function writeMethod(
-  { client, format, isDry, isQueued }: WriteRequest,
-): "write_queued" | "write" | "write_for_protocol" | "write_since_0_2" | "write_since_0_3" {
+  { client, format, isDry, isQueued, mustExist }: WriteRequest,
+):
+  | "write_queued"
+  | "write_existing"
+  | "write"
+  | "write_for_protocol"
+  | "write_since_0_2"
+  | "write_since_0_3" {
   if (isQueued === true) return "write_queued";
+  if (mustExist === true) return "write_existing";
   if (isDry === true) return "write_since_0_3";
   const isApiFormat = Object.hasOwn(API_FORMATS, format);
   const isLater = !isApiFormat && !PROTOCOL_FORMATS_0_1.has(format);

@@ -127,6 +127,8 @@ export interface WriteRequest {
    * report them.
    */
   readonly isDry?: boolean | undefined;
+  /** If true, the write fails with `database_not_found` instead of creating a missing database. */
+  readonly mustExist?: boolean | undefined;
   /**
    * If true, an empty response is sent as soon as the write is in the leader's queue. The write must have an
    * idempotency key, which `writeOutcome` uses to look up the result.

@@ -21,6 +21,8 @@ import {
 } from "./cluster/cluster_types.ts";
 import type { CompatibilityChange, DatabaseCompatibility } from "../common/compatibility_table.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
+import type { JobWorker } from "./jobs/job_worker.ts";
+import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
 import type { Migration } from "./migrate.ts";
 import { matchDatabases } from "./database_patterns.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
@@ -187,14 +189,22 @@ export class Client {
 
   /**
    * Lists the databases that match names or patterns such as `customer-*`. Patterns do not match the copies
-   * saved by a rollback. Use this method to select the databases for a job worker, because those copies
-   * contain duplicates of the original database's jobs.
+   * saved by a rollback.
    */
   async databasesMatching(
     patterns: string | readonly string[],
     options: Pick<ListOptions, keyof CallOptions | "level"> = {},
   ): Promise<DatabaseInfo[]> {
     return [...matchDatabases(await this.databases(options), [patterns].flat()).selected];
+  }
+
+  /**
+   * Returns a worker like the one from `Database.jobs`, but for every database that matches a pattern:
+   * `client.jobs("mail.*", { databases: "team-*" })`. Databases that have jobs take turns, and `job.database`
+   * is the name of a job's database.
+   */
+  jobs<Data = unknown>(names: string | readonly string[], options: PatternWorkerOptions): JobWorker<Data> {
+    return patternWorker<Data>(this.#runner, (name) => this.database(name), names, options);
   }
 
   /** Returns a database's size and log indexes. */

@@ -25,7 +25,15 @@ export type { Transaction, TransactionCallOptions } from "./transactions/transac
 export type { Cache } from "./jobs/cache.ts";
 export type { Job } from "./jobs/job.ts";
 export type { JobWorker, JobWorkerOptions } from "./jobs/job_worker.ts";
-export type { JobAdder, JobFilter, JobInfo, Jobs, JobState, NewJob } from "./jobs/jobs.ts";
+export type {
+  JobAdder,
+  JobFilter,
+  JobInfo,
+  Jobs,
+  JobState,
+  NewJob,
+  PatternWorkerOptions,
+} from "./jobs/jobs.ts";
 export type { JobOptions } from "./procedures/procedure_types.ts";
 export { Sql, sql, type SqlTag, type SqlTagValue } from "./values/sql_tag.ts";
 export {

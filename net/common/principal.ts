@@ -117,7 +117,7 @@ const WORDS: Readonly<Record<Right, string>> = {
  * Matches a name against a `*` pattern. A regular expression is not used, because a pattern from a token
  * could cause catastrophic backtracking.
  */
-function matches(pattern: string, name: string): boolean {
+export function matches(pattern: string, name: string): boolean {
   const [first = "", ...others] = pattern.split("*");
   const last = others.pop();
   if (last === undefined) return pattern === name;

@@ -23,4 +23,10 @@ Deno.test("walraft jobs lists, shows, retries and removes jobs", async () => {
   assert.match((await jobs("mail.*")).out, /waiting/);
   assert.equal((await jobs("*", "--remove")).out, "removed 2 jobs\n");
   assert.equal((await jobs("7")).code, 1);
+
+  for (const name of ["team-a", "team-b", "shop"]) await connect(url).database(name).jobs.add("sms");
+  const teams = (...args: string[]) => runCommand("jobs", url, "team-*", ...args);
+  assert.match((await teams()).out, /^team-a +1 +sms .*\nteam-b +1 +sms .*\n$/m);
+  assert.equal((await teams("1", "--remove")).code, 2);
+  assert.equal((await teams("sms", "--remove")).out, "removed 2 jobs\n");
 });

@@ -13,6 +13,7 @@ import { SeededRandom } from "./seeded_random.ts";
 
 export class ClientCluster {
   readonly cluster: NodeCluster;
+  readonly client: Client;
   readonly db: Database;
   /** Each node's HTTP handler, by port. */
   readonly #apps = new Map<string, HttpHandler>();
@@ -48,7 +49,8 @@ export class ClientCluster {
       random: () => 0.5,
       newIdempotencyKey: () => crypto.randomUUID(),
     };
-    this.db = new Client("http://127.0.0.1:8001", {}, runtime).database("main");
+    this.client = new Client("http://127.0.0.1:8001", {}, runtime);
+    this.db = this.client.database("main");
   }
 
   /** @param schema SQL to run before the test */

@@ -124,7 +124,8 @@ export class WritePath {
     const runsAlone = quarantine.admit(request);
     // Do not await between finding the database and queuing the write, or the database could be dropped in
     // between.
-    const database = this.catalog.forWrite(request.database, request.isDry !== true) ??
+    const mayCreate = request.isDry !== true && request.mustExist !== true;
+    const database = this.catalog.forWrite(request.database, mayCreate) ??
       await this.catalog.notFound(request.database, deadlineMs);
     const { bundle } = request;
     try {

@@ -199,6 +199,7 @@ const FOR_CLIENTS: ReadonlySet<string> = new Set<PeerMethod>([
   "write",
   "write_for_protocol",
   "write_queued",
+  "write_existing",
   "query",
   "transaction",
   "pass_on",

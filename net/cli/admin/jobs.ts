@@ -1,4 +1,4 @@
-import type { JobInfo, JobState } from "../../client/mod.ts";
+import type { Client, JobInfo, JobState } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
@@ -7,6 +7,7 @@ import { alignTable, visible, visibleLines } from "../../common/table_format.ts"
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 const LISTED_MAX = 1_000;
+const ID = /^\d+$/;
 
 export const JOBS = clientCommand({
   name: "jobs",
@@ -27,9 +28,19 @@ export const JOBS = clientCommand({
     { kind: "boolean", name: "remove", default: false, help: "remove the selected jobs" },
     JSON_OPTION,
   ],
-  examples: ["walraft jobs shop --state failed", "walraft jobs shop 'mail.*' --retry"],
-  notes: "Pass a job ID to see the job's data and last error. Applications add jobs with db.jobs.add().",
+  examples: [
+    "walraft jobs shop --state failed",
+    "walraft jobs shop 'mail.*' --retry",
+    "walraft jobs 'team-*'",
+  ],
+  notes: `Pass a job ID to see the job's data and last error. Applications add jobs with db.jobs.add().
+The database may be a pattern such as 'team-*', which skips the copies that rollbacks keep.`,
   read(given) {
+    if (given.database.includes("*") && ID.test(given.jobs ?? "")) {
+      throw new UsageError(
+        `Cannot find job ${given.jobs} in ${given.database}: IDs are per database; name one database`,
+      );
+    }
     if (given.retry && given.remove) throw new UsageError("Cannot combine --retry with --remove; choose one");
     if (given.retry && (given.state ?? "failed") !== "failed") {
       throw new UsageError(
@@ -42,12 +53,16 @@ export const JOBS = clientCommand({
     );
   },
   async run({ database, jobs: which = "*", state: given, retry, remove, json }, { client, output }) {
-    const { jobs } = client.database(database);
+    const isPattern = database.includes("*");
+    const databases = (isPattern ? await namesMatching(client, database) : [database]).map((name) =>
+      client.database(name)
+    );
     const state = given as JobState | undefined;
-    const id = /^\d+$/.test(which) ? Number(which) : undefined;
+    const id = ID.test(which) ? Number(which) : undefined;
     if (retry || remove) {
       const filter = { ...(id === undefined ? { names: which } : { id }), ...(state && { state }) };
-      const count = retry ? await jobs.retry(filter) : await jobs.remove(filter);
+      let count = 0;
+      for (const { jobs } of databases) count += retry ? await jobs.retry(filter) : await jobs.remove(filter);
       const done = retry ? "retried" : "removed";
       output.stdout(
         json ? formatJson({ [done]: count }) : `${done} ${count} ${count === 1 ? "job" : "jobs"}\n`,
@@ -55,25 +70,43 @@ export const JOBS = clientCommand({
       return count === 0 ? EXIT.failure : EXIT.ok;
     }
     if (id !== undefined) {
-      const job = await jobs.show(id);
+      const job = await client.database(database).jobs.show(id);
       if (json) output.stdout(formatJson({ job }));
       else output.stdout(job === undefined ? `there is no job ${id} in ${database}\n` : describe(job));
       return job === undefined ? EXIT.failure : EXIT.ok;
     }
-    const filter = { names: which, count: LISTED_MAX };
-    const found = await jobs.list(state === undefined ? filter : { ...filter, state });
+    const found: ListedJob[] = [];
+    for (const { name, jobs } of databases) {
+      const listed = await jobs.list({
+        names: which,
+        count: LISTED_MAX - found.length,
+        ...(state && { state }),
+      });
+      for (const job of listed) found.push(isPattern ? { database: name, ...job } : job);
+      if (found.length === LISTED_MAX) break;
+    }
     if (json) {
       output.stdout(formatJson({ jobs: found, truncated: found.length === LISTED_MAX }));
       return EXIT.ok;
     }
-    const columns = ["id", "name", "state", "due", "attempt", "error"];
-    output.stdout(alignTable(columns, found.map(toRow), [true], output.columns));
+    const columns = [...isPattern ? ["database"] : [], "id", "name", "state", "due", "attempt", "error"];
+    output.stdout(alignTable(columns, found.map(toRow), [!isPattern, isPattern], output.columns));
     if (found.length === LISTED_MAX) output.stdout(`showing only the first ${LISTED_MAX} jobs\n`);
     return EXIT.ok;
   },
 });
 
-const toRow = ({ id, name, state, due, attempt, retries, error }: JobInfo): string[] => [
+/** A job in a listing. Its database is included only if a pattern selected the databases. */
+type ListedJob = JobInfo & { readonly database?: string };
+
+async function namesMatching(client: Client, pattern: string): Promise<string[]> {
+  const names = (await client.databasesMatching(pattern)).map(({ name }) => name);
+  if (names.length === 0) throw new Error(`No database matches ${pattern}; run walraft status to list them`);
+  return names;
+}
+
+const toRow = ({ database, id, name, state, due, attempt, retries, error }: ListedJob): string[] => [
+  ...database === undefined ? [] : [database],
   String(id),
   visible(name),
   state,

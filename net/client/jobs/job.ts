@@ -12,6 +12,7 @@ export interface TakenJob {
 
 /** The database calls that workers make. They are idempotent, so they can be retried after a lost response. */
 export interface JobCalls {
+  readonly database: string;
   call(procedure: string, input: object, timeoutMs?: number): Promise<unknown>;
   /** @param done a completed job to remove in the same transaction, before new jobs are taken */
   take(input: object, timeoutMs: number, done?: HeldJob): Promise<TakenJob[]>;
@@ -30,6 +31,8 @@ export interface HeldJob {
  * lease is lost.
  */
 export class Job<Data = unknown> {
+  /** The name of the job's database. IDs are unique only within a database. */
+  readonly database: string;
   readonly id: number;
   readonly name: string;
   readonly data: Data;
@@ -40,8 +43,9 @@ export class Job<Data = unknown> {
   readonly #lost = new AbortController();
   #isEnded = false;
 
-  /** Do not call this directly. Get jobs from `Database.jobs`. */
+  /** Do not call this directly. Get jobs from `Database.jobs` or `Client.jobs`. */
   constructor({ id, name, data, attempt, lease }: TakenJob, calls: JobCalls) {
+    this.database = calls.database;
     this.id = id;
     this.name = name;
     this.data = data as Data;

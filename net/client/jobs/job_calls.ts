@@ -10,18 +10,23 @@ const TIMEOUT_MS = 30_000;
 /**
  * Implements the calls that workers make. These calls use no idempotency keys, because the job's lease is
  * enough to recognize a retry. Keys would double the number of writes per job.
- * @param path the database's URL path
+ * @param mustExist whether the calls fail if the database was dropped, instead of creating it again
  */
-export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, "transaction">): JobCalls {
+export function jobCallsOf(
+  runner: CallRunner,
+  db: Pick<Database, "name" | "transaction">,
+  mustExist = false,
+): JobCalls {
   /** Runs the calls as one batch and returns the result of the last one. */
   const batch = async (statementsOf: () => object[], timeoutMs: number): Promise<unknown> => {
     const response = await runner.run({
       method: "POST",
-      path: `${path}/batch`,
+      path: `/v1/databases/${encodeURIComponent(db.name)}/batch`,
       body: (remainingMs) =>
         JSON.stringify({
           statements: statementsOf(),
           rows: "arrays",
+          ...mustExist && { must_exist: true },
           timeout_ms: toNodeTimeoutMs(remainingMs),
         }),
       isWrite: true,
@@ -33,6 +38,7 @@ export function jobCallsOf(runner: CallRunner, path: string, db: Pick<Database, 
     return readResult(rows[0][0]);
   };
   return {
+    database: db.name,
     call: (procedure, input, timeoutMs = TIMEOUT_MS) =>
       batch(() => [callStatement(procedure, input)], timeoutMs),
     async take(input, timeoutMs, done) {

@@ -4,6 +4,13 @@ import { isWalraftError } from "../walraft_error.ts";
 /** Resolves when a job may be available, the long poll times out or the signal aborts. */
 export type WaitForJobs = (names: string | readonly string[], signal: AbortSignal) => Promise<void>;
 
+/** Resolves with up to `limit` databases that may have a due job, or with none if the long poll times out. */
+export type WaitForDatabases = (
+  names: string | readonly string[],
+  limit: number,
+  signal: AbortSignal,
+) => Promise<readonly string[]>;
+
 const WAIT_MS = 20_000;
 /** Extra time for the response to arrive after the long poll ends. */
 const RESPONSE_MS = 5_000;
@@ -33,5 +40,26 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
       if (!isWalraftError(error, "database_not_found")) throw error;
       await runner.runtime.sleep(1_000, signal);
     }
+  };
+}
+
+/**
+ * Returns a function that waits for jobs in any database that matches the patterns. Any node can serve the
+ * poll. The client prefers the leader, so that only one node has to track the databases.
+ */
+export function waitingAcross(runner: CallRunner, databases: readonly string[]): WaitForDatabases {
+  return async (names, limit, signal) => {
+    const response = await runner.run({
+      method: "POST",
+      path: "/v1/jobs/ready",
+      body: () => JSON.stringify({ names: [names].flat(), databases, limit, wait_ms: WAIT_MS }),
+      isWrite: false,
+      repeat: "always",
+      purpose: "leader",
+      timeoutMs: WAIT_MS + RESPONSE_MS,
+      patienceMs: PATIENCE_MS,
+      signal,
+    });
+    return response.databases as string[];
   };
 }

@@ -1,9 +1,7 @@
 import type { Runtime } from "../calls/runtime.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
-import { isWalraftError } from "../walraft_error.ts";
-import { Job, type JobCalls, type TakenJob } from "./job.ts";
-import type { WaitForJobs } from "./job_wait.ts";
-import { Leases } from "./leases.ts";
+import type { Job } from "./job.ts";
+import { ignoreFailure, type JobSource, type WorkerSettings } from "./job_source.ts";
 
 export interface JobWorkerOptions {
   /**
@@ -21,48 +19,29 @@ export interface JobWorkerOptions {
 }
 
 const LEASE_MS = 30_000;
-/** The timeout for one `jobs.take` call. The worker keeps retrying while there is no leader. */
-const TAKE_MS_MAX = 10_000;
-/**
- * The timeout for the call that completes a job. The timeout is long, because the job runs again if that call
- * fails.
- */
-const TIMEOUT_MS = 30_000;
-const TROUBLE_PAUSE_MS = 1_000;
-/** The initial backoff after a worker finds that other workers took the available jobs first. */
-const LOST_PAUSE_MS = 10;
-const LOST_PAUSE_MS_MAX = 200;
 
 /**
  * Takes jobs from a queue. Iterate to process them one at a time, as in `for await (const job of
  * db.jobs("mail.*"))`, or call `each` to process several concurrently.
  */
 export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
-  readonly #calls: JobCalls;
-  readonly #runtime: Runtime;
-  readonly #wait: WaitForJobs;
-  readonly #names: string | readonly string[];
-  readonly #leaseMs: number;
+  readonly #openSource: () => JobSource<Data>;
   readonly #signal: AbortSignal;
   readonly #options: JobWorkerOptions;
 
-  /** Do not call this directly. Use `Database.jobs`. */
+  /** Do not call this directly. Use `Database.jobs` or `Client.jobs`. */
   constructor(
-    calls: JobCalls,
+    sourceOf: (settings: WorkerSettings) => JobSource<Data>,
     runtime: Runtime,
-    wait: WaitForJobs,
     names: string | readonly string[],
     options: JobWorkerOptions,
+    otherOptions: readonly string[] = [],
   ) {
-    rejectUnknown("jobs", options, ["signal", "leaseMs", "concurrency"]);
-    const { signal, leaseMs = LEASE_MS } = options;
+    rejectUnknown("jobs", options, ["signal", "leaseMs", "concurrency", ...otherOptions]);
+    const { leaseMs = LEASE_MS } = options;
+    const signal = this.#signal = options.signal ?? new AbortController().signal;
     this.#options = options;
-    this.#calls = calls;
-    this.#runtime = runtime;
-    this.#wait = wait;
-    this.#names = names;
-    this.#leaseMs = leaseMs;
-    this.#signal = signal ?? new AbortController().signal;
+    this.#openSource = () => sourceOf({ runtime, names, leaseMs, signal });
   }
 
   /**
@@ -70,16 +49,20 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
    * finishes without ending the job, the job counts as failed.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
-    const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
-    for (;;) {
-      const [job] = await this.#take(1, leases);
-      if (job === undefined) return;
-      try {
-        yield job;
-      } finally {
-        if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
-        leases.remove(job);
+    const source = this.#openSource();
+    try {
+      for (;;) {
+        const [job] = await source.take(1);
+        if (job === undefined) return;
+        try {
+          yield job;
+        } finally {
+          if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
+          source.release(job);
+        }
       }
+    } finally {
+      await source.close();
     }
   }
 
@@ -99,31 +82,31 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
     );
     rejectUnknown("each", options, [...new Set(["concurrency", ...shared.map(([name]) => name)])]);
     const concurrency = options.concurrency ?? this.#options.concurrency ?? 1;
-    const leases = new Leases(this.#calls, this.#runtime, this.#leaseMs);
+    const source = this.#openSource();
     const running = new Set<Promise<void>>();
     try {
       for (;;) {
-        const jobs = await this.#take(concurrency - running.size, leases);
+        const jobs = await source.take(concurrency - running.size);
         if (jobs.length === 0) return;
         for (const job of jobs) {
-          const run = this.#runAll(job, work, leases).then(() => void running.delete(run));
+          const run = this.#runAll(job, work, source).then(() => void running.delete(run));
           running.add(run);
         }
         if (running.size >= concurrency) await Promise.race(running);
       }
     } finally {
-      await Promise.all(running);
+      await Promise.all([source.close(), ...running]);
     }
   }
 
   /**
-   * Runs jobs one after another, starting with `first`. The request that completes a job also takes the next
+   * Runs jobs one after another, starting with `first`. The request that completes a job may also take the next
    * one.
    */
-  async #runAll(first: Job<Data>, work: (job: Job<Data>) => unknown, leases: Leases): Promise<void> {
+  async #runAll(first: Job<Data>, work: (job: Job<Data>) => unknown, source: JobSource<Data>): Promise<void> {
     for (let job: Job<Data> | undefined = first; job !== undefined;) {
-      const next: Job<Data> | undefined = await this.#run(job, work, leases);
-      leases.remove(job);
+      const next: Job<Data> | undefined = await this.#run(job, work, source);
+      source.release(job);
       job = next;
     }
   }
@@ -132,62 +115,15 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   async #run(
     job: Job<Data>,
     work: (job: Job<Data>) => unknown,
-    leases: Leases,
+    source: JobSource<Data>,
   ): Promise<Job<Data> | undefined> {
     try {
       await work(job);
       if (job.isEnded) return undefined;
       if (this.#signal.aborted) return void await job.done();
-      const sinceMs = this.#runtime.nowMs();
-      const [next] = await this.#accept(await job.doneAndTake(this.#input(1), TIMEOUT_MS), sinceMs, leases);
-      return next;
+      return await source.finish(job);
     } catch (error) {
       if (!job.isEnded) await ignoreFailure(this.#signal.aborted ? job.retry() : job.fail(error));
     }
   }
-
-  /** Waits for jobs. Returns an empty array once the signal has aborted. */
-  async #take(count: number, leases: Leases): Promise<Job<Data>[]> {
-    let pauseMs = 0;
-    while (!this.#signal.aborted) {
-      const sinceMs = this.#runtime.nowMs();
-      try {
-        const taken = await this.#calls.take(this.#input(count), TAKE_MS_MAX);
-        const jobs = await this.#accept(taken, sinceMs, leases);
-        if (jobs.length > 0) return jobs;
-        await this.#runtime.sleep(pauseMs, this.#signal);
-        const waitedSinceMs = this.#runtime.nowMs();
-        await this.#wait(this.#names, this.#signal);
-        const hasLost = this.#runtime.nowMs() - waitedSinceMs < LOST_PAUSE_MS_MAX;
-        pauseMs = hasLost ? Math.min(LOST_PAUSE_MS + 2 * pauseMs, LOST_PAUSE_MS_MAX) : 0;
-      } catch (error) {
-        if (!isWalraftError(error) || error.retry === "never") throw error;
-        await this.#runtime.sleep(TROUBLE_PAUSE_MS, this.#signal);
-      }
-    }
-    return [];
-  }
-
-  #input(count: number): object {
-    return { names: this.#names, count, lease_ms: this.#leaseMs };
-  }
-
-  /**
-   * Starts renewing the leases of newly taken jobs. If the signal has aborted, this method returns the jobs
-   * to the queue instead.
-   */
-  async #accept(taken: readonly TakenJob[], sinceMs: number, leases: Leases): Promise<Job<Data>[]> {
-    const jobs = taken.map((job) => new Job<Data>(job, this.#calls));
-    if (this.#signal.aborted) {
-      await Promise.all(jobs.map((job) => ignoreFailure(job.retry())));
-      return [];
-    }
-    for (const job of jobs) leases.add(job, sinceMs);
-    return jobs;
-  }
-}
-
-/** Ignores a failed call, since the job becomes available again when its lease expires. */
-async function ignoreFailure(call: Promise<void>): Promise<void> {
-  await call.catch(() => {});
 }

@@ -5,9 +5,21 @@ import { rejectUnknown } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
 import { callBuiltIn, type RunCall } from "./built_in_call.ts";
 import { toJobInput } from "./call_inputs.ts";
+import { databaseSource } from "./database_source.ts";
+import type { JobCalls } from "./job.ts";
 import { jobCallsOf } from "./job_calls.ts";
-import { waitingAt } from "./job_wait.ts";
+import type { JobSource, WorkerSettings } from "./job_source.ts";
+import { waitingAcross, waitingAt } from "./job_wait.ts";
 import { JobWorker, type JobWorkerOptions } from "./job_worker.ts";
+import { PatternSource } from "./pattern_source.ts";
+
+export interface PatternWorkerOptions extends JobWorkerOptions {
+  /**
+   * Database names or patterns such as `team-*`. Patterns also match databases that are created later, but
+   * not the copies that rollbacks keep. Databases in which the token may not take jobs are skipped.
+   */
+  readonly databases: string | readonly string[];
+}
 
 /** One job in a bulk `add` call. */
 export interface NewJob extends JobOptions {
@@ -76,17 +88,17 @@ const FILTER = ["id", "names", "state", "after"];
 
 /** Implements `db.jobs`. `path` is the database's URL path. */
 export function jobsOf(
-  db: Pick<Database, "execute" | "query" | "transaction">,
+  db: Pick<Database, "name" | "execute" | "query" | "transaction">,
   runner: CallRunner,
   path: string,
 ): Jobs {
-  const calls = jobCallsOf(runner, path, db);
+  const calls = jobCallsOf(runner, db);
   const wait = waitingAt(runner, path);
   const call = (procedure: string, input: object) =>
     callBuiltIn((sql, values) => db.execute(sql, values), procedure, input);
   const read = (input: object) => callBuiltIn((sql, values) => db.query(sql, values), "jobs.list", input);
   const work = <Data>(names: string | readonly string[], options: JobWorkerOptions = {}) =>
-    new JobWorker<Data>(calls, runner.runtime, wait, names, options);
+    new JobWorker<Data>((settings) => databaseSource(calls, wait, settings), runner.runtime, names, options);
   const change = async (procedure: string, which: number | object): Promise<number> => {
     const input = toSelection(which);
     rejectUnknown(procedure, input, procedure === "jobs.retry" ? [...FILTER, "delay_ms"] : FILTER);
@@ -113,6 +125,24 @@ export function jobsOf(
     retry: (which: number | object) => change("jobs.retry", which),
     remove: (which: number | object) => change("jobs.remove", which),
   });
+}
+
+/** Implements `client.jobs`. */
+export function patternWorker<Data>(
+  runner: CallRunner,
+  databaseOf: (name: string) => Database,
+  names: string | readonly string[],
+  options: PatternWorkerOptions,
+): JobWorker<Data> {
+  if (options?.databases === undefined) {
+    throw invalidArgument(
+      'Cannot start a worker without databases; pass a pattern, as in { databases: "team-*" }',
+    );
+  }
+  const wait = waitingAcross(runner, [options.databases].flat());
+  const callsOf = (name: string): JobCalls => jobCallsOf(runner, databaseOf(name), true);
+  const sourceOf = (settings: WorkerSettings): JobSource<Data> => new PatternSource(callsOf, wait, settings);
+  return new JobWorker<Data>(sourceOf, runner.runtime, names, options, ["databases"]);
 }
 
 /** Implements `tx.jobs`. */

@@ -10,6 +10,7 @@ function bench() {
   const runtime = new ManualRuntime();
   const calls: PromiseWithResolvers<unknown>[] = [];
   const node: JobCalls = {
+    database: "main",
     call: () => {
       const answer = Promise.withResolvers<unknown>();
       calls.push(answer);

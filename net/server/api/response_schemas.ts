@@ -117,6 +117,7 @@ export const Database = z.strictObject({
 });
 export const DatabaseList = z.strictObject({ databases: z.array(Database) });
 export const CreateDatabaseAnswer = z.strictObject({ name: z.string(), index: Index });
+export const ReadyJobsAnswer = z.strictObject({ databases: z.array(z.string()) });
 export const DropDatabaseAnswer = z.strictObject({ index: Index });
 /** A download link that needs no token and works on any node until `expires` (ISO 8601). */
 export const Link = z.strictObject({ path: z.string(), expires: z.string() });
@@ -524,6 +525,7 @@ export const RESPONSE_SCHEMAS = {
   Database,
   DatabaseList,
   CreateDatabaseAnswer,
+  ReadyJobsAnswer,
   DropDatabaseAnswer,
   Link,
   CheckpointAnswer,

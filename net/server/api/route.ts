@@ -35,6 +35,7 @@ export type RouteId =
   | "batch"
   | "outcome"
   | "call"
+  | "ready_jobs"
   | "cluster"
   | "traffic"
   | "add_member"

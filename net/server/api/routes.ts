@@ -372,6 +372,19 @@ export const ROUTES: readonly Route[] = [
     errors: [...new Set([...READ, ...WRITE])],
   },
   {
+    id: "ready_jobs",
+    method: "POST",
+    path: "/v1/jobs/ready",
+    needs: "write",
+    summary: "Wait until a matching database has a due job, and list such databases. " +
+      "Databases in which the token may not call `jobs.take` are omitted",
+    takes: "body",
+    request: "ReadyJobsRequest",
+    status: 200,
+    response: "ReadyJobsAnswer",
+    errors: [...new Set([...BODY, ...LEADER, "queue_full" as const])],
+  },
+  {
     id: "outcome",
     method: "GET",
     path: `${DATABASE}/outcome`,

@@ -139,6 +139,9 @@ export const BatchRequestBody = z.strictObject({
       "if it leaves foreign key violations. unchecked: like off, but allow violations. " +
       "PRAGMA foreign_keys = OFF in the batch selects off for the remaining statements.",
   ),
+  must_exist: z.boolean().optional().describe(
+    "If true, a missing database is an error, even if a first write would normally create it",
+  ),
   ...WRITE_OPTIONS,
 });
 
@@ -147,6 +150,25 @@ const CallInput = z.unknown().describe(
   'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
     'number, and {"object":{…}} is the inner object. Results use the same encoding.',
 );
+
+/** `names` has the same limit as in `jobs.take`. `databases` is limited because each change is matched against it. */
+export const ReadyJobsRequestBody = z.strictObject({
+  names: z.array(z.string()).min(1).max(16).describe("Job names, or patterns such as mail.*"),
+  databases: z.array(
+    z.string().max(LIMITS.databaseNameLengthMax).regex(
+      /^[\w.*-]+$/,
+      "must be a database name or a pattern such as team-*",
+    ),
+  ).min(1).max(100).describe(
+    "Database names, or patterns such as team-*. Patterns do not match the copies that rollbacks keep",
+  ),
+  limit: z.int().min(1).max(LIMITS.jobsTakenMax).default(LIMITS.jobsTakenMax).describe(
+    "The maximum number of databases to return. Consecutive requests rotate through the databases",
+  ),
+  wait_ms: z.int().min(0).max(LIMITS.jobWaitMsMax).default(LIMITS.jobWaitMsMax).describe(
+    "How long to wait before returning an empty list",
+  ),
+});
 
 export const CreateDatabaseRequestBody = z.strictObject({
   name: DatabaseName,
@@ -387,6 +409,7 @@ export const REQUEST_SCHEMAS = {
   ExecuteRequest: ExecuteRequestBody,
   BatchRequest: BatchRequestBody,
   CallInput,
+  ReadyJobsRequest: ReadyJobsRequestBody,
   CreateDatabaseRequest: CreateDatabaseRequestBody,
   RestoreAsOfRequest: RestoreAsOfRequestBody,
   BranchRequest: BranchRequestBody,

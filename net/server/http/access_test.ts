@@ -31,6 +31,7 @@ const BODIES: Readonly<Record<string, object>> = {
   query: { sql: "SELECT 1" },
   execute: { sql: "DELETE FROM t" },
   batch: { statements: [{ sql: "DELETE FROM t" }] },
+  ready_jobs: { names: ["*"], databases: ["sh*"], wait_ms: 0 },
   restore_as_of: { as_of: 1 },
   branch: { name: "shop" },
   rollback: { as_of: 1 },

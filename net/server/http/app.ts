@@ -47,6 +47,7 @@ import { acknowledge, deleteConsumer, listConsumers } from "./handlers/consumers
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
 import { live, metrics, openapi, ready, root } from "./handlers/system.ts";
 import { createToken, listTokens, me, revokeToken } from "./handlers/tokens.ts";
+import { readyJobs } from "./handlers/jobs.ts";
 import { batch, execute, outcome } from "./handlers/write.ts";
 import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./http_message.ts";
 import { HttpMetrics, type RouteLabel } from "./metrics.ts";
@@ -128,6 +129,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   batch,
   outcome,
   call,
+  ready_jobs: readyJobs,
   cluster,
   traffic,
   add_member: addMember,

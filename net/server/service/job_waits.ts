@@ -1,9 +1,10 @@
-import { callText } from "../../../core/base/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
+import { pauseAfterPoll, queryNext } from "./next_jobs.ts";
+import { PatternWaits } from "./pattern_waits.ts";
 
 /** The NodeService methods that `JobWaits` uses. */
 export type JobNode = Pick<NodeService, "watch" | "query">;
@@ -29,19 +30,10 @@ interface WatchedDatabase {
   cancelTimer: () => void;
 }
 
-/**
- * After each poll of a database, the node pauses for the poll's duration multiplied by this factor. The next
- * two constants are the minimum and maximum pause.
- */
-const POLL_PAUSE_FACTOR = 20;
-const POLL_PAUSE_MS = 20;
-const POLL_PAUSE_MS_MAX = 200;
 /** The poll interval on a spare, which cannot watch databases and must query the leader. */
 const REMOTE_POLL_MS = 1_000;
-const POLL_MS_MAX = 10_000;
 /** The maximum input length, which is enough for sixteen patterns. */
 const INPUT_LENGTH_MAX = 10_000;
-const UTF8 = new TextDecoder();
 
 /**
  * Implements long polling for jobs. The node checks its local copy of a database whenever the database
@@ -49,6 +41,8 @@ const UTF8 = new TextDecoder();
  * calls that are likely to get a job.
  */
 export class JobWaits {
+  /** The long polls that cover many databases. */
+  readonly patterns: PatternWaits;
   readonly #clock: Clock;
   readonly #databases = new Map<string, WatchedDatabase>();
   #count = 0;
@@ -56,6 +50,7 @@ export class JobWaits {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.patterns = new PatternWaits(clock);
   }
 
   /**
@@ -100,6 +95,7 @@ export class JobWaits {
   /** Ends all long polls so that they do not delay shutdown. */
   stop(): void {
     this.#isStopped = true;
+    this.patterns.stop();
     for (const { waiters } of this.#databases.values()) for (const { end } of waiters) end();
   }
 
@@ -170,8 +166,7 @@ export class JobWaits {
     if (watched.watch === undefined) this.#watch(watched, [...watched.waiters].at(-1)!);
     await this.#poll(watched);
     const endMs = this.#clock.nowMs();
-    const pauseMs = Math.min(POLL_PAUSE_FACTOR * (endMs - startMs), POLL_PAUSE_MS_MAX);
-    watched.pauseUntilMs = endMs + Math.max(POLL_PAUSE_MS, pauseMs);
+    watched.pauseUntilMs = endMs + pauseAfterPoll(endMs - startMs);
     watched.isPolling = false;
     this.#setTimer(watched);
   }
@@ -194,24 +189,6 @@ export class JobWaits {
       }
     }
   }
-}
-
-async function queryNext(
-  node: JobNode,
-  database: string,
-  input: string,
-): Promise<{ ready: number; next_ms: number | null }> {
-  const response = await node.query({
-    database,
-    sql: callText("jobs", "next"),
-    parameters: [input],
-    level: "stale",
-    timeoutMs: POLL_MS_MAX,
-    format: "json",
-    rowShape: "arrays",
-  });
-  const { rows: [[result]] } = JSON.parse(`{${UTF8.decode(response.fields.bytes)}}`) as { rows: [[string]] };
-  return JSON.parse(result);
 }
 
 /**

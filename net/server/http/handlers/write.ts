@@ -47,22 +47,27 @@ export async function batch(exchange: Exchange): Promise<HttpResponse> {
 /** @throws NodeError bad_request */
 function optionsOf(
   exchange: Exchange,
-  { dry_run: isDry, queued: isQueued }: {
+  { dry_run: isDry, queued: isQueued, must_exist: mustExist }: {
+    readonly must_exist?: boolean | undefined;
     readonly dry_run?: boolean | undefined;
     readonly queued?: boolean | undefined;
   },
-): Pick<WriteRequest, "isDry" | "isQueued"> {
+): Pick<WriteRequest, "isDry" | "isQueued" | "mustExist"> {
   const problem = isQueued !== true
     ? undefined
-    : isDry === true
-    ? "cannot be combined with dry_run"
+    : isDry === true || mustExist === true
+    ? `cannot be combined with ${isDry ? "dry_run" : "must_exist"}`
     : exchange.idempotencyKey === undefined
     ? "requires the Idempotency-Key header, which GET …/outcome uses to look up the result"
     : undefined;
   if (problem !== undefined) {
     throw new NodeError("bad_request", `Field "queued" ${problem}`, { field: "queued" });
   }
-  return { ...(isDry ? { isDry } : {}), ...(isQueued ? { isQueued } : {}) };
+  return {
+    ...(isDry ? { isDry } : {}),
+    ...(isQueued ? { isQueued } : {}),
+    ...(mustExist ? { mustExist } : {}),
+  };
 }
 
 /** A write continues if the client disconnects, because it may already be in the Raft log. */

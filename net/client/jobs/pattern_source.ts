@@ -1,0 +1,169 @@
+import { positive } from "../values/call_arguments.ts";
+import { isWalraftError } from "../walraft_error.ts";
+import type { Job, JobCalls } from "./job.ts";
+import {
+  ignoreFailure,
+  type JobSource,
+  JobTaker,
+  nextPauseMs,
+  TROUBLE_PAUSE_MS,
+  type WorkerSettings,
+} from "./job_source.ts";
+import type { WaitForDatabases } from "./job_wait.ts";
+
+/** A `jobs.take` call in flight. */
+interface Take {
+  /** The number of free slots that are set aside for its jobs. It is 0 once the call is slow. */
+  reserved: number;
+  readonly ended: Promise<void>;
+}
+
+/** How long the only busy database may supply job after job before the worker asks for other databases. */
+const TURN_MS = 100;
+/**
+ * After this long, the worker gives a take's slots to other databases. A take waits for its database's write
+ * lock, so one tenant's long transaction would otherwise delay every tenant.
+ */
+const SLOW_TAKE_MS = 250;
+/** Maximum number of slow takes in flight. It limits how many jobs can arrive when no slot is free. */
+const SLOW_TAKES_MAX = 16;
+/** The length of a round, per free slot. Short rounds give different databases to different workers. */
+const DATABASES_PER_SLOT = 4;
+/** The server's limit on both the jobs in one take and the databases in one round. */
+const COUNT_MAX = 100;
+/** The errors that concern the worker itself. Any other error from a take affects only one database. */
+const WORKER_ERRORS: ReadonlySet<string> = new Set(["unauthorized", "bad_request", "invalid_argument"]);
+
+/**
+ * Supplies a worker with the jobs of many databases. One long poll returns a round of databases that have
+ * due jobs. Each database in the round gets one take before the next round starts.
+ */
+export class PatternSource<Data> implements JobSource<Data> {
+  readonly #callsOf: (database: string) => JobCalls;
+  readonly #wait: WaitForDatabases;
+  readonly #settings: WorkerSettings;
+  readonly #stop: () => void;
+  #round: string[] = [];
+  #roundMs = 0;
+  #poll: Promise<void> | undefined;
+  #pauseMs = 0;
+  readonly #takes = new Map<string, Take>();
+  /** Maps each database whose last take failed to the time until which it is skipped. */
+  readonly #skipped = new Map<string, number>();
+  /** The jobs that were taken but not yet given to the worker. */
+  readonly #arrived: Job<Data>[] = [];
+  readonly #takers = new WeakMap<Job<Data>, JobTaker<Data>>();
+  #failure: { readonly error: unknown } | undefined;
+  #wake: () => void = () => {};
+
+  constructor(callsOf: (database: string) => JobCalls, wait: WaitForDatabases, settings: WorkerSettings) {
+    this.#callsOf = callsOf;
+    this.#wait = wait;
+    const ended = new AbortController();
+    this.#settings = { ...settings, signal: ended.signal };
+    this.#stop = () => {
+      settings.signal.removeEventListener("abort", this.#stop);
+      ended.abort();
+      this.#wake();
+    };
+    settings.signal.addEventListener("abort", this.#stop);
+    if (settings.signal.aborted) this.#stop();
+  }
+
+  async take(count: number): Promise<Job<Data>[]> {
+    positive("concurrency", count);
+    while (!this.#settings.signal.aborted) {
+      if (this.#failure !== undefined) throw this.#failure.error;
+      if (this.#arrived.length > 0) return this.#arrived.splice(0, Math.ceil(count));
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+        this.#fill(count);
+      });
+    }
+    return [];
+  }
+
+  async finish(job: Job<Data>): Promise<Job<Data> | undefined> {
+    const isAlone = this.#round.length === 0 && this.#arrived.length === 0;
+    if (!isAlone || this.#settings.runtime.nowMs() - this.#roundMs >= TURN_MS) return void await job.done();
+    const taker = this.#takers.get(job)!;
+    const next = await taker.finish(job);
+    if (next !== undefined) this.#takers.set(next, taker);
+    return next;
+  }
+
+  release(job: Job<Data>): void {
+    this.#takers.get(job)!.release(job);
+  }
+
+  async close(): Promise<void> {
+    this.#stop();
+    await Promise.all([this.#poll, ...[...this.#takes.values()].map(({ ended }) => ended)]);
+    await Promise.all(
+      this.#arrived.splice(0).map((job) => ignoreFailure(job.retry()).then(() => this.release(job))),
+    );
+  }
+
+  /** Divides the free slots among the databases of this round, and requests the next round if slots remain. */
+  #fill(count: number): void {
+    const takes = [...this.#takes.values()];
+    if (takes.filter(({ reserved }) => reserved === 0).length >= SLOW_TAKES_MAX) return;
+    let free = takes.reduce((left, { reserved }) => left - reserved, count);
+    while (free > 0 && this.#round.length > 0) {
+      const share = Math.min(Math.ceil(free / this.#round.length), COUNT_MAX);
+      this.#startTake(this.#round.shift()!, share);
+      free -= share;
+    }
+    if (free <= 0) return;
+    this.#poll ??= this.#nextRound(Math.min(Math.ceil(free) * DATABASES_PER_SLOT, COUNT_MAX)).then(() => {
+      this.#poll = undefined;
+      this.#wake();
+    });
+  }
+
+  #startTake(database: string, count: number): void {
+    const stopTimer = this.#settings.runtime.startTimer(SLOW_TAKE_MS, () => {
+      take.reserved = 0;
+      this.#wake();
+    });
+    const ended = this.#takeFrom(database, count).then(() => {
+      stopTimer();
+      this.#takes.delete(database);
+      this.#wake();
+    });
+    const take = { reserved: count, ended };
+    this.#takes.set(database, take);
+  }
+
+  async #takeFrom(database: string, count: number): Promise<void> {
+    try {
+      const taker = new JobTaker<Data>(this.#callsOf(database), this.#settings);
+      for (const job of await taker.take(count)) {
+        this.#takers.set(job, taker);
+        this.#arrived.push(job);
+        this.#pauseMs = 0;
+      }
+    } catch (error) {
+      if (!isWalraftError(error) || WORKER_ERRORS.has(error.code)) this.#failure = { error };
+      else this.#skipped.set(database, this.#settings.runtime.nowMs() + TROUBLE_PAUSE_MS);
+    }
+  }
+
+  async #nextRound(limit: number): Promise<void> {
+    const { runtime, names, signal } = this.#settings;
+    try {
+      if (this.#pauseMs > 0) await runtime.sleep(this.#pauseMs, signal);
+      const sinceMs = runtime.nowMs();
+      const ready = await this.#wait(names, limit, signal);
+      const nowMs = this.#roundMs = runtime.nowMs();
+      // The pause applies only if this round yields no job.
+      this.#pauseMs = nextPauseMs(this.#pauseMs, nowMs - sinceMs);
+      for (const [name, untilMs] of this.#skipped) if (untilMs <= nowMs) this.#skipped.delete(name);
+      this.#round = ready.filter((name) => !this.#takes.has(name) && !this.#skipped.has(name));
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!isWalraftError(error) || error.retry === "never") this.#failure = { error };
+      else await runtime.sleep(TROUBLE_PAUSE_MS, signal);
+    }
+  }
+}

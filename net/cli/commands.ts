@@ -32,6 +32,7 @@ import { MIGRATE } from "./schema/migrate.ts";
 import { TYPES } from "./schema/types.ts";
 import { SERVICE } from "./service/service.ts";
 import { SHELL } from "./shell/shell.ts";
+import { CHANGES } from "./tables/changes.ts";
 import { EXPORT } from "./tables/export.ts";
 import { completionCommand } from "./completion.ts";
 import { VERSION } from "./version.ts";
@@ -39,7 +40,7 @@ import { VERSION } from "./version.ts";
 /** All commands under their headings, in the order that `--help` lists them. */
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
   ["Running nodes:", [SERVE, DEV, CLUSTER, DEMO]],
-  ["Working with data:", [SHELL, LOAD, EXPORT, MIGRATE, TYPES, CREATE, DROP]],
+  ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, VERIFY, RECOVER]],

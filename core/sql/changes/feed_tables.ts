@@ -1,8 +1,9 @@
 import type { PageNumber } from "../../base/ids.ts";
+import { COLLATIONS } from "../diff/cell_order.ts";
 import { type ComparedDatabase, folded, type KeyColumn } from "../diff/compared_database.ts";
 import { quoted } from "../writer/stored_table.ts";
 import type { BtreeFile, Cell } from "./btree_file.ts";
-import { COLLATIONS, compareKeys, type StoredValue, storedValues } from "./record_keys.ts";
+import { compareKeys, type StoredValue, storedValues } from "./record_keys.ts";
 
 /** A table whose rows appear in the change feed. */
 export interface FeedTable {
@@ -42,7 +43,7 @@ export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTab
       const rowidName = keyIsRowid
         ? key[0]!.name
         : ROWID_NAMES.find((alias) => !columns.some((column) => folded(column) === alias));
-      if (key.some(({ collation }) => !Object.hasOwn(COLLATIONS, collation))) return [];
+      if (key.some(({ collation }) => !COLLATIONS.has(collation))) return [];
       if (hasRowids && rowidName === undefined && (key.length === 0 || keyMayBeNull)) return [];
       const table = { name, sql, root, hasRowids, columns, rowidName };
       if (keyIsRowid) return [{ ...table, key: [], keyPositions: [] }];

@@ -1,5 +1,6 @@
 /** Decodes keys from SQLite records, and orders them as SQLite does. */
 import { Buffer } from "node:buffer";
+import { compareTexts } from "../diff/cell_order.ts";
 import type { KeyColumn } from "../diff/compared_database.ts";
 import { type BtreeFile, type Cell, narrowed, type TextEncoding, Varints } from "./btree_file.ts";
 
@@ -8,7 +9,6 @@ export type StoredValue = null | number | bigint | { readonly text: Uint8Array }
 
 /** The sizes of the serial types below 12. Type 7 is a REAL, and types 8 and 9 are the integers 0 and 1. */
 const FIXED_BYTES = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0];
-const SPACE = 0x20;
 
 /** Returns the record's values at the given positions. A missing value is NULL. */
 export function storedValues(file: BtreeFile, cell: Cell, positions: readonly number[]): StoredValue[] {
@@ -38,27 +38,6 @@ function decode(type: number, bytes: Uint8Array): StoredValue {
   return type === 7 ? view.getFloat64(0) : narrowed(view.getBigInt64(0));
 }
 
-type Collation = (a: Uint8Array, b: Uint8Array) => number;
-
-/** SQLite's built-in collations. BINARY compares the stored bytes, and the others compare UTF-8. */
-export const COLLATIONS: Readonly<Record<string, Collation>> = {
-  BINARY: Buffer.compare,
-  RTRIM: (a, b) => Buffer.compare(trimmed(a), trimmed(b)),
-  NOCASE(a, b) {
-    for (let i = 0; i < a.length && i < b.length; i++) {
-      const difference = lowercase(a[i]!) - lowercase(b[i]!);
-      if (difference !== 0) return difference;
-      // SQLite ignores the bytes after a NUL character, but not their number.
-      if (a[i] === 0) break;
-    }
-    return a.length - b.length;
-  },
-};
-
-const lowercase = (byte: number): number => byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte;
-const trimmed = (bytes: Uint8Array): Uint8Array =>
-  bytes.subarray(0, bytes.findLastIndex((byte) => byte !== SPACE) + 1);
-
 export function compareKeys(
   a: readonly StoredValue[],
   b: readonly StoredValue[],
@@ -77,9 +56,10 @@ function compareValues(a: StoredValue, b: StoredValue, collation: string, encodi
   if (a === null || b === null || rank(a) !== rank(b)) return rank(a) - rank(b);
   if (typeof a !== "object" || typeof b !== "object") return a < b ? -1 : a > b ? 1 : 0;
   if (!("text" in a && "text" in b)) return Buffer.compare(a as Uint8Array, b as Uint8Array);
-  if (encoding === "utf-8" || collation === "BINARY") return COLLATIONS[collation]!(a.text, b.text);
+  // BINARY compares the stored bytes, whereas the other collations always compare UTF-8.
+  if (encoding === "utf-8" || collation === "BINARY") return compareTexts(a.text, b.text, collation);
   const utf8 = (text: Uint8Array) => Buffer.from(new TextDecoder(encoding, { ignoreBOM: true }).decode(text));
-  return COLLATIONS[collation]!(utf8(a.text), utf8(b.text));
+  return compareTexts(utf8(a.text), utf8(b.text), collation);
 }
 
 function rank(value: StoredValue): number {

@@ -9,6 +9,9 @@ const RANKS: Readonly<Record<number, number>> = {
   [StorageClass.blob]: 3,
 };
 
+/** SQLite's built-in collations. */
+export const COLLATIONS: ReadonlySet<string> = new Set(["BINARY", "NOCASE", "RTRIM"]);
+
 const SPACE = 0x20;
 
 /**
@@ -53,7 +56,8 @@ function compareOfRank(
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-function compareTexts(a: Uint8Array, b: Uint8Array, collation: string): number {
+/** @param collation one of `COLLATIONS` */
+export function compareTexts(a: Uint8Array, b: Uint8Array, collation: string): number {
   if (collation === "NOCASE") return compareWithoutCase(a, b);
   return collation === "RTRIM" ? compareBytes(trimmed(a), trimmed(b)) : compareBytes(a, b);
 }

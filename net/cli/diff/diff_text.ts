@@ -28,25 +28,30 @@ export const AS_TEXT: DiffFormat = {
     const counts = (["added", "changed", "removed"] as const).filter((change) => table[change] > 0)
       .map((change) => `${count(table[change])} ${change}`);
     const note = table.key.length > 0 ? "" : " (no key in common: rows are matched by all their values)";
-    return `\nrows of ${name(table.table)}: ${counts.join(", ")}${note}\n`;
+    return `\nrows of ${formatName(table.table)}: ${counts.join(", ")}${note}\n`;
   },
-  row({ columns, key }, { change, before, after, differs }) {
-    const values = (after ?? before)!;
-    const field = (column: number): string => `${name(columns[column]!)}=${literal(values[column]!)}`;
-    if (change !== "changed") {
-      return `${change === "added" ? "+" : "-"} ${columns.map((_, column) => field(column)).join(" ")}\n`;
-    }
-    const found = (key.length > 0 ? key : [...columns.keys()]).map(field).join(" ");
-    const changes = differs.map((column) => {
-      const start = startOfDifference(before![column]!, values[column]!);
-      return `${name(columns[column]!)}: ${literal(before![column]!, start)} → ${
-        literal(values[column]!, start)
-      }`;
-    });
-    return `~ ${found}  ${changes.join(", ")}\n`;
-  },
+  row: formatRow,
   more: (more) => `… and ${count(more)} more; use --all-rows to show them\n`,
 };
+
+export function formatRow(
+  { columns, key }: Pick<TableDiff, "columns" | "key">,
+  { change, before, after, differs }: RowDiff,
+): string {
+  const values = (after ?? before)!;
+  const field = (column: number): string => `${formatName(columns[column]!)}=${literal(values[column]!)}`;
+  if (change !== "changed") {
+    return `${change === "added" ? "+" : "-"} ${columns.map((_, column) => field(column)).join(" ")}\n`;
+  }
+  const found = (key.length > 0 ? key : [...columns.keys()]).map(field).join(" ");
+  const changes = differs.map((column) => {
+    const start = startOfDifference(before![column]!, values[column]!);
+    return `${formatName(columns[column]!)}: ${literal(before![column]!, start)} → ${
+      literal(values[column]!, start)
+    }`;
+  });
+  return `~ ${found}  ${changes.join(", ")}\n`;
+}
 
 function describeSide(database: string, { time, index, source }: DiffSide): string {
   const facts = [
@@ -62,14 +67,14 @@ function describeSchema({ type, name: what, before, after }: SchemaDiff): string
     `${sign} ${visible(line.replaceAll("\t", "  "))}\n`
   );
   const change = before === null ? "added" : after === null ? "removed" : "changed";
-  return `\n${type} ${name(what)}: ${change}\n${lines.join("")}`;
+  return `\n${type} ${formatName(what)}: ${change}\n${lines.join("")}`;
 }
 
 function count(number: number): string {
   return number.toLocaleString("en-US");
 }
 
-function name(text: string): string {
+export function formatName(text: string): string {
   return /^[\p{L}_][\p{L}\d_]*$/u.test(text) ? text : visible(`"${text.replaceAll('"', '""')}"`);
 }
 

@@ -1,0 +1,101 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Change, SqlValue } from "../../client/mod.ts";
+import { encodeParameter } from "../../client/values/json_values.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { EXIT } from "../command.ts";
+import { clientCommand } from "../connection/client_command.ts";
+import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { formatName, formatRow } from "../diff/diff_text.ts";
+
+export const CHANGES = clientCommand({
+  name: "changes",
+  summary: "print or follow inserted, updated and deleted rows",
+  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  options: [
+    {
+      kind: "text",
+      name: "after",
+      value: "POSITION",
+      defaultText: "the current index",
+      help: "start after this position or log index; 0 starts with every row as an insert",
+    },
+    { kind: "text", name: "until", value: "INDEX", help: "end at this log index" },
+    { kind: "texts", name: "table", value: "TABLE", help: "include only this table; may be repeated" },
+    { kind: "boolean", name: "follow", default: false, help: "keep waiting for changes until Ctrl-C" },
+    { kind: "boolean", name: "json", default: false, help: "print one JSON object per line" },
+  ],
+  examples: [
+    "walraft changes shop --follow",
+    "walraft changes shop --after 1204 --table orders --json",
+  ],
+  notes:
+    `Inserted rows are marked +, deleted rows -, and updated rows ~. The output is the net difference, so a row
+that was written several times may appear only once. After a reset, a copy of the data must be read again at
+the given index. The position for the next run is printed to standard error.`,
+  read({ until, ...given }) {
+    if (given.after === undefined && !given.follow) {
+      throw new UsageError("Specify --after POSITION for earlier changes, or --follow for new ones");
+    }
+    if (until === undefined || /^[1-9]\d{0,14}$/.test(until)) {
+      return { ...given, until: until === undefined ? undefined : Number(until) };
+    }
+    throw new UsageError(`Cannot use "${until}" for --until: it must be a log index`);
+  },
+  endsBySignal: true,
+  endsWithReader: true,
+  async run({ database, after, until, table, follow, json }, { client, output, signal }) {
+    const tables = table.length === 0 ? undefined : table;
+    const feed = client.database(database).changes({
+      after,
+      until,
+      tables,
+      follow,
+      integers: "bigint",
+      signal,
+    });
+    let position = after;
+    for await (const batch of feed.batches()) {
+      output.stdout(batch.changes.map(json ? toJson : toText).join(""));
+      position = batch.position;
+    }
+    if (position !== undefined) output.stderr(`To continue, pass --after ${position}\n`);
+    return signal.aborted && !follow ? EXIT.interrupted : EXIT.ok;
+  },
+});
+
+/** The feed returns integers as bigints, so a whole number is a REAL. */
+function markReal(value: SqlValue): SqlValue | { real: number } {
+  return Number.isSafeInteger(value) ? { real: value as number } : value;
+}
+
+/** Values use the HTTP API's encoding. */
+function toJson(change: Change): string {
+  if (change.op === "reset") return `${JSON.stringify(change)}\n`;
+  const [key, old, next] = [change.key, change.old, change.new].map((row) =>
+    row &&
+    Object.fromEntries(
+      Object.entries(row).map(([name, value]) => [name, encodeParameter(markReal(value), name)]),
+    )
+  );
+  return `${JSON.stringify({ ...change, key, old, new: next })}\n`;
+}
+
+const RESET_REASONS = {
+  schema: "a table was created, dropped or altered",
+  replaced: "the database was created, restored or rolled back",
+  expired: "the history has expired",
+};
+
+const DIFF_CHANGES = { insert: "added", update: "changed", delete: "removed" } as const;
+
+/** Formats a row change like `walraft diff`, after the name of its table. */
+function toText(change: Change): string {
+  if (change.op === "reset") return `reset at index ${change.index}: ${RESET_REASONS[change.reason]}\n`;
+  const { op, table, key } = change;
+  const rows = [change.old, change.new].map((row) => row && { ...key, ...row });
+  const columns = Object.keys((rows[0] ?? rows[1])!);
+  const [before = null, after = null] = rows.map((row) => row && Object.values(row).map(markReal));
+  const differs = [...columns.keys()].filter((at) => !isDeepStrictEqual(before?.[at], after?.[at]));
+  const shape = { columns, key: Object.keys(key).map((name) => columns.indexOf(name)) };
+  return `${formatName(table)} ${formatRow(shape, { change: DIFF_CHANGES[op], before, after, differs })}`;
+}

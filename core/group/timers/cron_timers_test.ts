@@ -3,6 +3,7 @@ import { local, procedures, type Timer } from "../../../net/client/procedures/mo
 import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { NodeId } from "../../base/ids.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { CronRow } from "../../sql/procedures/built_in/cron_timers.ts";
 import type { ModuleTimers } from "../../sql/procedures/built_in/timers.ts";
 
@@ -43,6 +44,8 @@ Deno.test("a cron timer runs once at each time across a failover, and once for a
 
   // The next leader's clock is behind, and passes the same time again.
   await cluster.advance(15_000, 100);
+  const records = await cluster.rows(1, "SELECT database FROM next_timers", { database: SETTINGS_DATABASE });
+  deepStrictEqual(records, [["main/cron"]]);
   cluster.crash(1);
   cluster.network.clock.stepWall(-60_000);
   await cluster.until(() => cluster.leader !== undefined && cluster.leader.id !== 1);
@@ -100,6 +103,7 @@ Deno.test("an invalid schedule is rejected when the module is deployed", async (
       { cron: "0 25 * * *" },
       /its timer report cannot use the schedule "0 25 \* \* \*": Invalid value for hour/,
     ],
+    [{ cron: "0 9 * * FUN" }, /: field 5 \(FUN\) contains illegal characters\. Use minute/],
     [{ cron: "0 0 9 * * *" }, /does not have five fields/],
     [{ cron: "2030-01-01T00:00:00" }, /not a cron expression/],
     [{ cron: "0 0 31 2 *" }, /no future date matches/],
@@ -127,5 +131,12 @@ Deno.test("advance() runs a local database's cron timers at their times", async 
   const { rows } = await db.query("SELECT at FROM ran LIMIT 3");
   strictEqual(rows.length, 3);
   match(String(rows[2]!.at), /^1 00:00:00\.000$/);
+
+  // This is how a node with older time zone data sees a new zone.
+  await db.execute("DELETE FROM ran");
+  await db.execute("UPDATE sqlite_walraft_cron SET time_zone = 'Asia/Atlantis'");
+  await rejects(db.advance("8d"), /Cannot run shop\.report: .* is unknown/);
+  deepStrictEqual((await db.query("SELECT * FROM ran")).rows, []);
+  deepStrictEqual(await db.first("SELECT due_ms - ran_ms AS ms FROM sqlite_walraft_cron"), { ms: 3_600_000 });
   db.close();
 });

@@ -28,7 +28,10 @@ export function nextCronTime(expression: string, timeZone: string, afterMs: numb
     // deno-lint-ignore walraft/pure-core -- it does not read the clock
     nextMs = cron.nextRun(new Date(afterMs))?.getTime();
   } catch (cause) {
-    const reason = (cause as Error).message.replace(/^Cron\w+: /, "");
+    const reason = (cause as Error).message.replace(/^Cron\w+: |\.$/g, "").replace(
+      "configuration entry",
+      "field",
+    );
     throw new Error(/\bparts\b/.test(reason) ? "it does not have five fields" : reason, { cause });
   }
   if (nextMs === undefined) throw new Error("no future date matches it");

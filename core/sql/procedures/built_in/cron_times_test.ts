@@ -35,6 +35,8 @@ Deno.test("when clocks move forward, a fixed time runs after the gap, and a wild
     "03-29T00:30",
     "03-29T01:30",
   ]);
+  // In Nuuk, the gap lasts until the next day, so that day has no run.
+  assert.deepEqual(runs("30 23 * * *", "America/Nuuk", "2026-03-28T12:00", 1), ["03-30T00:30"]);
   // Santiago skips midnight.
   assert.deepEqual(runs("@daily", "America/Santiago", "2026-09-05T12:00", 2), ["09-06T04:00", "09-07T03:00"]);
 });

@@ -54,6 +54,8 @@ export const LIMITS = {
   streamKeepaliveMs: 3_000,
   /** Time after which a node that has no leader or lags behind it ends its event streams. It is longer than an election. */
   streamUnreadyMsMax: 5_000,
+  /** Maximum number of live queries on one event stream, which bounds the time that opening a stream blocks the node. */
+  subscriptionsPerStreamMax: 1_000,
   /** Maximum size of an uploaded database file. Uploads are streamed to disk, so this limit only stops an endless stream. */
   databaseUploadBytesMax: 1024 * 1024 * MIB,
   /** Time after which an idle HTTP connection is closed. */

@@ -1,6 +1,7 @@
 /** Connects the TypeScript client to a `NodeCluster`. */
+import type { Clock } from "../../core/base/ports.ts";
 import { Client } from "../../net/client/client.ts";
-import type { Runtime } from "../../net/client/calls/runtime.ts";
+import type { Fetch, Runtime } from "../../net/client/calls/runtime.ts";
 import type { Database } from "../../net/client/database.ts";
 import { fetchFrom } from "../../net/embedded/app_fetch.ts";
 import { HranaHttp } from "../../net/protocols/hrana/http.ts";
@@ -10,6 +11,22 @@ import type { HttpHandler } from "../../net/server/http/http_message.ts";
 import { type Member, NodeCluster } from "./node_cluster.ts";
 import { openAccess } from "./open_access.ts";
 import { SeededRandom } from "./seeded_random.ts";
+
+/** Returns a client runtime whose timers use the given clock. */
+export function manualRuntime(clock: Clock, fetch: Fetch): Runtime {
+  return {
+    fetch,
+    nowMs: () => clock.nowMs(),
+    startTimer: (ms, callback) => clock.after(ms, callback),
+    sleep: (ms, signal) =>
+      new Promise((resolve) => {
+        clock.after(ms, resolve);
+        signal.addEventListener("abort", () => resolve());
+      }),
+    random: () => 0.5,
+    newIdempotencyKey: () => crypto.randomUUID(),
+  };
+}
 
 export class ClientCluster {
   readonly cluster: NodeCluster;
@@ -29,26 +46,15 @@ export class ClientCluster {
     this.cluster = cluster;
     const { clock } = cluster.network;
     for (const member of cluster.members) this.serve(member);
-    const runtime: Runtime = {
-      fetch: async (url, init) => {
-        const app = this.#apps.get(new URL(url).port);
-        if (app === undefined) throw new TypeError("connection refused");
-        if (!url.endsWith("/pipeline")) return await fetchFrom(app)(url, init);
-        this.onPipeline(String(init.body));
-        const response = await fetchFrom(app)(url, init);
-        this.onResponse(String(init.body));
-        return response;
-      },
-      nowMs: () => clock.nowMs(),
-      startTimer: (ms, callback) => clock.after(ms, callback),
-      sleep: (ms, signal) =>
-        new Promise((resolve) => {
-          clock.after(ms, resolve);
-          signal.addEventListener("abort", () => resolve());
-        }),
-      random: () => 0.5,
-      newIdempotencyKey: () => crypto.randomUUID(),
-    };
+    const runtime = manualRuntime(clock, async (url, init) => {
+      const app = this.#apps.get(new URL(url).port);
+      if (app === undefined) throw new TypeError("connection refused");
+      if (!url.endsWith("/pipeline")) return await fetchFrom(app)(url, init);
+      this.onPipeline(String(init.body));
+      const response = await fetchFrom(app)(url, init);
+      this.onResponse(String(init.body));
+      return response;
+    });
     this.client = new Client("http://127.0.0.1:8001", {}, runtime);
     this.db = this.client.database("main");
   }

@@ -50,7 +50,7 @@ function operation(route: Route): Json {
       [route.status]: {
         description: "Success",
         ...(hasIndexHeader(route) ? { headers: INDEX_HEADER } : {}),
-        content: responseContent(route),
+        content: { ...responseContent(route), ...(route.mayStream ? { "text/event-stream": {} } : {}) },
       },
       ...(route.mayQueue
         ? {
@@ -131,6 +131,10 @@ function parametersOf(route: Route): Json[] {
       parameters.push({ name, in: "query", schema: schema as Json });
     }
   }
+  if (route.mayStream) {
+    const description = "For an event stream, the `id` of the last event received. No older result is sent";
+    parameters.push({ name: "Last-Event-ID", in: "header", description, schema: { type: "integer" } });
+  }
   if (route.idempotencyKey) {
     parameters.push({
       name: "Idempotency-Key",
@@ -154,13 +158,13 @@ function requestBodyOf(route: Route): { readonly requestBody?: Json } {
   return { requestBody: { required: isRequired, content: bothTypes(route.request) } };
 }
 
-function responseContent(route: Route): Json {
+function responseContent(route: Route): Record<string, Json> {
   if (route.response.includes("/")) return { [route.response]: {} };
   if (route.response === "object") return { [JSON_TYPE]: { schema: { type: "object" } } };
   return bothTypes(route.response);
 }
 
-function bothTypes(schemaName: string): Json {
+function bothTypes(schemaName: string): Record<string, Json> {
   const content = { schema: reference(schemaName) };
   return { [JSON_TYPE]: content, [MSGPACK_TYPE]: content };
 }

@@ -36,6 +36,7 @@ export type RouteId =
   | "outcome"
   | "call"
   | "ready_jobs"
+  | "subscribe"
   | "cluster"
   | "traffic"
   | "add_member"
@@ -83,6 +84,8 @@ export interface Route {
   readonly idempotencyKey?: true | "asks";
   /** Whether the route may respond 202 with a `QueuedAnswer`. */
   readonly mayQueue?: true;
+  /** Whether `accept: text/event-stream` makes the route send a new result whenever the result changes. */
+  readonly mayStream?: true;
   readonly status: 200 | 201;
   /** The name of the response schema, or the media type if the response is neither JSON nor msgpack. */
   readonly response: SchemaName<typeof RESPONSE_SCHEMAS> | `${string}/${string}` | "object";

@@ -321,9 +321,11 @@ export const ROUTES: readonly Route[] = [
     method: "POST",
     path: `${DATABASE}/query`,
     needs: "read",
-    summary: "Run a read-only query. It is linearizable unless `level` or `as_of` is set",
+    summary: "Run a read-only query. It is linearizable unless `level` or `as_of` is set. " +
+      "With `accept: text/event-stream`, it is a live query",
     takes: "body",
     request: "QueryRequest",
+    mayStream: true,
     status: 200,
     response: "QueryAnswer",
     errors: READ,
@@ -362,10 +364,12 @@ export const ROUTES: readonly Route[] = [
     path: `${DATABASE}/call/{module}/{procedure}`,
     needs: "call",
     summary: "Call a module's procedure with the request body as its input. " +
-      "Read-only procedures can run on any node. If `level` is set, procedures that write are rejected",
+      "Read-only procedures can run on any node. If `level` is set, procedures that write are rejected. " +
+      "With `accept: text/event-stream`, a read-only procedure is a live query",
     takes: "body",
     request: "CallInput",
     query: "CallQuery",
+    mayStream: true,
     idempotencyKey: true,
     status: 200,
     response: "CallAnswer",
@@ -383,6 +387,19 @@ export const ROUTES: readonly Route[] = [
     status: 200,
     response: "ReadyJobsAnswer",
     errors: [...new Set([...BODY, ...LEADER, "queue_full" as const])],
+  },
+  {
+    id: "subscribe",
+    method: "POST",
+    path: "/v1/live",
+    needs: "token",
+    summary: "Stream the results of many live queries as server-sent events. " +
+      "Each subscription needs the same permission as its query or call",
+    takes: "body",
+    request: "LiveRequest",
+    status: 200,
+    response: "text/event-stream",
+    errors: [...BODY, "not_leader", "too_stale"],
   },
   {
     id: "outcome",

@@ -179,6 +179,32 @@ export const CreateDatabaseRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+const SUBSCRIPTION = {
+  database: DatabaseName,
+  hash: z.string().max(100).optional().describe(
+    "The hash of the result that the client already has. That result is not sent again",
+  ),
+};
+
+const QuerySubscription = StatementRequest.extend({ ...SUBSCRIPTION, rows: Rows });
+
+const CallSubscription = z.strictObject({
+  ...SUBSCRIPTION,
+  call: z.string().max(LIMITS.statementBytesMax).regex(/^[A-Za-z_]\w*\.[A-Za-z_]\w*$/, {
+    error: "must be MODULE.PROCEDURE, where names contain only letters, digits and _",
+  }),
+  input: z.string().default("null").describe("The procedure's input, as a string of tagged JSON"),
+});
+
+export const LiveRequestBody = z.strictObject({
+  subscriptions: z.array(z.union([QuerySubscription, CallSubscription])).min(1)
+    .max(LIMITS.subscriptionsPerStreamMax),
+  index: Index.default(0).describe(
+    "The minimum index of every result. To resume, send the highest index received so far",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
 export const RestoreAsOfRequestBody = z.strictObject({
   as_of: PointInTime.describe(
     "The point in time to restore. The database will include all changes up to it",
@@ -410,6 +436,7 @@ export const REQUEST_SCHEMAS = {
   BatchRequest: BatchRequestBody,
   CallInput,
   ReadyJobsRequest: ReadyJobsRequestBody,
+  LiveRequest: LiveRequestBody,
   CreateDatabaseRequest: CreateDatabaseRequestBody,
   RestoreAsOfRequest: RestoreAsOfRequestBody,
   BranchRequest: BranchRequestBody,

@@ -37,6 +37,7 @@ const BODIES: Readonly<Record<string, object>> = {
   rollback: { as_of: 1 },
   take_over_archive: { fingerprint: "1-a" },
   add_member: { raft_address: "127.0.0.1:1", http_address: "127.0.0.1:2" },
+  subscribe: { subscriptions: [{ database: "shop", sql: "SELECT 1" }] },
   create_token: { role: "monitor" },
 };
 

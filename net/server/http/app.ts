@@ -41,6 +41,7 @@ import {
 } from "./handlers/databases.ts";
 import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
+import { subscribe } from "./handlers/live.ts";
 import { query } from "./handlers/query.ts";
 import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
 import { acknowledge, deleteConsumer, listConsumers } from "./handlers/consumers.ts";
@@ -130,6 +131,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   outcome,
   call,
   ready_jobs: readyJobs,
+  subscribe,
   cluster,
   traffic,
   add_member: addMember,

@@ -14,7 +14,7 @@ export interface ServerEvent {
   readonly type?: string | undefined;
   /** The position that a client sends back in `Last-Event-ID`. */
   readonly id?: number | string | undefined;
-  /** The parts of one line of UTF-8 text, such as JSON. They must not contain line breaks. */
+  /** The parts of one JSON text. Line breaks in bytes become spaces, and strings must not contain any. */
   readonly data: readonly (Uint8Array | string)[];
 }
 
@@ -39,6 +39,7 @@ const HEADERS = [
 /** The interval between checks of each stream's token and of the node's readiness. */
 const TICK_MS = 1_000;
 const UTF8 = new TextEncoder();
+const [LF, CR, SPACE] = [0x0a, 0x0d, 0x20];
 const KEEPALIVE = ":\n\n";
 const DONE = { done: true, value: undefined } as const;
 
@@ -221,10 +222,18 @@ class EventStream implements AsyncIterator<Uint8Array> {
 function encodeEvents(events: readonly ServerEvent[]): Uint8Array {
   const parts = events.flatMap(({ type, id, data }) => [
     `${type === undefined ? "" : `event: ${type}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `,
-    ...data,
+    ...data.map(onOneLine),
     "\n\n",
   ]);
   return Buffer.concat(parts.map((part) => typeof part === "string" ? Buffer.from(part) : part));
+}
+
+/** A module can produce its own JSON. A line break in it would end the event and start a forged one. */
+function onOneLine(part: Uint8Array | string): Uint8Array | string {
+  if (typeof part === "string") return part;
+  const bytes = Buffer.from(part.buffer, part.byteOffset, part.length);
+  if (!bytes.includes(LF) && !bytes.includes(CR)) return part;
+  return part.map((byte) => byte === LF || byte === CR ? SPACE : byte);
 }
 
 function stopping(): NodeError {

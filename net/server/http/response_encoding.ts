@@ -38,20 +38,20 @@ export function acceptedFormat(accept: string | undefined): BodyFormat {
   return "json";
 }
 
-/** Whether the accept header lists CSV before JSON and msgpack. */
 export function acceptsCsv(accept: string | undefined): boolean {
-  if (accept === undefined || !accept.includes("text/csv")) return false;
-  const first = accept.split(",").filter((range) => !NO_WEIGHT.test(range)).map(mediaType)
-    .find((type) => type === "text/csv" || type === "application/json" || isMsgpack(type));
-  return first === "text/csv";
+  return prefers(accept, "text/csv");
 }
 
-/** Whether the accept header lists server-sent events with a nonzero weight. */
 export function acceptsEvents(accept: string | undefined): boolean {
-  if (accept === undefined || !accept.includes("text/event-stream")) return false;
-  return accept.split(",").some((range) =>
-    mediaType(range) === "text/event-stream" && !NO_WEIGHT.test(range)
-  );
+  return prefers(accept, "text/event-stream");
+}
+
+/** Whether the accept header lists `wanted` before JSON and msgpack. */
+function prefers(accept: string | undefined, wanted: string): boolean {
+  if (accept === undefined || !accept.includes(wanted)) return false;
+  const first = accept.split(",").filter((range) => !NO_WEIGHT.test(range)).map(mediaType)
+    .find((type) => type === wanted || type === "application/json" || isMsgpack(type));
+  return first === wanted;
 }
 
 export function encodeBody(

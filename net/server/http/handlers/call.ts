@@ -4,6 +4,8 @@ import { mayCall } from "../../../common/principal.ts";
 import { CallQuery, toLevel } from "../../api/schemas.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
+import { acceptsEvents } from "../response_encoding.ts";
+import { streamQuery } from "./live.ts";
 import { handleQuery } from "./query.ts";
 import { write } from "./write.ts";
 
@@ -29,10 +31,16 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     rowShape: "arrays",
   } as const;
   const input = await exchange.input();
-  if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
   const parameters = [input];
-  const query = () =>
-    handleQuery(exchange, { ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
+  const asQuery = () => ({ ...request, sql, parameters, index, maxAgeMs, ...toLevel({ level, as_of }) });
+  if (acceptsEvents(exchange.request.headers.get("accept"))) {
+    if (waitMs !== undefined || dry_run === "true") {
+      throw notStreamed(waitMs === undefined ? "dry_run" : "wait_ms");
+    }
+    return await streamQuery(exchange, { ...asQuery(), format: "procedure_json" });
+  }
+  if (waitMs !== undefined) await waitForJobs(exchange, callText(module, procedure), input, waitMs);
+  const query = () => handleQuery(exchange, asQuery());
   const asWrite = { ...request, kind: "execute", statements: [{ sql, parameters }] } as const;
   if (dry_run === "true") return await write(exchange, { ...asWrite, isDry: true });
   if (level !== undefined || as_of !== undefined) return await query();
@@ -42,6 +50,11 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     query,
     () => write(exchange, asWrite),
   );
+}
+
+function notStreamed(field: string): NodeError {
+  const message = `Cannot combine ${field} with accept: text/event-stream; remove one of them`;
+  return new NodeError("bad_request", message, { field });
 }
 
 /**

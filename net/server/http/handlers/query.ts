@@ -1,9 +1,10 @@
 import type { QueryRequest, QueryResponse } from "../../../../core/service/sql.ts";
 import { QueryRequestBody } from "../../api/schemas.ts";
-import { acceptsCsv } from "../response_encoding.ts";
+import { acceptsCsv, acceptsEvents } from "../response_encoding.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { withPlace } from "../../../common/error_position.ts";
+import { streamQuery } from "./live.ts";
 
 const CSV_HEADER = "content-type: text/csv; charset=utf-8; header=present";
 
@@ -11,7 +12,7 @@ const CSV_HEADER = "content-type: text/csv; charset=utf-8; header=present";
 export async function query(exchange: Exchange): Promise<HttpResponse> {
   const database = exchange.database;
   const body = await exchange.body(QueryRequestBody);
-  const isCsv = acceptsCsv(exchange.request.headers.get("accept"));
+  const accept = exchange.request.headers.get("accept");
   const request: QueryRequest = {
     database,
     sql: body.sql,
@@ -21,9 +22,10 @@ export async function query(exchange: Exchange): Promise<HttpResponse> {
     maxAgeMs: body.max_age_ms,
     asOf: body.asOf,
     timeoutMs: body.timeout_ms,
-    format: isCsv ? "csv" : exchange.format,
+    format: acceptsCsv(accept) ? "csv" : exchange.format,
     rowShape: body.rows,
   };
+  if (acceptsEvents(accept)) return await streamQuery(exchange, { ...request, format: "json" });
   return await handleQuery(exchange, request);
 }
 

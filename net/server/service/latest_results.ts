@@ -1,0 +1,83 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Live, LiveRequest, LiveUpdate } from "../../../core/service/live.ts";
+import type { EncodedFields } from "../../../core/sql/values.ts";
+import { withPlace } from "../../common/error_position.ts";
+import type { PendingResponses } from "./pending_responses.ts";
+
+/** A new result, or the error that ended the subscription. */
+export type Outcome = (LiveUpdate & { readonly result: EncodedFields }) | NodeError;
+
+/** The size up to which `take` combines results. A larger result is returned alone. */
+const BATCH_BYTES_MAX = 32 * 1024;
+
+/**
+ * The subscriptions of one client connection. A new result replaces one that the client has not taken yet, so
+ * a slow client holds at most one result per subscription. Those results count toward the response budget.
+ */
+export class LatestResults {
+  readonly #responses: PendingResponses;
+  /** The functions that stop the active subscriptions, by position. */
+  readonly #active = new Map<number, () => void>();
+  /** The outcomes by position, in the order in which they began to wait. */
+  readonly #pending = new Map<number, Outcome>();
+  #wake: (() => void) | undefined;
+
+  constructor(node: Live, requests: readonly LiveRequest[], responses: PendingResponses) {
+    this.#responses = responses;
+    for (const [position, request] of requests.entries()) {
+      const stop = node.live(request, (update) => {
+        if (update instanceof NodeError) this.#put(position, withPlace(update, [request]) as NodeError);
+        else if (update.result !== undefined) this.#put(position, { ...update, result: update.result });
+      });
+      this.#active.set(position, stop);
+    }
+  }
+
+  /**
+   * Waits for outcomes and returns them with the positions of their requests. Returns undefined once every
+   * subscription has ended.
+   */
+  async take(): Promise<(readonly [number, Outcome])[] | undefined> {
+    while (this.#pending.size === 0) {
+      if (this.#active.size === 0) return undefined;
+      await new Promise<void>((resolve) => this.#wake = resolve);
+    }
+    const taken: (readonly [number, Outcome])[] = [];
+    let bytes = 0;
+    for (const [position, outcome] of this.#pending) {
+      if (taken.length > 0 && bytes + bytesOf(outcome) > BATCH_BYTES_MAX) break;
+      bytes += bytesOf(outcome);
+      taken.push([position, outcome]);
+      this.#pending.delete(position);
+    }
+    this.#responses.bytes -= bytes;
+    return taken;
+  }
+
+  readonly close = (): void => {
+    for (const stop of this.#active.values()) stop();
+    for (const outcome of this.#pending.values()) this.#responses.bytes -= bytesOf(outcome);
+    this.#active.clear();
+    this.#pending.clear();
+    this.#wake?.();
+  };
+
+  #put(position: number, given: Outcome): void {
+    const responses = this.#responses;
+    responses.bytes -= bytesOf(this.#pending.get(position));
+    const outcome = given instanceof NodeError
+      ? given
+      : responses.refusal() ?? responses.queryRejection(bytesOf(given)) ?? given;
+    if (outcome instanceof NodeError) {
+      this.#active.get(position)?.();
+      this.#active.delete(position);
+    }
+    responses.bytes += bytesOf(outcome);
+    this.#pending.set(position, outcome);
+    this.#wake?.();
+  }
+}
+
+function bytesOf(outcome: Outcome | undefined): number {
+  return outcome === undefined || outcome instanceof NodeError ? 0 : outcome.result.bytes.length;
+}

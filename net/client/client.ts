@@ -23,6 +23,7 @@ import type { CompatibilityChange, DatabaseCompatibility } from "../common/compa
 import { Database, type DatabaseDefaults } from "./database.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
+import { LiveConnection } from "./live/live_connection.ts";
 import type { Migration } from "./migrate.ts";
 import { matchDatabases } from "./database_patterns.ts";
 import { type DatabaseMigration, migrateAll, type MigrateAllOptions } from "./migrate_all.ts";
@@ -121,7 +122,7 @@ export function clientDeps(
   return { topology, runner, defaults };
 }
 
-/** A client for one cluster. It holds no sockets and does not need to be closed. */
+/** A client for one cluster. It keeps a connection open only while it has live queries. */
 export class Client {
   readonly #topology: Topology;
   readonly #runner: CallRunner;
@@ -150,6 +151,11 @@ export class Client {
   /** Makes later queries at level `index` see at least this log index. */
   sawIndex(index: number): void {
     this.#runner.sawIndex(index);
+  }
+
+  /** Ends all live queries and watched procedures. Other calls are unaffected, and the client remains usable. */
+  close(): void {
+    LiveConnection.close(this.#runner);
   }
 
   /** The known node URLs and the last known leader. */

@@ -7,7 +7,6 @@ import {
   toNodeTimeoutMs,
   toPointInTime,
   toStatement,
-  vacuums,
 } from "./values/call_arguments.ts";
 import type { Json } from "./calls/attempt.ts";
 import { type Cache, cacheOf } from "./jobs/cache.ts";
@@ -32,7 +31,9 @@ import {
   toRestoreAsOfResult,
   toRollbackResult,
 } from "./values/past.ts";
-import type { ModuleCalls } from "./procedures/procedure_types.ts";
+import { LiveConnection } from "./live/live_connection.ts";
+import { LiveRows, type LiveTarget } from "./live/live_query.ts";
+import type { LiveOptions, LiveQuery, WatchableModule } from "./live/live_types.ts";
 import { query, queryInto, type QueryTarget } from "./query_calls.ts";
 import { migrate, type Migration, toSteps } from "./migrate.ts";
 import type {
@@ -58,6 +59,7 @@ import type {
   WriteOptions,
   WriteOutcome,
 } from "./values/row_types.ts";
+import { write } from "./write_calls.ts";
 import { runTransaction, type Transaction } from "./transactions/transaction.ts";
 import { invalidArgument, isWalraftError, toWalraftError, type WalraftError } from "./walraft_error.ts";
 
@@ -110,6 +112,10 @@ export class Database {
     return { runner: this.#runner, defaults: this.#defaults, path: this.#path };
   }
 
+  get #liveTarget(): LiveTarget {
+    return { connection: LiveConnection.of(this.#runner, this.#defaults.timeoutMs), owner: this };
+  }
+
   /** The highest log index that this client has seen in any database. */
   get lastIndex(): number {
     return this.#runner.seenIndex;
@@ -130,8 +136,10 @@ export class Database {
     return new Consumers(this.#target);
   }
 
-  /** Does nothing, since an HTTP client has no sockets to close. */
-  close(): void {}
+  /** Ends the live queries and watched procedures that were started through this handle. */
+  close(): void {
+    LiveConnection.close(this.#runner, this);
+  }
 
   /** Runs one read-only statement. A statement that writes fails with `read_only`. */
   query(
@@ -167,6 +175,29 @@ export class Database {
     await queryInto(this.#target, toStatement(text, undefined), options, openSink);
   }
 
+  /**
+   * Returns a query's rows now and whenever they change: `for await (const rows of db.live(sql`…`))`. A slow
+   * loop receives only the latest rows. If a node fails, the query continues on another node.
+   */
+  live(
+    text: string | SqlQuery<object>,
+    params: SqlParameters | undefined,
+    options: LiveOptions & { readonly rows: "arrays" },
+  ): LiveQuery<SqlRowArray>;
+  live<Row extends object = SqlRow>(
+    text: SqlText<Row>,
+    params?: SqlParameters,
+    options?: LiveOptions,
+  ): LiveQuery<Row>;
+  live<Row extends object = SqlRow>(
+    text: SqlText<Row>,
+    params?: SqlParameters,
+    options: LiveOptions = {},
+  ): LiveQuery<Row> {
+    checkOptions("live", options);
+    return new LiveRows<Row>(this.#liveTarget, toStatement(text, params), options);
+  }
+
   /** Returns the first row of a query, or undefined. The whole result is fetched, so add LIMIT 1. */
   async first<Row extends object = SqlRow>(
     text: SqlText<Row>,
@@ -183,7 +214,7 @@ export class Database {
     options: WriteOptions = {},
   ): Promise<ExecuteResult<Row>> {
     const body = toStatementJson(toStatement(text, params), "params");
-    const response = await this.#write("execute", body, options);
+    const response = await write(this.#target, "execute", body, options);
     return {
       ...toStatementResult<Row>(response, options),
       index: toNumber(response.index),
@@ -224,7 +255,7 @@ export class Database {
       // Omit this field when it has its default value, because older nodes reject it.
       ...(foreignKeys === "on" ? {} : { foreign_keys: foreignKeys }),
     };
-    const response = await this.#write("batch", body, options);
+    const response = await write(this.#target, "batch", body, options);
     return {
       results: ((response.results ?? []) as Json[]).map((result) => toStatementResult<Row>(result, options)),
       index: toNumber(response.index),
@@ -236,10 +267,11 @@ export class Database {
 
   /**
    * Returns a deployed module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`.
-   * Each call runs on the server as one transaction and is retried like a write.
+   * Each call runs on the server as one transaction and is retried like a write. A read-only procedure can
+   * also be watched: `const stop = board.list.watch({ status: "todo" }, render)`.
    */
-  module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): ModuleCalls<Deployed> {
-    return databaseCalls(this.#target, name, options);
+  module<Deployed = UnknownModule>(name: string, options: ModuleCallOptions = {}): WatchableModule<Deployed> {
+    return databaseCalls<Deployed>({ ...this.#target, live: this.#liveTarget }, name, options);
   }
 
   /**
@@ -286,7 +318,7 @@ export class Database {
     const list = Array.isArray(statements) ? statements : [statements];
     const body = { statements: toStatementList(list), queued: true };
     const idempotencyKey = options.idempotencyKey ?? this.#runner.runtime.newIdempotencyKey();
-    await this.#write("batch", body, { ...options, idempotencyKey });
+    await write(this.#target, "batch", body, { ...options, idempotencyKey });
     return idempotencyKey;
   }
 
@@ -319,36 +351,6 @@ export class Database {
       default:
         return { state: state === "waiting" ? "waiting" : "not_done" };
     }
-  }
-
-  #write(call: "execute" | "batch", fields: Json, options: WriteOptions): Promise<Json> {
-    checkOptions(call, options);
-    const { idempotencyKey: chosen, guard, dryRun = false } = options;
-    const mayHaveKey = !dryRun && (typeof fields.sql !== "string" || !vacuums(fields.sql));
-    const makesKey = chosen === undefined && this.#defaults.idempotencyKeys && mayHaveKey;
-    const key = makesKey ? this.#runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
-    const timeoutMs = options.timeoutMs ?? this.#defaults.timeoutMs;
-    // Serialize once, because every attempt with the same idempotency key must have the same body.
-    const text = JSON.stringify({
-      ...fields,
-      // Send these only when set, because older nodes reject them.
-      ...(guard === true ? { guard } : {}),
-      ...(dryRun ? { dry_run: true } : {}),
-      rows: "arrays",
-      timeout_ms: toNodeTimeoutMs(timeoutMs),
-    });
-    return this.#runner.run({
-      method: "POST",
-      path: `${this.#path}/${call}`,
-      body: () => text,
-      marksReals: options.integers === "bigint",
-      isWrite: !dryRun,
-      idempotencyKey: key,
-      repeat: key === undefined && !dryRun ? "if_refused" : "always",
-      purpose: "leader",
-      timeoutMs,
-      signal: options.signal,
-    });
   }
 
   /**

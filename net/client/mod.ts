@@ -21,6 +21,7 @@ export type { ModuleCallOptions, PrintOptions, UnknownModule } from "./module_ca
 export type { ModuleCalls } from "./procedures/procedure_types.ts";
 export type { InputIssue, WithInternal } from "./procedures/procedure_types.ts";
 export { asProcedureError, type ThrownError } from "./thrown_errors.ts";
+export type * from "./live/live_types.ts";
 export type { Transaction, TransactionCallOptions } from "./transactions/transaction.ts";
 export type { Cache } from "./jobs/cache.ts";
 export type { Job } from "./jobs/job.ts";

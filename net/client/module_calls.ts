@@ -1,6 +1,8 @@
 /** Exposes a module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`. */
 import type { CallRunner } from "./calls/call_runner.ts";
 import type { DatabaseDefaults } from "./database.ts";
+import { type LiveTarget, subscribe } from "./live/live_query.ts";
+import type { WatchableModule, WatchOptions } from "./live/live_types.ts";
 import type { Module, ModuleCalls, ProcedureDatabase } from "./procedures/procedure_types.ts";
 import { toNodeTimeoutMs, toPointInTime } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
@@ -35,26 +37,35 @@ export interface CallAnswer {
   readonly printed?: string | null;
 }
 
-/** @param call sends the JSON-encoded input to a procedure */
+/**
+ * @param call sends the JSON-encoded input to a procedure
+ * @param watch implements each procedure's `watch` method, if there is one
+ */
 export function moduleCalls<Deployed>(
   call: (procedure: string, input: string) => Promise<CallAnswer>,
-  { onPrinted }: PrintOptions,
+  options: PrintOptions,
+  watch?: (procedure: string, given: readonly unknown[]) => () => void,
 ): ModuleCalls<Deployed> {
-  const run = async (procedure: string, input: unknown): Promise<unknown> => {
-    const { result, printed } = await call(procedure, toInputText(procedure, input, "input"));
-    if (typeof printed === "string") onPrinted?.(printed);
-    return unpack(result);
+  const toMethod = (procedure: string) => {
+    const method = async (input?: unknown): Promise<unknown> =>
+      toResult(await call(procedure, toInputText(procedure, input, "input")), options);
+    return Object.assign(method, watch && { watch: (...given: unknown[]) => watch(procedure, given) });
   };
   const methods = new Map<string, (input?: unknown) => Promise<unknown>>();
   return new Proxy({}, {
     get(_, name) {
       // `await` looks up a `then` property on every object, so that name must not be treated as a procedure.
       if (typeof name === "symbol" || name === "then") return undefined;
-      const method = methods.get(name) ?? ((input?: unknown) => run(name, input));
+      const method = methods.get(name) ?? toMethod(name);
       methods.set(name, method);
       return method;
     },
   }) as ModuleCalls<Deployed>;
+}
+
+function toResult({ result, printed }: CallAnswer, { onPrinted }: PrintOptions): unknown {
+  if (typeof printed === "string") onPrinted?.(printed);
+  return unpack(result);
 }
 
 /**
@@ -77,20 +88,21 @@ export interface DatabaseCallDeps {
   readonly defaults: DatabaseDefaults;
   /** The database's URL path. */
   readonly path: string;
+  readonly live: LiveTarget;
 }
 
 /** Implements `Database.module`. */
 export function databaseCalls<Deployed>(
-  { runner, defaults, path }: DatabaseCallDeps,
+  { runner, defaults, path, live }: DatabaseCallDeps,
   module: string,
   options: ModuleCallOptions,
-): ModuleCalls<Deployed> {
+): WatchableModule<Deployed> {
   checkOptions("module", options);
   const { idempotencyKey: chosen, signal, timeoutMs = defaults.timeoutMs } = options;
   const level = levelOf(options, runner);
   const isRead = level !== "";
   const makesKey = !isRead && chosen === undefined && defaults.idempotencyKeys;
-  return moduleCalls(async (procedure, input) => {
+  const call = async (procedure: string, input: string): Promise<CallAnswer> => {
     const key = makesKey ? runner.runtime.newIdempotencyKey() : chosen === false ? undefined : chosen;
     const name = [module, procedure].map(encodeURIComponent).join("/");
     const response = await runner.run({
@@ -105,7 +117,33 @@ export function databaseCalls<Deployed>(
       signal,
     });
     return response as unknown as CallAnswer;
-  }, options);
+  };
+  const watch = (procedure: string, given: readonly unknown[]) =>
+    watchCall(live, `${module}.${procedure}`, options, given);
+  return moduleCalls<Deployed>(call, options, watch) as WatchableModule<Deployed>;
+}
+
+/** @param given the arguments of `watch`, whose input is optional */
+function watchCall(
+  target: LiveTarget,
+  call: string,
+  handleOptions: ModuleCallOptions,
+  given: readonly unknown[],
+): () => void {
+  const [input, listener, rest = {}] = typeof given[0] === "function" ? [undefined, ...given] : given;
+  if (typeof listener !== "function" || typeof rest !== "object" || rest === null) {
+    throw invalidArgument(`Cannot watch ${call}: use watch(input, listener, { onError })`);
+  }
+  if (handleOptions.asOf !== undefined) {
+    throw invalidArgument(`Cannot watch ${call}: a result from the past never changes; remove asOf`);
+  }
+  checkOptions("watch", rest);
+  const { onError = (error) => void Promise.reject(error), signal }: WatchOptions = rest;
+  return subscribe(target, {
+    fields: { call, input: toInputText(call, input, "input") },
+    onResult: (event) => listener(toResult(event as unknown as CallAnswer, handleOptions)),
+    onEnd: (error) => error && onError(error),
+  }, [signal, handleOptions.signal]);
 }
 
 /** Returns the query string parameters for the read level, or "" if none is set. */

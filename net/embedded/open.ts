@@ -28,7 +28,8 @@ class NodeClient extends Client implements EmbeddedNode {
     this.#node = node;
   }
 
-  close(): Promise<void> {
+  override close(): Promise<void> {
+    super.close();
     return this.#closed ??= this.#node.stop();
   }
 }

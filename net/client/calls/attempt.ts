@@ -38,6 +38,8 @@ export interface Call {
   readonly repeat: "always" | "if_refused" | "never";
   /** `leader` tries the leader first. `any` spreads calls over all nodes. */
   readonly purpose: "leader" | "any";
+  /** The node to try first, regardless of `purpose`. */
+  readonly preferred?: string | undefined;
   /** The timeout for the whole call, including retries and backoff. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;

@@ -32,6 +32,8 @@ const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
 const DISCOVERY_MS_MAX = 2_000;
 
+const EVENTS = "text/event-stream";
+
 const DISCOVERY: Call = {
   method: "GET",
   path: "/v1/cluster",
@@ -64,6 +66,8 @@ export class CallRunner {
   readonly #cluster = new KnownCluster();
   readonly #probes: Probes;
   #seenIndex = 0;
+  /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
+  #streamUrl: string | undefined;
   #lastDiscoveryMs = Number.NEGATIVE_INFINITY;
   /** Set if the token may not list the nodes, as with an end user's token. */
   #isDiscoveryForbidden = false;
@@ -106,10 +110,14 @@ export class CallRunner {
    * retried like any other call. If the stream fails later, the caller decides whether to open another, which
    * then prefers a different node.
    *
+   * @param staysOnNode whether to prefer the node that served the previous stream, unless that stream failed
    * @throws WalraftError for every failure
    */
-  async *events(call: Call): AsyncGenerator<ReceivedEvent, void, undefined> {
-    const { url, response } = await this.#run({ ...call, accept: "text/event-stream" }, true);
+  async *events(call: Call, staysOnNode = false): AsyncGenerator<ReceivedEvent, void, undefined> {
+    const preferred = staysOnNode ? this.#streamUrl : undefined;
+    this.#streamUrl = undefined;
+    const { url, response } = await this.#run({ ...call, accept: EVENTS, preferred }, true);
+    this.#streamUrl = url;
     const { runtime } = this;
     try {
       yield* readEvents(response as Response, {
@@ -118,6 +126,7 @@ export class CallRunner {
         startTimer: (ms, callback) => runtime.startTimer(ms, callback),
       });
     } catch (error) {
+      this.#streamUrl = undefined;
       this.#learnFrom(url, error as WalraftError);
       throw error;
     }
@@ -140,7 +149,8 @@ export class CallRunner {
     progress.token = typeof token === "function" ? await this.#requestToken(token, progress) : token;
     for (;;) {
       if (signal.aborted) throw cancelled(progress);
-      if (call.purpose === "leader") await this.#maybeDiscover(progress);
+      // A stream must know the other nodes before its own node fails.
+      if (call.purpose === "leader" || call.accept === EVENTS) await this.#maybeDiscover(progress);
       const remainingMs = this.#remainingMs(progress);
       if (remainingMs <= 0) throw timedOut(progress, this.#topology.urls);
       const url = this.#nextNode(progress);
@@ -255,7 +265,8 @@ export class CallRunner {
    * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
    * returns the best of them.
    */
-  #nextNode({ call, tried }: Progress): string {
+  #nextNode({ call, tried, attempts }: Progress): string {
+    if (call.preferred !== undefined && attempts === 0) return call.preferred;
     const order = this.#topology.order(call.purpose, this.runtime.nowMs());
     return (order.find((url) => !tried.has(url)) ?? order[0]) as string;
   }

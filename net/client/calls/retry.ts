@@ -93,7 +93,7 @@ export function lacksListRange({ message, details: { unrecognized } }: NodeFailu
 }
 
 /** Returns the backoff. Half of it is random, so that clients that failed together do not retry together. */
-function pauseMs(attempts: number, random: number): number {
+export function pauseMs(attempts: number, random: number): number {
   const whole = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(attempts - 1, 10));
   return Math.round(whole / 2 + whole / 2 * random);
 }

@@ -19,6 +19,8 @@ const DRY_RUN = ["dryRun"];
 const METHODS = {
   connect: [["idempotencyKeys", "discover"]],
   query: [[...ROWS, ...READ]],
+  live: [ROWS, READ],
+  watch: [["onError"]],
   execute: [[...ROWS, ...WRITE], ["asOf"]],
   run: [[...ROWS, ...READ, ...WRITE]],
   batch: [[...ROWS, ...WRITE, "foreignKeys"], ["asOf"]],

@@ -60,6 +60,7 @@ export class WireDatabase extends Database {
 
   /** Closes the sockets. Calls in flight fail. */
   override close(): void {
+    super.close();
     this.#sockets.close();
   }
 }

@@ -56,6 +56,7 @@ export class LocalDatabase extends Database {
   }
 
   override close(): void {
+    super.close();
     this.#node.close();
   }
 }

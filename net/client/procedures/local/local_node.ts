@@ -7,6 +7,7 @@ import type { Fetch } from "../../calls/runtime.ts";
 import { toWalraftError } from "../../walraft_error.ts";
 import type { Module } from "../procedure_types.ts";
 import { LocalClock } from "./local_clock.ts";
+import { liveResponse } from "./local_live.ts";
 import { LocalModules } from "./local_modules.ts";
 import { LocalPipeline, type PipelineRequest } from "./local_pipeline.ts";
 import { type LocalResult, LocalSqlite, type LocalStatement, rowObjects } from "./sqlite.ts";
@@ -28,7 +29,7 @@ export class LocalNode {
   readonly #pipeline: LocalPipeline;
   /** The number of requests that may have changed data. It serves as the Raft log index. */
   #index = 0;
-  /** Callbacks that wake waiting workers after each write. */
+  /** Callbacks that wake waiting workers and live queries after each write. */
   readonly #waiting = new Set<() => void>();
 
   constructor(path: string, modules: { readonly [name: string]: Module }) {
@@ -58,6 +59,7 @@ export class LocalNode {
     const { pathname, searchParams } = new URL(url);
     const [, , , , ...call] = pathname.split("/").map(decodeURIComponent);
     const text = String(body ?? "null");
+    if (pathname === "/v1/live") return this.#live(text, caller);
     try {
       if (call[0] === "call" && searchParams.has("wait_ms")) {
         await this.#wait(text, Number(searchParams.get("wait_ms")), signal ?? undefined);
@@ -74,6 +76,14 @@ export class LocalNode {
       return Response.json(toErrorBody(known), { status: 400 });
     }
   };
+
+  #live(body: string, caller: Caller): Response {
+    const read = async (path: string, body: string): Promise<Response> => {
+      await this.#pipeline.ended();
+      return await this.fetchAs(caller)(`http://local.invalid/v1/databases/local/${path}`, { body });
+    };
+    return liveResponse(body, { read, waiting: this.#waiting });
+  }
 
   async #respond(
     [kind, ...names]: readonly string[],

@@ -1,0 +1,243 @@
+/** Carries all of a client's subscriptions on one `POST /v1/live` stream. */
+import type { Call, Json } from "../calls/attempt.ts";
+import type { CallRunner } from "../calls/call_runner.ts";
+import { parseEventData, streamLost, toEventError } from "../calls/event_reader.ts";
+import { pauseMs } from "../calls/retry.ts";
+import { invalidArgument, type WalraftError } from "../walraft_error.ts";
+
+export interface Subscription {
+  /** The database and the query or call, as fields of the request. */
+  readonly fields: Json;
+  /** The handle whose `close` ends this subscription. */
+  readonly owner: object;
+  /** @param text the JSON text of `result`, for callers that must parse it differently */
+  onResult(result: Json, text: string): void;
+  /** Called once, unless the caller ended the subscription. There is no error if it was ended by `close`. */
+  onEnd(error?: WalraftError): void;
+}
+
+interface Progress {
+  readonly startMs: number;
+  /** The hash of the last result. It is undefined until the first result arrives. */
+  hash: string | undefined;
+}
+
+interface Stream {
+  readonly end: AbortController;
+  readonly startMs: number;
+  /** The subscriptions in the order of the request. Events refer to them by position. */
+  listed: readonly Subscription[];
+  /** Whether a subscription failed in a way that another node or a later attempt may fix. */
+  needsRetry: boolean;
+}
+
+/** The most that a node accepts on one stream. */
+const SUBSCRIPTIONS_MAX = 1_000;
+/** The delay before the stream is reopened for a new subscription. It combines those that start together. */
+const ADD_DELAY_MS = 1;
+/**
+ * The delay before the stream is reopened without an ended subscription. It is also how long a stream that
+ * owes first results is kept, so that frequent changes cannot prevent all results.
+ */
+const SETTLE_MS = 1_000;
+const SETTLE_CHECK_MS = 10;
+/** A stream that lasted this long resets the backoff. */
+const STABLE_MS = 5_000;
+/** Errors that only a change of configuration can fix. */
+const MISCONFIGURED: ReadonlySet<string> = new Set(["tls_error", "origin_refused"]);
+
+const CONNECTIONS = new WeakMap<CallRunner, LiveConnection>();
+
+/**
+ * The node keeps no state between streams. When the set of subscriptions changes or the stream fails, this
+ * class opens a new stream that lists every subscription with the hash of its last result. The request also
+ * carries the highest index that the client has seen, so results never go back in time.
+ */
+export class LiveConnection {
+  readonly #runner: CallRunner;
+  readonly #timeoutMs: number;
+  readonly #subscriptions = new Map<Subscription, Progress>();
+  #stream: Stream | undefined;
+  #reopening: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  /** The number of recent failures, which determines the backoff. */
+  #failures = 0;
+
+  constructor(runner: CallRunner, timeoutMs: number) {
+    this.#runner = runner;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Returns the connection of the client that owns `runner`. */
+  static of(runner: CallRunner, timeoutMs: number): LiveConnection {
+    const connection = CONNECTIONS.get(runner) ?? new LiveConnection(runner, timeoutMs);
+    CONNECTIONS.set(runner, connection);
+    return connection;
+  }
+
+  /** Ends the subscriptions of one owner, or all of the client's subscriptions. */
+  static close(runner: CallRunner, owner?: object): void {
+    const connection = CONNECTIONS.get(runner);
+    if (connection === undefined) return;
+    for (const subscription of [...connection.#subscriptions.keys()]) {
+      if (owner === undefined || subscription.owner === owner) connection.#end(subscription);
+    }
+  }
+
+  /**
+   * Starts a subscription and returns a function that ends it.
+   * @throws WalraftError invalid_argument if the client has too many subscriptions
+   */
+  subscribe(subscription: Subscription): () => void {
+    if (this.#subscriptions.size >= SUBSCRIPTIONS_MAX) {
+      throw invalidArgument(
+        `Cannot subscribe: this client already has ${SUBSCRIPTIONS_MAX} subscriptions; end some, or create another client`,
+      );
+    }
+    this.#subscriptions.set(subscription, { startMs: this.#nowMs, hash: undefined });
+    this.#reopenIn(ADD_DELAY_MS);
+    return () => {
+      if (this.#remove(subscription) && this.#stream?.listed.includes(subscription)) {
+        this.#reopenIn(SETTLE_MS);
+      }
+    };
+  }
+
+  get #nowMs(): number {
+    return this.#runner.runtime.nowMs();
+  }
+
+  #remove(subscription: Subscription): boolean {
+    if (!this.#subscriptions.delete(subscription)) return false;
+    if (this.#subscriptions.size === 0) {
+      this.#disconnect();
+      this.#failures = 0;
+    }
+    return true;
+  }
+
+  #end(subscription: Subscription, error?: WalraftError): void {
+    if (this.#remove(subscription)) isolated(() => subscription.onEnd(error));
+  }
+
+  #disconnect(): void {
+    this.#reopening?.cancel();
+    this.#stream?.end.abort();
+    this.#reopening = this.#stream = undefined;
+  }
+
+  /** Schedules a new stream, unless one is already due sooner. */
+  #reopenIn(delayMs: number): void {
+    const atMs = this.#nowMs + delayMs;
+    if (this.#subscriptions.size === 0 || (this.#reopening?.atMs ?? Infinity) <= atMs) return;
+    this.#reopening?.cancel();
+    this.#reopening = { atMs, cancel: this.#runner.runtime.startTimer(delayMs, () => this.#reopen()) };
+  }
+
+  #reopen(): void {
+    this.#reopening = undefined;
+    const old = this.#stream;
+    const isHealthy = old !== undefined && !old.needsRetry;
+    const isSettling = isHealthy && this.#nowMs < old.startMs + SETTLE_MS &&
+      (old.listed.length === 0 || old.listed.some((each) => this.#isWaiting(each)));
+    if (isSettling) return this.#reopenIn(SETTLE_CHECK_MS);
+    this.#disconnect();
+    this.#stream = { end: new AbortController(), startMs: this.#nowMs, listed: [], needsRetry: false };
+    void this.#read(this.#stream, isHealthy);
+  }
+
+  /** Whether the subscription is active and has had no result yet. */
+  #isWaiting(subscription: Subscription): boolean {
+    const progress = this.#subscriptions.get(subscription);
+    return progress !== undefined && progress.hash === undefined;
+  }
+
+  async #read(stream: Stream, staysOnNode: boolean): Promise<void> {
+    const call: Call = {
+      method: "POST",
+      path: "/v1/live",
+      body: () => this.#list(stream),
+      isWrite: false,
+      repeat: "always",
+      purpose: "any",
+      timeoutMs: this.#timeoutMs,
+      signal: stream.end.signal,
+    };
+    let failure: WalraftError;
+    try {
+      for await (const { type, data } of this.#runner.events(call, staysOnNode)) {
+        if (type === "message") this.#receive(stream, data);
+      }
+      failure = streamLost("the node closed it");
+    } catch (error) {
+      failure = error as WalraftError;
+    }
+    if (stream !== this.#stream) return;
+    this.#stream = undefined;
+    this.#onStreamFailure(stream, failure);
+    this.#retry(stream);
+  }
+
+  /** Builds the request body. Each attempt lists the subscriptions that are active at that time. */
+  #list(stream: Stream): string {
+    stream.listed = [...this.#subscriptions.keys()];
+    const subscriptions = [...this.#subscriptions].map(([{ fields }, { hash }]) => ({ ...fields, hash }));
+    return JSON.stringify({ index: this.#runner.seenIndex, subscriptions });
+  }
+
+  #receive(stream: Stream, text: string): void {
+    const event = parseEventData(text);
+    const subscription = stream.listed[event.subscription as number];
+    const progress = subscription && this.#subscriptions.get(subscription);
+    if (subscription === undefined || progress === undefined) return;
+    if (event.error === undefined) {
+      this.#runner.sawIndex(event.index as number);
+      // A result can change and change back before the node sends it.
+      if (progress.hash === event.hash) return;
+      progress.hash = String(event.hash);
+      return isolated(() => subscription.onResult(event, text));
+    }
+    const error = toEventError(event);
+    if (error.retry === "never" || this.#isOverdue(subscription)) this.#end(subscription, error);
+    else this.#retry(stream);
+  }
+
+  /** Ends the subscriptions that a new stream would not help. */
+  #onStreamFailure({ listed }: Stream, error: WalraftError): void {
+    const waiting = listed.filter((each) => this.#isWaiting(each));
+    let failed = listed;
+    // If the token expired during the stream, the next request may get a new one.
+    if (error.code === "unauthorized" && error.status === 200) failed = [];
+    else if (MISCONFIGURED.has(error.code)) failed = waiting;
+    else if (error.retry !== "never") failed = [...this.#subscriptions.keys()].filter(this.#isOverdue, this);
+    else {
+      // Blame the subscription that the error names, or else the new ones, which may have exceeded a limit.
+      const named = listed[Number(/^subscriptions\[(\d+)\]/.exec(error.details.field ?? "")?.[1])];
+      if (named !== undefined) failed = [named];
+      else if (waiting.length > 0) failed = waiting;
+      else if (listed.length === 0) failed = [...this.#subscriptions.keys()];
+    }
+    for (const subscription of failed) this.#end(subscription, error);
+  }
+
+  /** Whether the subscription has waited too long for its first result. Later results have no deadline. */
+  #isOverdue(subscription: Subscription): boolean {
+    return this.#isWaiting(subscription) &&
+      this.#nowMs - this.#subscriptions.get(subscription)!.startMs >= this.#timeoutMs;
+  }
+
+  #retry(stream: Stream): void {
+    if (stream.needsRetry) return;
+    stream.needsRetry = true;
+    if (this.#nowMs - stream.startMs > STABLE_MS) this.#failures = 0;
+    this.#reopenIn(pauseMs(++this.#failures, this.#runner.runtime.random()));
+  }
+}
+
+/** Runs application code. An exception becomes an unhandled rejection and does not affect other subscriptions. */
+function isolated(callback: () => void): void {
+  try {
+    callback();
+  } catch (error) {
+    void Promise.reject(error);
+  }
+}

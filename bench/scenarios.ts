@@ -1,5 +1,6 @@
 /** The scenarios that `deno task bench` runs after its other measurements. */
 import { run as csvImport } from "./import_bench.ts";
+import { run as live } from "./live_bench.ts";
 import { run as regions } from "./regions_bench.ts";
 import { run as restore } from "./restore_bench.ts";
 import { run as scans } from "./scans_bench.ts";
@@ -24,6 +25,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "spread", title: "Many small databases", run: spread },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
+  { name: "live", title: "Live queries", run: live },
   { name: "regions", title: "Nodes in different regions", run: regions },
   { name: "restore", title: "Restore from the archive", run: restore },
   { name: "import", title: "Import and export", run: csvImport },

@@ -173,3 +173,13 @@ Deno.test("consumers are limited per database and per cluster, and a full cluste
   await rejects(list(cluster, 1, "large"), { code: "database_not_found" });
   await cluster.close();
 });
+
+Deno.test("a spare sends consumers to the leader", async () => {
+  const cluster = await start(1);
+  const { node } = await cluster.add(2, { role: "spare" });
+  await cluster.until(() => node.isReady());
+  const redirect = { code: "not_leader", details: { leader: "127.0.0.1:8001" } };
+  await rejects(list(cluster, 2), redirect);
+  await rejects(cluster.finish(node.acknowledge("main", "search", undefined, MS)), redirect);
+  await cluster.close();
+});

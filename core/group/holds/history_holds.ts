@@ -52,6 +52,7 @@ export class HistoryHolds {
    * hold. Otherwise Infinity.
    */
   #unreadFrom: LogIndex = 0;
+  #wasRead = false;
   /** The published index at each of the last steps, oldest first. A node that just started keeps all it has. */
   readonly #window: LogIndex[] = new Array(LIMITS.feedWindowMs / STEP_MS + 1).fill(0);
   #nextStepMs = 0;
@@ -78,6 +79,7 @@ export class HistoryHolds {
   refresh(): void {
     this.#reader.refresh();
     this.#unreadFrom = this.#reader.isOutdated ? this.#reader.index : Infinity;
+    this.#wasRead ||= this.#unreadFrom > 0;
   }
 
   /** Call on every tick. */
@@ -106,7 +108,7 @@ export class HistoryHolds {
    * the table was never read, all history is kept.
    */
   stop(): void {
-    if (this.#reader.index > 0) this.#unreadFrom = Infinity;
+    if (this.#wasRead || this.#reader.index > 0) this.#unreadFrom = Infinity;
   }
 
   /**

@@ -19,6 +19,12 @@ export const CHANGES = clientCommand({
       defaultText: "the current index",
       help: "start after this position or log index; 0 starts with every row as an insert",
     },
+    {
+      kind: "text",
+      name: "consumer",
+      value: "NAME",
+      help: "start at this named consumer's position, and acknowledge the printed changes",
+    },
     { kind: "text", name: "until", value: "INDEX", help: "end at this log index" },
     { kind: "texts", name: "table", value: "TABLE", help: "include only this table; may be repeated" },
     { kind: "boolean", name: "follow", default: false, help: "keep waiting for changes until Ctrl-C" },
@@ -33,7 +39,7 @@ export const CHANGES = clientCommand({
 that was written several times may appear only once. After a reset, a copy of the data must be read again at
 the given index. The position for the next run is printed to standard error.`,
   read({ until, ...given }) {
-    if (given.after === undefined && !given.follow) {
+    if (given.after === undefined && given.consumer === undefined && !given.follow) {
       throw new UsageError("Specify --after POSITION for earlier changes, or --follow for new ones");
     }
     if (until === undefined || /^[1-9]\d{0,14}$/.test(until)) {
@@ -43,10 +49,11 @@ the given index. The position for the next run is printed to standard error.`,
   },
   endsBySignal: true,
   endsWithReader: true,
-  async run({ database, after, until, table, follow, json }, { client, output, signal }) {
+  async run({ database, after, consumer, until, table, follow, json }, { client, output, signal }) {
     const tables = table.length === 0 ? undefined : table;
     const feed = client.database(database).changes({
       after,
+      consumer,
       until,
       tables,
       follow,
@@ -58,7 +65,9 @@ the given index. The position for the next run is printed to standard error.`,
       output.stdout(batch.changes.map(json ? toJson : toText).join(""));
       position = batch.position;
     }
-    if (position !== undefined) output.stderr(`To continue, pass --after ${position}\n`);
+    if (position !== undefined && consumer === undefined) {
+      output.stderr(`To continue, pass --after ${position}\n`);
+    }
     return signal.aborted && !follow ? EXIT.interrupted : EXIT.ok;
   },
 });

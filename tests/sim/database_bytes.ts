@@ -1,4 +1,5 @@
 import { DatabaseSync } from "node:sqlite";
+import { presentAsView } from "../../core/pages/database_header.ts";
 
 /**
  * Opens a `.db` file in native SQLite. Returns the result of `integrity_check` and the items in the `list`
@@ -23,6 +24,30 @@ export function readList(
       return { integrity, items: rows.map(({ item }) => item) };
     } catch (error) {
       return { integrity: String(error), items: [] };
+    } finally {
+      database.close();
+    }
+  } finally {
+    Deno.removeSync(path);
+  }
+}
+
+/** Runs queries on a database's pages in native SQLite. Returns each query's rows as JSON, if its tables exist. */
+export function queryPages(pages: readonly Uint8Array[], queries: readonly string[]): (string | undefined)[] {
+  const path = Deno.makeTempFileSync({ suffix: ".db" });
+  try {
+    const bytes = joined(pages);
+    presentAsView(bytes, 1, pages.length);
+    Deno.writeFileSync(path, bytes);
+    const database = new DatabaseSync(path, { readOnly: true });
+    try {
+      return queries.map((sql) => {
+        try {
+          return JSON.stringify(database.prepare(sql).all().map(Object.values));
+        } catch (error) {
+          if (!String(error).includes("no such table")) throw error;
+        }
+      });
     } finally {
       database.close();
     }

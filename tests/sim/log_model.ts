@@ -1,6 +1,6 @@
 /**
- * A model of every database at every index, built from the committed Raft log. Archives, branches and
- * restores are compared with this model. The model keeps all history, and the only code that it shares with
+ * A model of every database at every index, built from the committed Raft log. Archives, branches,
+ * restores and live query results are compared with this model. The model keeps all history, and the only code that it shares with
  * the page store is the entry decoder.
  */
 import type { DatabaseId, LogIndex, Milliseconds } from "../../core/base/ids.ts";
@@ -21,9 +21,10 @@ export interface State {
   readonly index: LogIndex;
   /** The wall time of the leader that created the entry. */
   readonly wallMs: Milliseconds;
-  /** `id` and `sums` are undefined if the name no longer refers to a database. */
+  /** `id`, `sums` and `pages` are undefined if the name no longer refers to a database. */
   readonly id: DatabaseId | undefined;
   readonly sums: PageSums | undefined;
+  readonly pages: readonly Uint8Array[] | undefined;
 }
 
 interface ModelDatabase {
@@ -32,11 +33,9 @@ interface ModelDatabase {
   name: string;
   readonly pageSize: number;
   sums: PageSums;
-  /**
-   * The checksums, by page number, of the pages that an unfinished transaction has written so far. The
-   * transaction continues in the next entry.
-   */
-  unfinished: Map<number, number>;
+  pages: readonly Uint8Array[];
+  /** The pages that an unfinished transaction has written so far. It continues in the next entry. */
+  unfinished: Map<number, Uint8Array>;
 }
 
 /**
@@ -110,14 +109,21 @@ export class LogModel {
     const show = (name: string, database: ModelDatabase | undefined): void => {
       if (database === undefined) this.#named.delete(name);
       else this.#named.set(name, Object.assign(database, { name }));
-      const state = { index, wallMs: body.wallMs, id: database?.id, sums: database?.sums };
+      const state = {
+        index,
+        wallMs: body.wallMs,
+        id: database?.id,
+        sums: database?.sums,
+        pages: database?.pages,
+      };
       this.#states.set(name, [...this.statesOf(name), state]);
     };
     if (body.kind === "create" || body.kind === "branch") {
       const { name, pageSize } = body;
       const source = body.kind === "branch" ? this.#databases.get(body.sourceId) : undefined;
-      const sums = source?.sums ?? [sumOfPage(1, emptyDatabasePage(pageSize))];
-      const database = { id: index, name, pageSize, sums, unfinished: new Map() };
+      const pages = source?.pages ?? [emptyDatabasePage(pageSize)];
+      const sums = source?.sums ?? [sumOfPage(1, pages[0]!)];
+      const database = { id: index, name, pageSize, sums, pages, unfinished: new Map() };
       this.#databases.set(index, database);
       if (body.kind === "create" && !body.staged && !this.#named.has(name)) show(name, database);
       return;
@@ -150,21 +156,22 @@ export class LogModel {
 }
 
 function write(database: ModelDatabase, body: PagesBody, data: Uint8Array): void {
-  const { pageSize, sums } = database;
+  const { pageSize, sums, pages } = database;
   if (body.first) database.unfinished = new Map();
   const { unfinished } = database;
   body.pageNumbers.forEach((pageNumber, at) => {
     const offset = body.offsets[at] as number;
-    unfinished.set(pageNumber, sumOfPage(pageNumber, data.subarray(offset, offset + pageSize)));
+    unfinished.set(pageNumber, new Uint8Array(data.subarray(offset, offset + pageSize)));
   });
   if (!body.last) return;
   // Treat pages that were never written as zeros. SQLite skips writing a page if one transaction both
   // allocates and frees it.
-  const zeros = crc32(new Uint8Array(pageSize));
-  database.sums = Array.from(
+  const zeros = new Uint8Array(pageSize);
+  database.pages = Array.from(
     { length: body.pageCount },
-    (_, at) => unfinished.get(at + 1) ?? sums[at] ?? zeros,
+    (_, at) => unfinished.get(at + 1) ?? pages[at] ?? zeros,
   );
+  database.sums = database.pages.map((page, at) => page === pages[at] ? sums[at]! : sumOfPage(at + 1, page));
 }
 
 /**

@@ -19,6 +19,8 @@ const FEATURES = [
   "leadership_returned",
   "executor_replaced",
   "crash_after_vote",
+  "live result",
+  "live result unchanged",
   // The effects of quotas and cancellation on other operations.
   "group database_full",
   "append rate_limited",

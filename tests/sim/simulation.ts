@@ -13,6 +13,7 @@ import { checkRegister } from "./check_register.ts";
 import { readList } from "./database_bytes.ts";
 import { Faults, isExpected, wasRemoved } from "./faults.ts";
 import { History } from "./history.ts";
+import { LiveClients } from "./live_client.ts";
 import { LogModel, sumsOfFile } from "./log_model.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
@@ -103,6 +104,7 @@ class Simulation {
   readonly #pages = new PageChecker();
   readonly #model = new LogModel();
   readonly #archive: ArchiveChecker | undefined;
+  #live: LiveClients | undefined;
   readonly #onNote: OnNote;
 
   constructor(seed: number, plan: Plan, onNote: OnNote) {
@@ -181,6 +183,10 @@ class Simulation {
     }
     await this.#until("be ready", () => this.#allReady());
     await this.#until("create tables", this.#workload.prepare());
+    if (this.#plan.hasLiveQueries !== true) return;
+    // Use a separate generator, so that the subscribers do not change the other random choices.
+    const random = new SeededRandom(this.#seed + 1);
+    this.#live = new LiveClients(this.#cluster, this.#history, this.#model, random, this.#plan);
   }
 
   /** Advances the clock by one step and restarts stopped machines, as an operator would. */
@@ -207,7 +213,8 @@ class Simulation {
       if (atMs <= nowMs) void this.#boot(machine);
     }
     await this.#cluster.step();
-    if (hasPast(this.#plan)) this.#model.follow(machines);
+    if (hasPast(this.#plan) || this.#plan.hasLiveQueries) this.#model.follow(machines);
+    this.#live?.step();
   }
 
   async #pass(ms: Milliseconds): Promise<void> {
@@ -233,6 +240,7 @@ class Simulation {
   async #heal(): Promise<void> {
     this.#faults.healAll();
     this.#workload.end();
+    this.#live?.end();
     // An older version cannot join while the Raft log contains a branch or a rollback.
     if (hasPast(this.#plan)) this.#cluster.network.upgradeAll();
     await this.#until("respond to all clients", () => {
@@ -241,6 +249,7 @@ class Simulation {
       return this.#workload.openCount === 0;
     });
     await this.#until("be ready again", () => this.#allReady());
+    await this.#until("update its live queries", () => (this.#live?.outdated.length ?? 0) === 0);
     if (this.#plan.operations.quota > 0) {
       const [first] = this.#cluster.machines;
       await this.#again("lift its quotas", () => this.#workload.liftQuotas(first as Machine));
@@ -352,7 +361,7 @@ class Simulation {
       }`
     );
     const behind = this.#archive?.behind.map((name) => `the archive is behind with ${name}`) ?? [];
-    return [...machines, ...behind].join("; ");
+    return [...machines, ...behind, ...this.#live?.outdated ?? []].join("; ");
   }
 
   async #check(): Promise<void> {

@@ -133,6 +133,8 @@ export interface Plan {
   readonly hasExecutorTrouble: boolean;
   /** Whether half of the nodes use an older peer protocol version. */
   readonly hasOlderMembers: boolean;
+  /** Whether clients subscribe to live queries. */
+  readonly hasLiveQueries?: boolean;
   /** If omitted, the run has no archive. */
   readonly archive?: ArchivePlan;
 }
@@ -189,6 +191,7 @@ export function drawPlan(random: SeededRandom): Plan {
     faults: { ...plan.faults, ...storeFaults },
     operations: { ...first, ...later, ...operations, ...drawWeights(random, ["write_first"]) },
     ...archive === undefined ? {} : { archive },
+    hasLiveQueries: random.chance(0.3),
   };
 }
 

@@ -11,6 +11,7 @@ Deno.test("drawPlan() enables each fault, operation and feature in some runs but
     "remote transactions": (plan) => plan.hasRemoteTransactions,
     "executor trouble": (plan) => plan.hasExecutorTrouble,
     "older members": (plan) => plan.hasOlderMembers,
+    "live queries": (plan) => plan.hasLiveQueries === true,
     "an archive": (plan) => plan.archive !== undefined,
     "leadership that returns soon": (plan) => (plan.tuning.leadershipReturnMs ?? Infinity) < 1_000,
   };

@@ -19,6 +19,8 @@ import type { MessageFromExecutor, PagesJob, ReadJob, WriteResults } from "../..
 import { unpackResponses } from "../../core/executor/packed_results.ts";
 import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
 import { ExecutorCore } from "../../core/executor/executor_core.ts";
+import type { LiveJob, LiveOutcome, LiveOutcomes } from "../../core/executor/live_job.ts";
+import { fromBytes } from "../../core/codec/frames.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { SimDisk } from "./sim_disk.ts";
@@ -163,7 +165,11 @@ export class StoreFixture {
     return await this.#run(view, { sql: "", pages });
   }
 
-  async #run(view: View, what: Pick<ReadJob, "sql" | "pages">): Promise<Uint8Array> {
+  async runLiveJob(view: View, live: LiveJob): Promise<readonly LiveOutcome[]> {
+    return (fromBytes(await this.#run(view, { sql: "", live })) as LiveOutcomes).outcomes;
+  }
+
+  async #run(view: View, what: Pick<ReadJob, "sql" | "pages" | "live">): Promise<Uint8Array> {
     const { database } = view;
     this.#reader ??= new FeedCursor(database, "published");
     await this.#executor.handle({

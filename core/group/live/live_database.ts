@@ -70,6 +70,8 @@ export class LiveDatabase {
   #scannedMs: Milliseconds = -Infinity;
   #cancelScan: (() => void) | undefined;
   #unreadableSinceMs: Milliseconds | undefined;
+  /** Stops the `long` lane's job. */
+  #stopLong: AbortController | undefined;
 
   /** @param onEnd called if this node can no longer follow the database */
   constructor(name: string, deps: LiveDatabaseDeps, onEnd: (error: NodeError) => void) {
@@ -99,6 +101,7 @@ export class LiveDatabase {
   remove(key: string, entry: LiveEntry): void {
     this.entries.delete(key);
     this.#lanes[entry.lane].queue.delete(entry);
+    if (entry.state === "running" && entry.lane === "long") this.#stopLong?.abort();
     entry.state = "outdated";
     entry.release();
   }
@@ -196,10 +199,19 @@ export class LiveDatabase {
       ? queries[0]!
       : { sql: "live queries", parameters: [], timeoutMs: JOB_MAX.timeoutMs };
     const deadlineMs = clock.nowMs() + timeoutMs;
+    const signal = name === "long" ? (this.#stopLong = new AbortController()).signal : undefined;
     let view: View | undefined;
     try {
       view = reads.openView(this.#name);
-      const query = { sql, parameters, format: "live", rowShape: "arrays", deadlineMs, live } as const;
+      const query = {
+        sql,
+        parameters,
+        format: "live",
+        rowShape: "arrays",
+        deadlineMs,
+        signal,
+        live,
+      } as const;
       const { outcomes } = fromBytes((await pool.read(view, query)).bytes) as LiveOutcomes;
       this.#unreadableSinceMs = undefined;
       return outcomes;

@@ -6,6 +6,9 @@ import { Subscription } from "../../../tests/support/subscription.ts";
 import { TRUSTED_CALLER } from "../../base/caller.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../base/memory_budget.ts";
+import { fromBytes, toBytes } from "../../codec/frames.ts";
+import type { PoolQuery } from "../../executor/job.ts";
+import type { LiveOutcomes } from "../../executor/live_job.ts";
 import type { LiveRequest } from "../../service/live.ts";
 
 /** A cluster with the tables `a` and `b`. Subscriptions go to its last node. */
@@ -122,6 +125,33 @@ Deno.test("live results equal ordinary results after random writes", async () =>
   await cluster.close();
 });
 
+Deno.test("a slow live query is paced, delays no fast one, and is stopped when it loses its subscribers", async () => {
+  const cluster = await LiveCluster.open();
+  const { pool } = cluster.node(1).member;
+  const read = pool.read.bind(pool);
+  const slowSql = "SELECT count(*), 'slow' FROM a";
+  const slowJobs: PoolQuery[] = [];
+  // The slow query reports one second of CPU time, and its third job never ends.
+  pool.read = async (view, query) => {
+    if (query.live?.queries[0]?.sql !== slowSql) return await read(view, query);
+    if (slowJobs.push(query) === 3) await new Promise(() => {});
+    const fields = await read(view, query);
+    const [outcome] = (fromBytes(fields.bytes) as LiveOutcomes).outcomes;
+    return { ...fields, bytes: toBytes({ outcomes: [{ ...outcome, cpuMs: 1_000 }] }) };
+  };
+  const slow = await cluster.started(slowSql);
+  const fast = await cluster.started("SELECT count(*) FROM a");
+  for (let count = 1; count <= 14; count++) {
+    await cluster.change("INSERT INTO a (v) VALUES (1)");
+    deepStrictEqual(fast.rows, [[count]]);
+    if (count === 10) deepStrictEqual(slowJobs.map(({ live }) => live?.lane), ["unknown", "long"]);
+  }
+  deepStrictEqual([slow.rows, slowJobs.length], [[[1, "slow"]], 3]);
+  slow.stop();
+  await cluster.until(() => slowJobs[2]!.signal!.aborted, 50);
+  await cluster.close();
+});
+
 Deno.test("identical subscriptions share their runs, and a reconnect causes none", async () => {
   const cluster = await LiveCluster.open();
   const all = Array.from({ length: 50 }, () => cluster.subscribe("SELECT v FROM a"));
@@ -188,7 +218,7 @@ Deno.test("a live procedure call depends on its tables, its module and its calle
   await cluster.until(() => results() === '["new x"],[]');
   strictEqual((await cluster.started("CALL m.luck()")).error?.code, "statement_refused");
   strictEqual((await cluster.started("CALL m.add()")).error?.code, "read_only");
-  strictEqual((await cluster.started(`CALL cache.get('{"key":"k"}')`)).error?.retry, "never");
+  match((await cluster.started(`CALL cache.get('{"key":"k"}')`)).error!.message, /uses the current time/);
   await cluster.close();
 });
 

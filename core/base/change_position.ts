@@ -15,6 +15,9 @@ export interface ChangePlace {
   readonly skip: number;
 }
 
+/** The place before the first table. */
+export const FIRST_PLACE: ChangePlace = { root: 0, paths: [[0], [0]], skip: 0 };
+
 export interface ChangePosition {
   /** The reader has every change through this index. Index 0 stands for an empty database. */
   readonly from: LogIndex;

@@ -1,4 +1,4 @@
-import { formatPosition, parsePosition } from "../base/change_position.ts";
+import { FIRST_PLACE, formatPosition, parsePosition } from "../base/change_position.ts";
 import { NodeError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { SqlPool } from "../executor/pool.ts";
@@ -60,7 +60,10 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
     const { fields, next: place, isSchemaChanged } = fromBytes(bytes) as ChangesPart;
     if (isSchemaChanged) return reset("schema", to);
     const position = formatPosition(place ? { from, partial: { to, place } } : { from: to });
-    return { fields, position, index: to, hasMore: Boolean(place), isUnchanged };
+    const start = isUnchanged
+      ? undefined
+      : formatPosition({ from, partial: partial ?? { to, place: FIRST_PLACE } });
+    return { fields, start, position, index: to, hasMore: Boolean(place), isUnchanged };
   } finally {
     older?.close();
     newer.close();

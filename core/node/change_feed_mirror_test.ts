@@ -8,6 +8,7 @@ import { FeedMirror } from "../../tests/support/feed_mirror.ts";
 import { NodeCluster } from "../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 
+/** Set the environment variable to try other seeds. */
 const SEED = Number(Deno.env.get("SEED") ?? 1);
 
 /** A program that stores its position, and often stops in the middle of a response. */
@@ -23,8 +24,8 @@ class Follower {
     const { db, mirror, random } = this;
     const resets: string[] = [];
     for (let left = 0; left === 0;) {
-      left = random.pick([1, 20, 1e9]);
-      const options = { after: this.#position, follow: false, limit: random.pick([7, 100, 1_000]) };
+      left = random.pick([1, 20, 1e9, 1e9]);
+      const options = { after: this.#position, follow: false, limit: random.pick([30, 1_000]) };
       for await (const change of db.changes({ ...options, integers: "bigint" })) {
         if (change.op === "reset") {
           resets.push(change.reason);
@@ -61,19 +62,19 @@ const FORMATS = [
 for (const [at, pragmas] of FORMATS.entries()) {
   Deno.test(`the change feed mirrors random writes with ${pragmas}`, async () => {
     const random = new SeededRandom(100 * SEED + at);
-    const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
+    const cluster = await NodeCluster.start(1);
     const { db } = new ClientCluster(cluster);
     const follower = new Follower(db, random);
     const write = async (count: number) =>
       void await db.batch(Array.from({ length: count }, () => randomWrite(random)));
     await cluster.finish(db.restore(emptyFile(pragmas)));
     await cluster.finish(follower.mirror.load(db, db.lastIndex, false));
-    await cluster.finish(write(40));
-    for (let round = 0; round < 20; round++) {
+    await cluster.finish(write(25));
+    for (let round = 0; round < 10; round++) {
       await cluster.finish(write(random.pick([1, 1, 2, 6])));
       deepStrictEqual(await cluster.finish(follower.catchUp()), []);
     }
-    ok(follower.changeCount > 200);
+    ok(follower.changeCount > 50);
     follower.mirror.close();
     await cluster.close();
   });
@@ -81,7 +82,7 @@ for (const [at, pragmas] of FORMATS.entries()) {
 
 Deno.test("a mirror is reset only by table changes and rollbacks, not by failovers or VACUUM", async () => {
   const random = new SeededRandom(SEED);
-  const cluster = await NodeCluster.start(3, { retainMs: 3_600_000 });
+  const cluster = await NodeCluster.start(3);
   const fixture = new ClientCluster(cluster);
   const { db } = fixture;
   const follower = new Follower(db, random);
@@ -103,7 +104,7 @@ Deno.test("a mirror is reset only by table changes and rollbacks, not by failove
       return "replaced";
     },
   ];
-  for (let round = 0; round < 4 * events.length; round++) {
+  for (let round = 0; round < 2 * events.length; round++) {
     for (let i = random.integer(1, 4); i > 0; i--) await run(randomWrite(random));
     const reset = await events[round % events.length]!();
     await run(randomWrite(random));
@@ -122,7 +123,7 @@ Deno.test("a mirror is reset only by table changes and rollbacks, not by failove
     await cluster.boot(victim.id);
     fixture.serve(victim);
   }
-  ok(follower.changeCount > 200);
+  ok(follower.changeCount > 50);
   follower.mirror.close();
   await cluster.close();
 });

@@ -63,6 +63,15 @@ Deno.test("Database.changes() returns the net difference between two indexes, wi
     deepStrictEqual(lowest.new, { id: -(2n ** 63n), v: Uint8Array.of(1) });
   }));
 
+Deno.test("a batch's start repeats the batch, so that a reader sees the deletion of a row that it received", () =>
+  withCluster(1, async ({ db }, after) => {
+    await db.execute("INSERT INTO t VALUES (1, 1)");
+    const [batch] = await Array.fromAsync(db.changes({ after, follow: false }).batches());
+    await db.execute("DELETE FROM t");
+    deepStrictEqual(await read(db, { after }), []);
+    deepStrictEqual(summary(await read(db, { after: batch!.start })), ["insert t", "delete t"]);
+  }));
+
 Deno.test("a table filter hides the rows and the schema changes of other tables", () =>
   withCluster(1, async ({ db }, after) => {
     await db.batch(["INSERT INTO t VALUES (1, 1)", "INSERT INTO other VALUES (1)"]);

@@ -43,6 +43,11 @@ export type ResetReason = "schema" | "replaced" | "expired";
 export interface ChangesResponse {
   /** The field `changes`. */
   readonly fields: EncodedFields;
+  /**
+   * A position that repeats these changes, even after later writes. The requested position would not, because a
+   * longer net difference omits a row that was inserted and deleted again. Undefined if no rows were compared.
+   */
+  readonly start?: string | undefined;
   /** The position for the next request. */
   readonly position: string;
   /** The index of the newer state. */

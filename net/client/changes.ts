@@ -39,7 +39,7 @@ interface ChangeOf<Op, Table, Old, New> {
   readonly key: SqlRow;
   readonly old: Old;
   readonly new: New;
-  /** Store this after you have handled the change. As `after`, it continues with the next change. */
+  /** As `after`, this continues with the next change. Store it atomically with your work, or see `ChangeBatch`. */
   readonly position: string;
 }
 
@@ -55,7 +55,7 @@ export interface ChangeReset {
   readonly op: "reset";
   /**
    * `schema`: a table was created, dropped or altered. `replaced`: the database was restored, rolled back or
-   * re-created. `expired`: no node has the history any more.
+   * re-created. `expired`: no node has the history anymore.
    */
   readonly reason: "schema" | "replaced" | "expired";
   readonly index: number;
@@ -67,6 +67,11 @@ export type Change<Tables = AnyTables> = RowChange<Tables> | ChangeReset;
 export interface ChangeBatch<Tables = AnyTables> {
   /** May be empty. A reset is always alone in its batch. */
   readonly changes: readonly Change<Tables>[];
+  /**
+   * The position that repeats exactly these changes. If you cannot store a position atomically with your work,
+   * store this one before you handle the batch, and `position` afterward. Undefined only if there are no row changes.
+   */
+  readonly start?: string | undefined;
   /** The position after the whole batch. */
   readonly position: string;
   readonly index: number;
@@ -193,7 +198,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
 }
 
 function toBatch(response: Json, asBigint: boolean): ChangeBatch {
-  const { position, index, more } = response as unknown as ChangeBatch;
+  const { start, position, index, more } = response as unknown as ChangeBatch;
   const reason = response.reset as ChangeReset["reason"] | undefined;
   if (reason !== undefined) {
     return { changes: [{ op: "reset", reason, index, position }], position, index, more };
@@ -205,5 +210,5 @@ function toBatch(response: Json, asBigint: boolean): ChangeBatch {
   const changes = (response.changes as Json[]).map((change) =>
     ({ ...change, key: toRow(change.key), old: toRow(change.old), new: toRow(change.new) }) as RowChange
   );
-  return { changes, position, index, more };
+  return { changes, start, position, index, more };
 }

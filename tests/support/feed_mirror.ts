@@ -3,11 +3,13 @@ import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import type { Database, RowChange, SqlRow } from "../../net/client/mod.ts";
 
 const TABLES = "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
+/** The collations of the key columns in `WORKLOAD_SCHEMA`. */
+const KEY_COLLATIONS: Readonly<Record<string, string>> = { k: "NOCASE", b: "RTRIM" };
 
 /** Returns comparable text that distinguishes all storage classes. */
 function show(row: object): string {
   return Object.entries(row).map(([name, value]) =>
-    `${name}=${typeof value}:${value instanceof Uint8Array ? value.toHex() : value}`
+    `${name}=${typeof value}:${value instanceof Uint8Array ? value.toBase64() : value}`
   ).join();
 }
 
@@ -26,7 +28,8 @@ export class FeedMirror {
   }
 
   apply({ op, table, key, old, new: next }: RowChange): void {
-    const where = Object.keys(key).map((name) => `${name} IS ? COLLATE BINARY`).join(" AND ");
+    const where = Object.keys(key).map((name) => `${name} = ? COLLATE ${KEY_COLLATIONS[name] ?? "BINARY"}`)
+      .join(" AND ");
     // The mirror's rowids are the source's only in a table without a primary key.
     const hasNullKey = "rowid" in key && table !== "keyless" && table !== "extra";
     const find = (): object[] => this.#all(`SELECT * FROM ${table} WHERE ${where}`, key);

@@ -188,6 +188,8 @@ export const Changes = z.strictObject({
     new: NamedValues.nullable(),
     position: z.string(),
   })),
+  /** The value of `after` that repeats these changes, even after later writes. */
+  start: z.string().optional(),
   /** The value of `after` for the next request. */
   position: z.string(),
   index: Index,

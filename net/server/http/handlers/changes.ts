@@ -61,8 +61,8 @@ function following(first: ChangesResponse, read: ReadAfter, until: number | unde
   };
 }
 
-function factsOf({ position, index, hasMore, reset }: ChangesResponse): ResponseFacts {
-  return { position, index, more: hasMore, reset };
+function factsOf({ start, position, index, hasMore, reset }: ChangesResponse): ResponseFacts {
+  return { start, position, index, more: hasMore, reset };
 }
 
 function streamHasNoConsumer(): NodeError {

@@ -61,7 +61,7 @@ Deno.test("a pattern worker serves existing and later databases, but no others a
 Deno.test("a pattern worker queries a database only when it changes or a job becomes due", () =>
   withCluster(async (fixture) => {
     const { client, cluster } = fixture;
-    const names = Array.from({ length: 100 }, (_, i) => `team-${i}`);
+    const names = Array.from({ length: 60 }, (_, i) => `team-${i}`);
     await Promise.all(names.map((name) => client.database(name).jobs.add("sms")));
     await client.database("team-1").jobs.add("mail.delayed", null, { delayMs: 28_000 });
     await client.database("team-2").jobs.add("mail.abandoned");

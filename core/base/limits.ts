@@ -39,8 +39,8 @@ export const LIMITS = {
   /** Size of a connection's receive buffer. A message that fits is accepted even when the node-wide memory limits are reached. */
   connectionBufferBytes: 16 * KIB,
   /**
-   * Maximum memory that all connections together can hold in prepared statements and in parameter values sent
-   * before execution. `--memory` can lower it.
+   * Maximum memory that all connections together can hold in prepared statements, live queries and parameter
+   * values sent before execution. `--memory` can lower it.
    */
   keptBytesMax: 256 * MIB,
   /**

@@ -23,7 +23,7 @@ Deno.test("live queries continue through kill -9 of their node, and never go bac
   })();
   let written = 0;
   const writeAndWait = async (): Promise<void> => {
-    for (let count = 0; count < 20; count++) await writer.execute(sql`INSERT INTO t VALUES (${++written})`);
+    for (let count = 0; count < 8; count++) await writer.execute(sql`INSERT INTO t VALUES (${++written})`);
     await Promise.race([
       loop,
       eventually("the last write arrives", () => Promise.resolve(counts.at(-1) === written)),

@@ -1,5 +1,4 @@
 /** Connects clients to a `NodeCluster`, and records and disturbs their event streams. */
-import { strictEqual } from "node:assert/strict";
 import type { Runtime } from "../../net/client/calls/runtime.ts";
 import { Client, type ClientOptions } from "../../net/client/client.ts";
 import { fetchFrom } from "../../net/embedded/app_fetch.ts";
@@ -41,7 +40,8 @@ export class LiveCluster {
     await cluster.execute("CREATE TABLE task (id INTEGER PRIMARY KEY, title TEXT)");
     const fixture = new LiveCluster(cluster);
     await cluster.finish(test(fixture));
-    strictEqual(fixture.metrics.responses.bytes, 0);
+    const { responses, kept } = fixture.metrics.memory;
+    await cluster.until(() => responses.bytes === 0 && kept.bytes === 0);
     await cluster.close();
   }
 

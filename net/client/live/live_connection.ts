@@ -2,7 +2,7 @@
 import type { Call, Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import { parseEventData, streamLost, toEventError } from "../calls/event_reader.ts";
-import { pauseMs } from "../calls/retry.ts";
+import { isFromOlderNode, pauseMs } from "../calls/retry.ts";
 import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 
 export interface Subscription {
@@ -197,6 +197,8 @@ export class LiveConnection {
       return isolated(() => subscription.onResult(event, text));
     }
     const error = toEventError(event);
+    // An expired token concerns the whole stream.
+    if (error.code === "unauthorized") throw error;
     if (error.retry === "never" || this.#isOverdue(subscription)) this.#end(subscription, error);
     else this.#retry(stream);
   }
@@ -207,7 +209,7 @@ export class LiveConnection {
     let failed = listed;
     // If the token expired during the stream, the next request may get a new one.
     if (error.code === "unauthorized" && error.status === 200) failed = [];
-    else if (MISCONFIGURED.has(error.code)) failed = waiting;
+    else if (MISCONFIGURED.has(error.code) || isFromOlderNode(error)) failed = waiting;
     else if (error.retry !== "never") failed = [...this.#subscriptions.keys()].filter(this.#isOverdue, this);
     else {
       // Blame the subscription that the error names, or else the new ones, which may have exceeded a limit.

@@ -67,6 +67,8 @@ Deno.test("local() supports live() and watch(), and shows only committed data", 
   await add({ title: "b" });
   await isSeen;
   assert.deepEqual(seen, [[], [{ title: "b" }]]);
+  const { me } = db.as("ann").module<typeof board>("board");
+  assert.equal(await new Promise((resolve) => me.watch(resolve)), "ann");
   db.close();
   assert.equal((await live.next()).done, true);
 });

@@ -196,8 +196,10 @@ const CallSubscription = z.strictObject({
   input: z.string().default("null").describe("The procedure's input, as a string of tagged JSON"),
 });
 
+const SUBSCRIPTION_HINT = "must have database and either sql, params and rows, or call and input";
+
 export const LiveRequestBody = z.strictObject({
-  subscriptions: z.array(z.union([QuerySubscription, CallSubscription])).min(1)
+  subscriptions: z.array(z.union([QuerySubscription, CallSubscription], { error: SUBSCRIPTION_HINT })).min(1)
     .max(LIMITS.subscriptionsPerStreamMax),
   index: Index.default(0).describe(
     "The minimum index of every result. To resume, send the highest index received so far",

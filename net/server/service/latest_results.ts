@@ -1,7 +1,10 @@
+import { type ByteBudget, orRaiseMemory } from "../../../core/base/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Live, LiveRequest, LiveUpdate } from "../../../core/service/live.ts";
+import { statementsSize } from "../../../core/sql/statement_size.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { withPlace } from "../../common/error_position.ts";
+import type { ClientMemory } from "./client_memory.ts";
 import type { PendingResponses } from "./pending_responses.ts";
 
 /** A new result, or the error that ended the subscription. */
@@ -12,18 +15,25 @@ const BATCH_BYTES_MAX = 32 * 1024;
 
 /**
  * The subscriptions of one client connection. A new result replaces one that the client has not taken yet, so
- * a slow client holds at most one result per subscription. Those results count toward the response budget.
+ * a slow client holds at most one result per subscription. Those results count toward the response budget, and the SQL and values count toward `ClientMemory.kept`.
  */
 export class LatestResults {
   readonly #responses: PendingResponses;
+  readonly #kept: ByteBudget;
+  #keptBytes: number;
   /** The functions that stop the active subscriptions, by position. */
   readonly #active = new Map<number, () => void>();
   /** The outcomes by position, in the order in which they began to wait. */
   readonly #pending = new Map<number, Outcome>();
   #wake: (() => void) | undefined;
 
-  constructor(node: Live, requests: readonly LiveRequest[], responses: PendingResponses) {
+  /** @throws NodeError queue_full */
+  constructor(node: Live, requests: readonly LiveRequest[], { responses, kept }: ClientMemory) {
     this.#responses = responses;
+    this.#kept = kept;
+    this.#keptBytes = statementsSize(requests);
+    requireSpace(kept, this.#keptBytes);
+    kept.bytes += this.#keptBytes;
     for (const [position, request] of requests.entries()) {
       const stop = node.live(request, (update) => {
         if (update instanceof NodeError) this.#put(position, withPlace(update, [request]) as NodeError);
@@ -57,6 +67,8 @@ export class LatestResults {
   readonly close = (): void => {
     for (const stop of this.#active.values()) stop();
     for (const outcome of this.#pending.values()) this.#responses.bytes -= bytesOf(outcome);
+    this.#kept.bytes -= this.#keptBytes;
+    this.#keptBytes = 0;
     this.#active.clear();
     this.#pending.clear();
     this.#wake?.();
@@ -76,6 +88,15 @@ export class LatestResults {
     this.#pending.set(position, outcome);
     this.#wake?.();
   }
+}
+
+/** Subscriptions may use only half of the budget, so that they cannot block prepared statements. */
+function requireSpace(kept: ByteBudget, bytes: number): void {
+  const value = Math.floor(kept.bytesMax / 2);
+  if (kept.bytes + bytes <= value) return;
+  const message = `Cannot subscribe: the SQL and values of open connections would exceed ${value} bytes; ` +
+    `use smaller parameters or another node${orRaiseMemory(kept)}`;
+  throw new NodeError("queue_full", message, { limit: { name: "keptBytesMax", value } });
 }
 
 function bytesOf(outcome: Outcome | undefined): number {

@@ -9,6 +9,8 @@ import { LocalNode } from "./local_node.ts";
 /** An in-process database with the same API as a database in a cluster. */
 export class LocalDatabase extends Database {
   readonly #node: LocalNode;
+  /** The handles that `as` created. */
+  readonly #users: LocalDatabase[] = [];
 
   /** Do not call this directly. Use `local`. */
   constructor(node: LocalNode, caller: Caller = TRUSTED_CALLER) {
@@ -36,6 +38,7 @@ export class LocalDatabase extends Database {
       ? undefined
       : { subject: id, claims: JSON.stringify({ ...claims, sub: id }) };
     const db = new LocalDatabase(this.#node, { user, mayRunInternal: false, seesDiagnostics: true });
+    this.#users.push(db);
     return { module: (name, options) => db.module(name, options) };
   }
 
@@ -56,8 +59,12 @@ export class LocalDatabase extends Database {
   }
 
   override close(): void {
-    super.close();
+    for (const db of [this, ...this.#users]) db.#endSubscriptions();
     this.#node.close();
+  }
+
+  #endSubscriptions(): void {
+    super.close();
   }
 }
 

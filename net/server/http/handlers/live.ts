@@ -32,7 +32,7 @@ export async function subscribe(exchange: Exchange): Promise<HttpResponse> {
       }
       : { sql: each.sql, parameters: each.params, format: "json", rowShape: each.rows }),
   }));
-  const results = new LatestResults(exchange.node, requests, exchange.deps.metrics.responses);
+  const results = new LatestResults(exchange.node, requests, exchange.deps.metrics.memory);
   return exchange.deps.streams.respond(exchange, {
     next: async () => (await results.take())?.map(toEvent),
     close: results.close,
@@ -53,7 +53,7 @@ function toEvent([subscription, outcome]: readonly [number, Outcome]): ServerEve
  */
 export async function streamQuery(exchange: Exchange, request: QueryRequest): Promise<HttpResponse> {
   const { node, deps, request: { signal } } = exchange;
-  const results = new LatestResults(node, [resumed(exchange, request)], deps.metrics.responses);
+  const results = new LatestResults(node, [resumed(exchange, request)], deps.metrics.memory);
   const take = async (): Promise<ServerEvent[] | undefined> =>
     (await results.take())?.map(([, outcome]) => {
       if (outcome instanceof NodeError) throw outcome;
@@ -61,7 +61,10 @@ export async function streamQuery(exchange: Exchange, request: QueryRequest): Pr
     });
   signal.addEventListener("abort", results.close);
   if (signal.aborted) results.close();
-  let first = await take().finally(() => signal.removeEventListener("abort", results.close));
+  let first = await take().catch((error) => {
+    results.close();
+    throw error;
+  }).finally(() => signal.removeEventListener("abort", results.close));
   if (first === undefined) throw new NodeError("cancelled", "The client disconnected");
   const next = (): Promise<ServerEvent[] | undefined> => {
     const events = first;

@@ -75,6 +75,7 @@ Deno.test("a streamed query or call that cannot start fails with an HTTP status"
         400,
         /subscriptions\[0\]\.call/,
       ],
+      ["/v1/live", { subscriptions: [{ database: "main" }] }, {}, 400, /must have database and either sql/],
     ];
     for (const [target, body, headers, status, pattern] of cases) {
       const response = await open(fixture, target, body, headers);
@@ -138,4 +139,17 @@ Deno.test("unread results count toward the response budget, and a result that do
     assert.deepEqual([failed.error.code, small.rows], ["queue_full", [[0]]]);
     responses.bytes -= heldByOthers;
     await Promise.all([close(unread), close(response)]);
+  }));
+
+Deno.test("the SQL and values of open streams count toward the node's memory budget", () =>
+  LiveCluster.with(1, async (fixture) => {
+    const { kept } = fixture.metrics.memory;
+    const query = { sql: "SELECT length(?)", params: ["x".repeat(10_000)] };
+    const heldByOthers = LIMITS.keptBytesMax / 2 - 15_000;
+    kept.bytes += heldByOthers;
+    const first = await open(fixture, QUERY, query);
+    assert.match(await bodyText(await open(fixture, QUERY, query)), /queue_full/);
+    await close(first);
+    await close(await open(fixture, QUERY, query));
+    kept.bytes -= heldByOthers;
   }));

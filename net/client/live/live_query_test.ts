@@ -142,6 +142,16 @@ for (const [what, cause] of Object.entries(FAULTS)) {
     }));
 }
 
+Deno.test("live() leaves a spare, which has no data, for another node", () =>
+  LiveCluster.with(3, async (fixture) => {
+    await fixture.connect().changeMember(3, { role: "spare" });
+    await fixture.until(() => !fixture.cluster.node(3).runsHere("read"));
+    const db = fixture.connect({}, 3).database("main");
+    assert.deepEqual(await titles(db.live(TASKS)), []);
+    assert.deepEqual(fixture.streams.map(({ nodeId }) => nodeId === 3), [true, false]);
+    db.close();
+  }));
+
 Deno.test("live() never goes back in time when it resumes on a node that lags", () =>
   LiveCluster.with(3, async (fixture) => {
     const db = fixture.connect({ discover: false }, 1, 3).database("main");

@@ -140,7 +140,12 @@ export function worksOf(job: Job): Work[] {
   if (work.kind === "transaction") {
     return work.step.kind === "run" ? [workOf(database, work.step.statement)] : [];
   }
-  return work.requests.map(({ statements, bundle }) => ({ database: database.name, statements, bundle }));
+  return work.requests.map(({ statements, caller, bundle }) => ({
+    database: database.name,
+    statements,
+    caller,
+    bundle,
+  }));
 }
 
 export function workOf(database: Database, query: Statement & Pick<ReadJob, "pages" | "live">): Work {

@@ -1,3 +1,4 @@
+import type { Caller } from "../base/caller.ts";
 import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -16,12 +17,14 @@ import { type Bundle, openRequests } from "./bundle.ts";
 export interface Work {
   readonly database: string;
   readonly statements: readonly Statement[];
+  /** The caller of a write. Other work has its caller in the statement. */
+  readonly caller?: Caller | undefined;
   readonly bundle?: Bundle | undefined;
 }
 
 /** A report that a unit of work has crashed executors. Nodes send these reports to each other. */
 export interface EndedExecutors {
-  /** A digest of the database name, SQL and parameters, which identifies the work. */
+  /** A digest of the database name, SQL, parameters and user, which identifies the work. */
   readonly digest: string;
   readonly database: string;
   /** The start of the SQL, with literals removed. */
@@ -195,17 +198,21 @@ export class Quarantine {
   }
 }
 
-/** Returns the statements of each non-empty request. */
-function partsOf({ statements, bundle }: Work): (readonly Statement[])[] {
-  const parts = bundle === undefined
-    ? [statements]
-    : openRequests(bundle).map((request) => request.statements);
-  return parts.filter(({ length }) => length > 0);
+/**
+ * Returns the statements of each non-empty request, with only the fields that identify the work. The user is
+ * one of them, because the same call reads different data for each user.
+ */
+function partsOf(work: Work): (readonly Statement[])[] {
+  const requests = work.bundle === undefined ? [work] : openRequests(work.bundle);
+  return requests.filter(({ statements }) => statements.length > 0).map((request) =>
+    request.statements.map(({ sql, parameters, caller = request.caller }) => (
+      { sql, parameters, ...typeof caller?.user === "object" && { subject: caller.user.subject } }
+    ))
+  );
 }
 
 function digestOfWork(database: string, statements: readonly Statement[]): string {
-  const plain = statements.map(({ sql, parameters }) => ({ sql, parameters }));
-  return digestOf(toBytes({ database, statements: plain })).toHex();
+  return digestOf(toBytes({ database, statements })).toHex();
 }
 
 function rejection({ count }: QuarantineEntry, againInMs: Milliseconds): NodeError {

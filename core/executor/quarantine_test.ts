@@ -1,4 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { type Caller, TRUSTED_CALLER } from "../base/caller.ts";
 import { NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { SqlParameters } from "../sql/values.ts";
@@ -129,4 +130,17 @@ Deno.test("Quarantine expires entries after an hour, and evicts those without a 
   clock.ms = LIMITS.suspectMsMax + 1;
   strictEqual(quarantine.has(work(["guilty"])), false);
   strictEqual(quarantine.isEmpty, true);
+});
+
+Deno.test("Quarantine rejects a call only for the user whose call crashed, even after a token refresh", () => {
+  const call = { sql: "CALL board.list()", parameters: [] };
+  const callerOf = (subject: string, claims = "{}") => ({ ...TRUSTED_CALLER, user: { subject, claims } });
+  const query = (caller: Caller): Work => ({ database: "main", statements: [{ ...call, caller }] });
+  const write = (caller: Caller): Work => ({ database: "main", statements: [call], caller });
+  for (const as of [query, write]) {
+    const { quarantine } = bench();
+    for (let times = 0; times < 2; times++) quarantine.recordCrash(as(callerOf("ann")));
+    const callers = [callerOf("ann"), callerOf("ann", '{"jti":2}'), callerOf("bob"), TRUSTED_CALLER];
+    deepStrictEqual(callers.map((each) => isRejected(quarantine, as(each))), [true, true, false, false]);
+  }
 });

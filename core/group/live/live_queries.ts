@@ -7,6 +7,7 @@ import { toBytes } from "../../codec/frames.ts";
 import { digestOf } from "../../codec/page_digest.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
+import { statementSize } from "../../sql/statement_size.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import { CpuShare } from "./cpu_share.ts";
 import { LiveDatabase, type LiveDatabaseDeps, type LiveTotals } from "./live_database.ts";
@@ -29,6 +30,8 @@ interface Unused {
 }
 
 const UNUSED_MS_MAX = 5_000;
+/** The fraction of the memory budget that one client's SQL, parameters and claims may take. */
+const CLIENT_SHARE_MAX = 0.1;
 
 /** Implements `Live.live`: admits subscriptions, enforces their limits, and shares entries among them. */
 export class LiveQueries {
@@ -38,6 +41,8 @@ export class LiveQueries {
   readonly #unused = new Map<LiveEntry, Unused>();
   /** The number of subscriptions per database and per client. */
   readonly #counts = { database: new Map<string, number>(), client: new Map<string, number>() };
+  /** The size of each client's SQL, parameters and claims. */
+  readonly #clientBytes = new Map<string, number>();
   readonly budget: ByteBudget;
   readonly totals: LiveTotals = { runs: 0, updates: 0, cpuMs: 0 };
   subscriptionCount = 0;
@@ -89,7 +94,9 @@ export class LiveQueries {
    * Counts a subscription toward the limits.
    * @returns a function that removes it from the counts
    */
-  #admit({ level, database, clientId }: LiveRequest): () => void {
+  #admit(request: LiveRequest): () => void {
+    const { level, database, clientId } = request;
+    const bytes = statementSize(request);
     if (level === "as_of") {
       const message = "Cannot subscribe with as_of: the past never changes; send an ordinary query instead";
       throw new NodeError("bad_request", message, { field: "as_of" });
@@ -114,11 +121,14 @@ export class LiveQueries {
         perClient,
         "for this client",
       );
+      requireClientBytes((this.#clientBytes.get(clientId) ?? 0) + bytes, this.budget);
     }
     const count = (change: number): void => {
       this.subscriptionCount += change;
       add(counts.database, database, change);
-      if (clientId !== undefined) add(counts.client, clientId, change);
+      if (clientId === undefined) return;
+      add(counts.client, clientId, change);
+      add(this.#clientBytes, clientId, change * bytes);
     };
     count(1);
     return () => count(-1);
@@ -204,6 +214,15 @@ function requireBelow(count: number | undefined, name: string, value: number, sc
   const message =
     `Cannot subscribe: this node already has ${value} subscriptions ${scope}; close some, or use another node`;
   throw new NodeError("queue_full", message, { limit: { name, value } });
+}
+
+function requireClientBytes(bytes: number, budget: ByteBudget): void {
+  const value = Math.floor(budget.bytesMax * CLIENT_SHARE_MAX);
+  if (bytes <= value) return;
+  const message =
+    `Cannot subscribe: this client's live queries would take ${bytes} bytes, but the limit is ` +
+    `${value}; close other subscriptions or send smaller parameters${orRaiseMemory(budget)}`;
+  throw new NodeError("queue_full", message, { limit: { name: "live_queries_bytes_per_client", value } });
 }
 
 function add(counts: Map<string, number>, key: string, change: number): void {

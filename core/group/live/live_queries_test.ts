@@ -277,6 +277,13 @@ Deno.test("subscriptions are limited per client, per database and by the memory 
   const limitOf = async (sql: string, options: Partial<LiveRequest> = {}) =>
     (await cluster.started(sql, options)).error?.details.limit?.name;
   const large = (n: number) => ({ parameters: [String(n).repeat(300_000)] });
+  const own = (n: number) => ({ clientId: "z", parameters: [String(n).padEnd(20_000)] });
+  const held: Subscription[] = [];
+  do held.push(await cluster.started("SELECT length(?)", own(held.length))); while (!held.at(-1)!.error);
+  strictEqual(held.at(-1)!.error!.details.limit?.name, "live_queries_bytes_per_client");
+  strictEqual(await limitOf("SELECT length(?)", { ...own(-1), clientId: "y" }), undefined);
+  for (const { stop } of held) stop();
+  strictEqual(await limitOf("SELECT length(?)", own(-2)), undefined);
   const first = await cluster.started("SELECT length(?)", large(1));
   strictEqual(await limitOf("SELECT length(?)", large(2)), "live_queries_bytes");
   first.stop();

@@ -2,8 +2,8 @@
 import type { ProcedureContext, User } from "./procedure_types.ts";
 import { isInternal } from "./procedures.ts";
 
-/** Matches a function whose third parameter has a default value that is not an object, such as `depth = 0`. */
-const OWN_PARAMETER = /^[^)]*,[^)]*,\s*[\w$]+\s*=\s*[^{\s]/;
+/** Matches a comment, a string, or another token of a parameter list. */
+const TOKEN = /\/\/.*|\/\*[^]*?\*\/|(["'`])(?:\\[^]|(?!\1)[^\\])*\1|=>|[\w$]+|\S/g;
 
 type Procedure = (...args: never) => unknown;
 
@@ -14,10 +14,21 @@ export function needsCaller(procedure: Procedure): boolean {
 
 /**
  * Whether the third parameter belongs to the module, as in `list(db, input, isAdmin = false)`. Such a procedure
- * was written before there was a context, and must keep its default value.
+ * was written before there was a context, and must keep its default value. The only parameter that has a
+ * default value and still receives the context is a pattern that names `user`.
  */
 export function hasOwnParameter(procedure: Procedure): boolean {
-  return procedure.length === 2 && OWN_PARAMETER.test(String(procedure));
+  let [depth, position, namesUser] = [0, 0, false];
+  for (const [token] of String(procedure).matchAll(TOKEN)) {
+    if ("([{".includes(token)) depth++;
+    else if (")]}".includes(token)) depth--;
+    if (depth === 0 && (token === ")" || token === "=>")) break;
+    if (depth === 1 && token === ",") position++;
+    if (position !== 2) continue;
+    if (depth === 1 && token === "=") return !namesUser;
+    namesUser ||= depth === 2 && token === "user";
+  }
+  return false;
 }
 
 /**

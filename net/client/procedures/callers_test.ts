@@ -157,6 +157,30 @@ Deno.test("a module fails closed if the node does not identify the caller", () =
   assert.equal(call("wrapped", "null", '{"internal":false}'), '="anonymous"');
 });
 
+Deno.test("a third parameter with a default value keeps it, unless it asks for the user", () => {
+  const resultOf = (source: string) => {
+    const own = new Function(`return { ${source} }`)();
+    return answering(procedures(own), () => "{}")("a", "{}", '{"user":{"id":"ann"}}');
+  };
+  const own = [
+    "a: (db, input, depth = 7) => depth",
+    "a: (db, input = {}, depth = 7) => depth",
+    "a(db, input, options = { limit: 7 }) { return options.limit; }",
+    "a(db, input, { limit } = { limit: 7 }) { return limit; }",
+    "a(db, input, seen = {}) { return Object.keys(seen).length + 7; }",
+    `a(db, { at = Date.now(), end = "),\\"" }, user = 7) { return user; }`,
+    "['a']: function (db, /* a, b */ input, // it's (not) used\n depth = 7) { return depth; }",
+  ];
+  for (const source of own) assert.equal(resultOf(source), "=7", source);
+  const withUser = [
+    "a: (db, input = {}, { user }) => user.id",
+    "a: (db, input = {}, context) => context.user.id",
+    "a: (db, { b, c = 1 }, { user: me } = {}) => me.id",
+    "a(...given) { const [b, c, d = 1] = given; return d.user.id; }",
+  ];
+  for (const source of withUser) assert.equal(resultOf(source), '="ann"', source);
+});
+
 Deno.test("withInput() rejects a value that is not a schema, and a schema that is async", async () => {
   assert.throws(() => withInput({} as never, () => 1), /withInput needs a Standard Schema/);
   const validate = () => Promise.reject(new Error("late"));

@@ -39,7 +39,9 @@ export class ProviderKeys {
   cached(): KeySet | undefined {
     const ageMs = this.#ageMs();
     if (ageMs >= LIMITS.jwksFreshMs / 2) void this.reload();
-    const ageMsMax = this.#failure === undefined ? LIMITS.jwksFreshMs : LIMITS.jwksOutageMsMax;
+    // On an idle node, the last failure may be old, and the provider may have recovered since.
+    const isDown = this.#failure !== undefined && this.#clock.nowMs() - this.#triedMs < LIMITS.jwksFreshMs;
+    const ageMsMax = isDown ? LIMITS.jwksOutageMsMax : LIMITS.jwksFreshMs;
     return ageMs < ageMsMax ? this.#loaded?.keys : undefined;
   }
 

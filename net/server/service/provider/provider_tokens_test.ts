@@ -128,6 +128,18 @@ Deno.test("a withdrawn key stops working, even for a cached token on an idle nod
   await assert.rejects(verify(token), UNAUTHORIZED);
 });
 
+Deno.test("a withdrawn key stops working on a node that was idle since a failed reload", async () => {
+  const { clock, key, server, verify } = provider();
+  const token = await key.sign(FAR);
+  await verify(token);
+  server.text = undefined;
+  clock.advance(LIMITS.jwksFreshMs);
+  await verify(token);
+  server.text = keySetText();
+  clock.advance(LIMITS.jwksFreshMs);
+  await assert.rejects(verify(token), UNAUTHORIZED);
+});
+
 Deno.test("while the provider is down, known keys work for a day and other tokens can be retried", async () => {
   const { clock, key, server, events, keys, verify } = provider();
   const { text } = server;

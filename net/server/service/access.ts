@@ -5,12 +5,13 @@ import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings } from "./compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
-import { rejectEndUser } from "./end_users.ts";
+import { endUserOf, rejectEndUser } from "./end_users.ts";
 import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
 import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens } from "./tokens.ts";
+import { UserCalls } from "./user_calls.ts";
 
 export interface AccessDeps {
   readonly clock: Clock;
@@ -48,6 +49,7 @@ export class Access {
    * one-third slower.
    */
   readonly #digests = new Map<string, Uint8Array>();
+  readonly #userCalls = new UserCalls();
 
   constructor(node: NodeService, { clock, random, token, signed, provider, links }: AccessDeps) {
     this.tokens = new Tokens(node, clock, random);
@@ -122,7 +124,9 @@ export class Access {
   /** Returns the node, restricted to the principal's permissions. */
   nodeFor(principal: Principal): NodeService {
     if (principal.id === ADMIN.id) return this.#node;
-    return grantedNode(this.#node, principal, () => this.confirm(principal));
+    const subject = endUserOf(principal);
+    const node = subject === undefined ? this.#node : this.#userCalls.limit(this.#node, subject);
+    return grantedNode(node, principal, () => this.confirm(principal));
   }
 
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { createPublicKey } from "node:crypto";
 import { NodeError } from "../../../core/base/errors.ts";
-import { toRows } from "../../../core/base/settings.ts";
+import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { LiveUpdate } from "../../../core/service/live.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
 import { AUDIENCE, ISSUER, keySetText, SigningKey } from "../../../tests/support/identity_provider.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -18,6 +19,7 @@ import { storedKey } from "./end_users.ts";
 import { ProviderKeys } from "./provider/provider_keys.ts";
 import { ProviderTokens } from "./provider/provider_tokens.ts";
 import { SignedTokens } from "./signed_tokens.ts";
+import { USER_CALL_BYTES_MAX, USER_CALLS_MAX } from "./user_calls.ts";
 
 const BOARD = `
   add: (title, { user }) => { walraftPrint("secret"); return ask("INSERT INTO task VALUES (?, ?) RETURNING *", title, user?.id ?? null); },
@@ -93,11 +95,16 @@ Deno.test("end users", async (t) => {
       [`POST ${MAIN}/query`, { sql: "SELECT 1" }],
       [`POST ${MAIN}/query`, { sql: "CALL board.who((SELECT 1))" }],
       [`POST ${MAIN}/execute`, { sql: "DELETE FROM task" }],
+      [`POST ${MAIN}/execute`, { ...call, queued: true }],
+      ["POST /v1/jobs/ready", { names: ["*"], databases: ["*"] }],
+      ["POST /v1/databases", { name: "copy", from: "main" }],
+      [`POST ${MAIN}/backup`],
+      [`PUT ${MAIN}/consumers/mine?position=1`],
       [`POST ${MAIN}/batch`, { statements: [call], foreign_keys: "off" }],
       ["POST /v2/pipeline", { requests: [{ type: "execute", stmt: call }] }],
     ];
     for (const [request, body] of requests) {
-      assert.equal((await send(ann, request, body)).status, 403, request);
+      assert.equal((await send(ann, request, body, "forbidden")).status, 403, request);
     }
     const allowed = ["root", "live", "ready", "openapi", "me", "outcome", "open_link"];
     for (const { id, path } of ROUTES.filter(({ id, method }) => method === "GET" && !allowed.includes(id))) {
@@ -129,9 +136,6 @@ Deno.test("end users", async (t) => {
       assert.deepEqual((await send(token, `POST ${MAIN}/call/board/fail`)).error, plain);
       assert.equal((await send(token, `POST ${MAIN}/call/board/add`, 1)).printed ?? null, null);
     }
-    await send(ann, `POST ${MAIN}/execute`, { sql: "CALL board.fail()", queued: true }, "queued");
-    await cluster.execute("DELETE FROM task");
-    assert.deepEqual((await send(ann, `GET ${MAIN}/outcome`, undefined, "queued")).error, plain);
     const node = access.nodeFor(await access.admit(callOnly));
     const options = { timeoutMs: 10_000, format: "json", rowShape: "arrays" } as const;
     const transaction = await cluster.finish(node.beginTransaction("main", { ...options, access: "write" }));
@@ -189,6 +193,36 @@ Deno.test("end users", async (t) => {
     assert.equal(annsKey, "\u001f07c7e8246cd0cc810f5f87c016f456daa8511a33984d8665e7b823c85b582e45");
     const program = await access.admit(callOnly);
     assert.throws(() => storedKey(program, annsKey), { code: "bad_request" });
+  });
+
+  await t.step("cannot fill a queue that they share with other users", async () => {
+    const [annsNode, bobsNode] = [await access.admit(ann), await access.admit(bob)].map((each) =>
+      access.nodeFor(each)
+    );
+    /** Returns the name of the limit that rejected the call, if any. */
+    const call = (node: NodeService, input: string) => {
+      const statements = [{ sql: "CALL board.who(?)", parameters: [input] }];
+      const request = {
+        database: "main",
+        kind: "execute",
+        statements,
+        timeoutMs: 60_000,
+        ...AS_ROWS,
+      } as const;
+      return node.write(request).then(
+        () => undefined,
+        (error: NodeError) => error.details.limit?.name ?? error,
+      );
+    };
+    const cases = [
+      ["user_calls", USER_CALLS_MAX, "1"],
+      ["user_call_bytes", 1, "1".padEnd(USER_CALL_BYTES_MAX)],
+    ] as const;
+    for (const [limit, length, input] of cases) {
+      const admitted = Array.from({ length }, () => call(annsNode!, input));
+      const calls = Promise.all([...admitted, call(annsNode!, "1"), call(bobsNode!, "1")]);
+      assert.deepEqual(await cluster.finish(calls), [...Array(length).fill(undefined), limit, undefined]);
+    }
   });
 
   await t.step("see no addresses in errors, even when the cluster has no quorum", async () => {

@@ -1,6 +1,6 @@
 import { isCall, parseCall } from "../../../core/base/call_statement.ts";
 import type { Caller } from "../../../core/base/caller.ts";
-import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
+import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import { NODE_KIND } from "../../../core/service/calls.ts";
@@ -195,14 +195,9 @@ const OVERRIDES: {
       throw withSentKey(error, key);
     }
   },
-  async writeOutcome(client, request) {
-    const { node, principal } = client;
-    const { database, idempotencyKey: key } = request;
-    requireOutcomes(principal, database);
-    const outcome = await node.writeOutcome({ ...request, idempotencyKey: storedKey(principal, key) });
-    if (outcome.state !== "failed") return outcome;
-    const error = client.visibleError(withSentKey(fromErrorRecord(outcome.error), key), database);
-    return { ...outcome, error: toErrorRecord(error) };
+  writeOutcome({ node, principal }, request) {
+    requireOutcomes(principal, request.database);
+    return node.writeOutcome({ ...request, idempotencyKey: storedKey(principal, request.idempotencyKey) });
   },
   async beginTransaction(client, database, options) {
     const { node, principal, checkToken } = client;

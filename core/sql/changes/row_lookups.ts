@@ -1,5 +1,5 @@
 /**
- * Turns differing b-tree entries into row changes. SQLite reads the rows, so their values are exactly those of
+ * Turns differing b-tree entries into row changes. SQLite reads the rows, so their values match
  * `SELECT *`, including column defaults, generated columns and REAL affinity.
  */
 import { Buffer } from "node:buffer";

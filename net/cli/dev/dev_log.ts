@@ -36,7 +36,11 @@ export class DevLog {
     if (event === "procedure_printed") return this.#write(`${facts.procedure} | `, String(facts.printed));
     if (event === "procedure_failed") {
       this.#lastFailure = facts.error;
-      return this.#write(`${facts.procedure} ! `, String(facts.error));
+      const error = String(facts.error).replace(`${facts.procedure}: `, "").replace(
+        `${facts.procedure} failed: `,
+        "",
+      );
+      return this.#write(`${facts.procedure} ! `, error);
     }
     const isDuplicate = "now_called" in facts ||
       (event === "timer_failed" && facts.error === this.#lastFailure);

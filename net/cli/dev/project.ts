@@ -83,7 +83,9 @@ export class Project {
     this.#problems.set(path, problems);
     if (change !== undefined) output.stdout(`${change}\n`);
     else if (problems === "" && before !== "") output.stdout(`${path}: no more errors or warnings\n`);
-    if (problems !== "" && (problems !== before || this.#isEdited)) output.stderr(problems);
+    if (problems !== "" && (problems !== before || this.#isEdited || change !== undefined)) {
+      output.stderr(problems);
+    }
     return isDone;
   }
 

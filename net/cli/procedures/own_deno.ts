@@ -24,6 +24,7 @@ export async function runDeno(
     args: [...args],
     env: {
       NO_COLOR: "1",
+      RUST_BACKTRACE: "0",
       DENO_NO_UPDATE_CHECK: "1",
       ...(denoDir === undefined ? {} : { DENO_DIR: denoDir }),
     },

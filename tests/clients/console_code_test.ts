@@ -203,6 +203,20 @@ Deno.test({
       deepEqual(await jobs.list(), []);
     });
 
+    await test.step("a job that awaits a retry shows its last error", async () => {
+      await jobs.add("mail.later", 1);
+      for await (const job of jobs("mail.later")) {
+        await job.fail("mailbox full\nat line 9", { delayMs: 3_600_000 });
+        break;
+      }
+      await page.see(/1 job awaiting a retry\s+mail\.later job \d+, attempt 2 due .*\s+mailbox full/);
+      await page.click("mail.later");
+      await page.see("at line 9");
+      await page.click("Close", "dialog");
+      await jobs.remove({ names: "mail.later" });
+      await page.see("No jobs yet");
+    });
+
     await test.step("jobs are not polled while the page is hidden", async () => {
       const asked = { jobs: 0, cluster: 0 };
       await page.page.evaluate(
@@ -215,7 +229,8 @@ Deno.test({
       await jobs.add("sms");
       await eventually("the page has polled the cluster status", () => Promise.resolve(asked.cluster >= 12));
       // Three polls may already have been scheduled: one for modules, one for timers and one for jobs.
-      ok(asked.jobs <= 3, `${asked.jobs} questions`);
+      // The last takes two queries.
+      ok(asked.jobs <= 4, `${asked.jobs} questions`);
       await page.page.evaluate(
         `delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`,
       );

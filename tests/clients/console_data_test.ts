@@ -82,7 +82,8 @@ Deno.test({
       await page.fill("name", "Ada");
       await page.page.keyboard.press("Enter");
       await page.miss(/Save|Saving/);
-      await page.see("Ada");
+      // The row no longer matches the filter.
+      await page.see("Rows 1 to 12 of 12");
       equal((await database.first("SELECT name FROM person WHERE id = 125"))?.name, "Ada");
     });
 
@@ -167,9 +168,9 @@ Deno.test({
     await test.step("a concurrent change is not silently overwritten", async () => {
       await page.click("person 122", `${GRID} tbody`);
       await page.page.keyboard.press("ArrowRight");
-      await database.execute("UPDATE person SET age = 77 WHERE id = 122");
       await page.page.keyboard.press("Enter");
       await page.fill("age", "5");
+      await database.execute("UPDATE person SET age = 77 WHERE id = 122");
       await page.click("Save");
       await page.see("age is 77");
       equal(await ageOf(122), 77);

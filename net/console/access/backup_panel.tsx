@@ -46,7 +46,7 @@ export function BackupPanel(props: ViewProps) {
           : null}
         {database === undefined || !mayChange || !hasPermission(me, "schema", database)
           ? null
-          : <button type="button" onClick={() => setOpen("drop")}>Drop {database}…</button>}
+          : <button type="button" class="risky" onClick={() => setOpen("drop")}>Drop {database}…</button>}
       </div>
       {open === "upload" ? <UploadDialog {...props} onClose={close} /> : null}
       {open === "drop" && database !== undefined

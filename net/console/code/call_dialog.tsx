@@ -48,7 +48,7 @@ export function CallDialog({ database, asOf, module, procedure, onClose }: CallD
             class="mono"
             rows={3}
             spellcheck={false}
-            placeholder={`{"item": 7}`}
+            placeholder="{ … }"
             value={input}
             onInput={({ currentTarget }) => setInput(currentTarget.value)}
             onKeyDown={(event) => {

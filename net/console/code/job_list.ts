@@ -18,7 +18,17 @@ export interface FailedJob {
   readonly error: string | null;
 }
 
+export interface WaitingJob extends FailedJob {
+  readonly due_ms: number;
+}
+
+/** No index finds the waiting jobs that have an error, so each poll reads only this many waiting jobs. */
+export const WAITING_READ_MAX = 500;
+
 export interface JobsShown {
+  readonly waitingTotal: number;
+  /** The waiting jobs whose last attempt failed. */
+  readonly retrying: readonly WaitingJob[];
   readonly counts: readonly JobCount[];
   readonly failedTotal: number;
   /** The first failed jobs, up to the requested limit. */
@@ -31,5 +41,10 @@ export async function readJobs(read: ReadList, failedMax: number): Promise<JobsS
   const failed = failedTotal === 0
     ? []
     : await read<FailedJob>("jobs.list", { state: "failed", count: failedMax });
-  return { counts, failedTotal, failed };
+  const waitingTotal = counts.reduce((sum, { waiting }) => sum + waiting, 0);
+  const waiting = waitingTotal === 0
+    ? []
+    : await read<WaitingJob>("jobs.list", { state: "waiting", count: WAITING_READ_MAX });
+  const retrying = waiting.filter(({ attempt, error }) => attempt > 0 && error !== null);
+  return { counts, failedTotal, failed, waitingTotal, retrying };
 }

@@ -6,6 +6,7 @@ import { useLive } from "../parts/use_live.ts";
 import { listReader } from "./built_in_reader.ts";
 import { FailedJobs } from "./failed_jobs.tsx";
 import { type JobCount, readJobs } from "./job_list.ts";
+import { RetryingJobs } from "./retrying_jobs.tsx";
 
 interface JobsPanelProps {
   readonly database: Database;
@@ -33,6 +34,7 @@ export function JobsPanel({ database, asOf, mayChange }: JobsPanelProps) {
       {jobs === undefined ? null : jobs.counts.length === 0 ? <NoJobs /> : (
         <>
           <JobCounts counts={jobs.counts} />
+          <RetryingJobs {...{ database, asOf }} retrying={jobs.retrying} waitingTotal={jobs.waitingTotal} />
           <FailedJobs
             {...{ database, asOf, mayChange }}
             jobs={jobs.failed}

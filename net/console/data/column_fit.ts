@@ -1,6 +1,7 @@
 /** Checks user input against a column's declared type, which SQLite enforces only in STRICT tables. */
 import type { SqlValue } from "../../client/mod.ts";
 import { realText } from "../grid/cell.ts";
+import { jsonError } from "./editors/json_text.ts";
 import { parseNumber } from "./row_filter.ts";
 import { affinityOf } from "./table_schema.ts";
 
@@ -64,6 +65,7 @@ export function findMismatch(
       if (number === undefined) return unless(false, "a number", NUMBER_FORMAT);
       return findRounding(text, affinity === "real" ? Number(number) : number);
     case "boolean":
+      if (typeof before === "string" && booleanPairOf(before)?.includes(text)) return undefined;
       return unless(number === 0n || number === 1n, "0 or 1", "Use 1 for true and 0 for false.");
     case "json": {
       const error = jsonError(text);
@@ -89,7 +91,17 @@ export function findMismatch(
   }
 }
 
-function kindOf(type: string): ColumnKind {
+/** The ways in which applications write false and true. */
+const BOOLEAN_PAIRS = [["0", "1"], ["false", "true"], ["False", "True"], ["FALSE", "TRUE"], [
+  "f",
+  "t",
+]] as const;
+
+export function booleanPairOf(text: string): readonly [no: string, yes: string] | undefined {
+  return BOOLEAN_PAIRS.find((pair) => pair.some((each) => each === text));
+}
+
+export function kindOf(type: string): ColumnKind {
   return KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? "other";
 }
 
@@ -117,15 +129,6 @@ function findRounding(text: string, number: bigint | number | undefined): Mismat
 function isRounded(text: string, number: bigint | number | undefined): boolean {
   const digitsOf = (each: string) => each.replace(/e.*/is, "").replace(/\D/g, "").replace(/^0+|0+$/g, "");
   return typeof number === "number" && digitsOf(text) !== digitsOf(String(number));
-}
-
-function jsonError(text: string): string | undefined {
-  try {
-    JSON.parse(text);
-    return undefined;
-  } catch (error) {
-    return (error as SyntaxError).message;
-  }
 }
 
 const TIME = String.raw`([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)? ?(Z|[+-](0\d|1[0-4]):[0-5]\d)?`;

@@ -1,27 +1,28 @@
 import { useMemo } from "preact/hooks";
 import { messageOf } from "../parts/messages.ts";
-import { useLoaded } from "../parts/use_loaded.ts";
 import { go, usePlace } from "../place.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { DatabaseOverview } from "./database_overview.tsx";
 import { TableList } from "./table_list.tsx";
 import { fromTablePlace, type TablePlace, toTablePlace } from "./table_place.ts";
-import { readerOf, readTable, readTableNames } from "./table_reader.ts";
+import { readTable, readTableNames } from "./table_reader.ts";
 import { TableView } from "./table_view.tsx";
+import { useLiveReads } from "./use_live_reads.ts";
 import "./data.css";
 
 export function DataView({ client, database: name, asOf, me }: ViewProps) {
   const place = toTablePlace(usePlace().rest);
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
-  const names = useLoaded(
-    (signal) => name === undefined ? Promise.resolve([]) : readTableNames(readerOf(database, asOf, signal)),
-    // Reload when another table is selected, since tables may have been created or dropped.
-    [database, asOf, place.table],
+  const names = useLiveReads(
+    { database, asOf },
+    (read) => name === undefined ? Promise.resolve([]) : readTableNames(read),
+    // Also reload when another table is selected, in case the subscription has failed.
+    [name, place.table],
   );
-  const table = useLoaded(
-    async (signal) =>
-      place.table === undefined ? undefined : await readTable(readerOf(database, asOf, signal), place.table),
-    [database, asOf, place.table],
+  const table = useLiveReads(
+    { database, asOf },
+    async (read) => place.table === undefined ? undefined : await readTable(read, place.table),
+    [place.table],
   );
   const show = (next: Partial<TablePlace>) =>
     go({ view: "data", database: name, rest: fromTablePlace({ ...place, ...next }) });
@@ -31,6 +32,7 @@ export function DataView({ client, database: name, asOf, me }: ViewProps) {
       <DatabaseOverview
         client={client}
         database={name}
+        asOf={asOf}
         tables={names}
         mayCreate={asOf === undefined && hasPermission(me, "schema", database.name)}
       />

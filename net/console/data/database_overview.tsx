@@ -1,16 +1,19 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Client, DatabaseTraffic } from "../../client/mod.ts";
+import type { AsOf, Client, DatabaseTraffic } from "../../client/mod.ts";
 import { ImportDialog } from "../files/import_dialog.tsx";
 import { formatBytes, formatNumberOf, formatRate } from "../parts/format.ts";
 import { messageOf } from "../parts/messages.ts";
 import { type Loaded, useLoaded } from "../parts/use_loaded.ts";
 import { go, toHash } from "../place.ts";
+import { countWords } from "./page_steps.ts";
 import { useTableSearch } from "./table_list.tsx";
+import { countQuickly, readerOf, readTable, type RowCount } from "./table_reader.ts";
 import type { TableName } from "./table_schema.ts";
 
 interface DatabaseOverviewProps {
   readonly client: Client;
   readonly database: string | undefined;
+  readonly asOf: AsOf | undefined;
   readonly tables: Loaded<readonly TableName[]>;
   readonly mayCreate: boolean;
 }
@@ -19,7 +22,7 @@ interface DatabaseOverviewProps {
 const SHOWN_MAX = 1_000;
 
 /** Lists the selected database's tables and all databases. */
-export function DatabaseOverview({ client, database, tables, mayCreate }: DatabaseOverviewProps) {
+export function DatabaseOverview({ client, database, asOf, tables, mayCreate }: DatabaseOverviewProps) {
   const target = database ?? "main";
   const [isImporting, setIsImporting] = useState(false);
   const databases = useLoaded((signal) => client.databases({ signal, limit: SHOWN_MAX + 1 }), [client]);
@@ -28,7 +31,7 @@ export function DatabaseOverview({ client, database, tables, mayCreate }: Databa
     <div class="overview">
       <section>
         <h1>{database ?? "No database yet"}</h1>
-        <TableCards database={database} tables={tables} />
+        <TableCards {...{ client, database, asOf, tables }} />
         {mayCreate
           ? <button type="button" onClick={() => setIsImporting(true)}>New table from a file…</button>
           : null}
@@ -96,8 +99,36 @@ function useTraffic(client: Client): ReadonlyMap<string, DatabaseTraffic> | unde
   return useMemo(() => value && new Map(value.databases.map((each) => [each.name, each])), [value]);
 }
 
-function TableCards({ database, tables }: Pick<DatabaseOverviewProps, "database" | "tables">) {
+type TableCardsProps = Omit<DatabaseOverviewProps, "mayCreate">;
+
+/** Each count takes several requests, so only the first tables that match the search are counted. */
+const COUNTED_TABLES_MAX = 100;
+
+/** Counts the rows of ordinary tables, one table at a time. Counting a view could take arbitrarily long. */
+function useRowCounts({ client, database = "main", asOf }: TableCardsProps, tables: readonly TableName[]) {
+  const counts = useMemo(() => new Map<string, RowCount>(), [client, database, asOf]);
+  const [, setSize] = useState(0);
+  const names = tables.filter(({ kind }) => kind === "table").slice(0, COUNTED_TABLES_MAX).map(({ name }) =>
+    name
+  );
+  useLoaded(async (signal) => {
+    const read = readerOf(client.database(database), asOf, signal);
+    for (const name of names.filter((name) => !counts.has(name))) {
+      const table = await readTable(read, name);
+      if (table !== undefined) setSize(counts.set(name, await countQuickly(read, table)).size);
+    }
+  }, [counts, JSON.stringify(names)]);
+  return counts;
+}
+
+function rowsText(count: RowCount | undefined): string {
+  return count === undefined ? "" : `${countWords(count)} ${count.count === 1 ? "row" : "rows"}`;
+}
+
+function TableCards(props: TableCardsProps) {
+  const { database, tables } = props;
   const { found, field } = useTableSearch(tables.value ?? []);
+  const counts = useRowCounts(props, found);
   if (tables.error !== undefined) {
     return <p role="alert">Cannot list the tables: {messageOf(tables.error)}</p>;
   }
@@ -118,7 +149,7 @@ function TableCards({ database, tables }: Pick<DatabaseOverviewProps, "database"
           <li key={name}>
             <a href={toHash({ view: "data", database, rest: [name] })}>
               <span>{name}</span>
-              {kind === "table" ? null : <small>{kind}</small>}
+              <small>{kind === "table" ? rowsText(counts.get(name)) : kind}</small>
             </a>
           </li>
         ))}

@@ -1,9 +1,13 @@
-import { useState } from "preact/hooks";
+import type { ComponentChildren } from "preact";
+import { useMemo, useState } from "preact/hooks";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { messageOf, report } from "../parts/messages.ts";
 import { useSave } from "../parts/use_save.ts";
+import { editorOf } from "./editors/editor_kind.ts";
+import { ValuePicker } from "./editors/value_picker.tsx";
+import type { Row } from "./row_edit.ts";
 import { addRow } from "./row_writer.ts";
 import { rowKeyOf, type Table, type TableColumn } from "./table_schema.ts";
 import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
@@ -11,14 +15,24 @@ import { checkTypedText, fromTypedText, holdsText } from "./typed_value.ts";
 interface NewRowProps {
   readonly database: Database;
   readonly table: Table;
+  /** The displayed rows, whose formats the editors follow. */
+  readonly rows: readonly Row[];
   readonly onDone: () => void;
   readonly onClose: () => void;
 }
 
 /** A form with one field per column. Untouched fields get the column's default. */
-export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
+export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) {
   const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table);
   const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
+  const editors = useMemo(() => new Map(columns.map((each) => [each, editorOf(table, each, null, rows)])), [
+    table,
+  ]);
+  const pickerOf = (column: TableColumn) => {
+    const [editor, text = ""] = [editors.get(column), typed.get(column.name)];
+    const onText = (next: string) => change(column, next);
+    return editor && <ValuePicker {...{ database, editor, text, onText }} name={column.name} />;
+  };
   const add = () => {
     const values = given.map(({ column, text }) =>
       [column.name, fromTypedText(text, column, context)] as const
@@ -43,7 +57,7 @@ export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
   const wrong = wrongColumns(error);
   return (
     <Dialog title={`New row in ${table.name}`} onClose={onClose}>
-      <form class="new-row" aria-busy={isSaving} onSubmit={submit}>
+      <form class="new-row" aria-busy={isSaving} noValidate onSubmit={submit}>
         {columns.map((column) => (
           <RowField
             key={column.name}
@@ -57,6 +71,7 @@ export function NewRow({ database, table, onDone, onClose }: NewRowProps) {
             warning={warnings.get(column.name)}
             isWrong={wrong.includes(column.name)}
             onText={(text) => change(column, text)}
+            picker={pickerOf(column)}
           />
         ))}
         {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
@@ -110,10 +125,12 @@ interface RowFieldProps {
   readonly placeholder: string;
   readonly warning: InputWarning | undefined;
   readonly isWrong: boolean;
+  readonly picker: ComponentChildren;
   readonly onText: (text: string | undefined) => void;
 }
 
-function RowField({ column: { name, type }, text, placeholder, warning, isWrong, onText }: RowFieldProps) {
+function RowField(props: RowFieldProps) {
+  const { column: { name, type }, text, placeholder, warning, isWrong, onText, picker } = props;
   return (
     <div class="field">
       <span>
@@ -143,6 +160,7 @@ function RowField({ column: { name, type }, text, placeholder, warning, isWrong,
           event.currentTarget.form?.requestSubmit();
         }}
       />
+      {picker}
       {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
     </div>
   );

@@ -66,7 +66,7 @@ export function pageText({ page: { rows }, position, count }: PageFacts): string
   return total === "" ? `Rows ${numbers}` : `Rows ${numbers} of ${total}`;
 }
 
-function countWords({ count, precision }: RowCount): string {
+export function countWords({ count, precision }: RowCount): string {
   const words = { exact: "", about: "about ", least: "more than " };
   return words[precision] + formatCount(count);
 }

@@ -1,8 +1,10 @@
 import { useRef } from "preact/hooks";
 import type { AsOf, Database, SqlValue } from "../../client/mod.ts";
 import { CutValue, toTypedText } from "../grid/cell.ts";
-import { CellBox, type CellInput } from "../grid/cell_box.tsx";
+import { CellBox, type CellEditor, type CellInput } from "../grid/cell_box.tsx";
 import { toHash } from "../place.ts";
+import { editorOf, storedText } from "./editors/editor_kind.ts";
+import { ValuePicker } from "./editors/value_picker.tsx";
 import { type Row, selectValue } from "./row_edit.ts";
 import type { RowFilter } from "./row_filter.ts";
 import { saveCell } from "./row_writer.ts";
@@ -16,6 +18,8 @@ interface RowCellBoxProps {
   readonly asOf: AsOf | undefined;
   readonly table: Table;
   readonly row: Row;
+  /** All displayed rows. */
+  readonly rows: readonly Row[];
   readonly column: TableColumn;
   readonly anchor: Element;
   /** Why the rows cannot be edited, or undefined if they are editable. */
@@ -44,12 +48,20 @@ export function RowCellBox(props: RowCellBoxProps) {
     const isOverwriting = row !== seen.current;
     onRow(await saveCell({ database, table, row, column, before, isOverwriting, after }, onRow));
   };
+  const editorFor = (value: SqlValue): CellEditor | undefined => {
+    const editor = editorOf(table, column, value, props.rows);
+    return editor && {
+      render: (text, onText) => <ValuePicker {...{ database, editor, text, onText }} name={column.name} />,
+      toStored: (text) => storedText(editor, text),
+    };
+  };
   return (
     <CellBox
       anchor={anchor}
       name={column.name}
       type={column.type}
       load={load}
+      editorFor={editorFor}
       onSave={reason === undefined ? save : undefined}
       canBeNull={!column.isNotNull}
       canBeEmpty={holdsText(column, { isStrict, before: "" })}

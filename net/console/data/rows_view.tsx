@@ -1,4 +1,4 @@
-import { useEffect, useState } from "preact/hooks";
+import { type Inputs, useEffect, useState } from "preact/hooks";
 import { Grid, type GridColumn } from "../grid/grid.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { messageOf } from "../parts/messages.ts";
@@ -19,13 +19,13 @@ export interface RowsViewProps extends TableViewProps {
 
 /** Shows a table's rows with sorting, filtering, pagination and in-place editing. */
 export function RowsView(props: RowsViewProps) {
-  const { table, place, onPlace, readOnlyReason } = props;
-  const { page, rows, count, position, begins, turnTo, keep, reload } = useRows(props);
-  const [chosen, setChosen] = useState<ReadonlySet<number>>(new Set());
+  const { place, onPlace, readOnlyReason, asOf } = props;
   const [dialog, setDialog] = useState<"new" | "delete">();
-  useEffect(() => setChosen(new Set()), [page.value]);
-  const choose = (row: number | "all") => setChosen(withChoice(chosen, row, rows.length));
-  const dialogProps = { ...props, onDone: reload, onClose: () => setDialog(undefined) };
+  const [isEditing, setIsEditing] = useState(false);
+  const isHeld = isEditing || dialog !== undefined;
+  const { page, table, rows, keys, count, position, begins, turnTo, keep, reload } = useRows(props, isHeld);
+  const { chosen, choose } = useSelection(keys, [...begins, page.initial]);
+  const dialogProps = { ...props, table, onDone: reload, onClose: () => setDialog(undefined) };
   return (
     <>
       <FilterBar table={table} filters={place.filters} onFilters={(filters) => onPlace({ filters })} />
@@ -33,6 +33,9 @@ export function RowsView(props: RowsViewProps) {
       <Grid
         label={`Rows of ${table.name}`}
         begins={begins}
+        rowKeys={keys}
+        sizedFor={page.initial}
+        onBox={setIsEditing}
         columns={toGridColumns(table, place.sort)}
         rows={rows.map(({ cells }) => cells)}
         onSort={(i) => onPlace({ sort: nextSort(place.sort, table.columns[i]?.name ?? "") })}
@@ -41,7 +44,13 @@ export function RowsView(props: RowsViewProps) {
           const [row, column] = [rows[at], table.columns[i]];
           if (row === undefined || column === undefined) return null;
           const onRow = (now: typeof row) => keep(at, now);
-          return <RowCellBox key={`${at} ${i}`} {...props} {...{ row, column, anchor, onRow, onClose }} />;
+          return (
+            <RowCellBox
+              key={`${at} ${i}`}
+              {...props}
+              {...{ table, row, rows, column, anchor, onRow, onClose }}
+            />
+          );
         }}
       />
       {rows.length > 0 || page.value === undefined
@@ -51,6 +60,9 @@ export function RowsView(props: RowsViewProps) {
         {...{ page, position, count, pageRows: PAGE_ROWS, onPosition: turnTo, onReload: reload }}
         hasKey={table.kind !== "view"}
       >
+        {asOf === undefined && page.error === undefined
+          ? <LiveState error={page.liveError} isHeld={isHeld} />
+          : null}
         {readOnlyReason !== undefined
           ? null
           : chosen.size > 0
@@ -64,7 +76,7 @@ export function RowsView(props: RowsViewProps) {
       {dialog === "delete"
         ? <DeleteRows {...dialogProps} rows={[...chosen].flatMap((at) => rows[at] ?? [])} />
         : null}
-      {dialog === "new" ? <NewRow {...dialogProps} /> : null}
+      {dialog === "new" ? <NewRow {...dialogProps} rows={rows} /> : null}
     </>
   );
 }
@@ -77,10 +89,25 @@ function toGridColumns(table: Table, sort: RowSort | undefined): GridColumn[] {
   }));
 }
 
-/** Toggles the selection of one row or all rows. */
-function withChoice(chosen: ReadonlySet<number>, row: number | "all", count: number): ReadonlySet<number> {
-  if (row === "all") return new Set(chosen.size === count ? [] : Array.from({ length: count }, (_, i) => i));
-  return new Set(chosen.has(row) ? [...chosen].filter((each) => each !== row) : [...chosen, row]);
+function LiveState({ error, isHeld }: { readonly error: unknown; readonly isHeld: boolean }) {
+  if (error !== undefined) return <span class="live-state" title={messageOf(error)}>Updates stopped</span>;
+  return <span class={isHeld ? "live-state" : "live-state on"}>{isHeld ? "Updates paused" : "Live"}</span>;
+}
+
+/**
+ * Tracks the selected rows by key, so that the selection follows rows that move. A row that leaves the page
+ * is deselected, and a change of `resets` deselects all rows.
+ */
+function useSelection(keys: readonly string[], resets: Inputs) {
+  const [selected, setSelected] = useState<readonly string[]>([]);
+  useEffect(() => setSelected([]), resets);
+  useEffect(() => setSelected((before) => before.filter((key) => keys.includes(key))), [keys]);
+  const chosen = new Set(keys.flatMap((key, at) => selected.includes(key) ? [at] : []));
+  const choose = (row: number | "all") => {
+    if (row === "all") return setSelected(chosen.size === keys.length ? [] : keys);
+    setSelected(keys.filter((_, at) => chosen.has(at) !== (at === row)));
+  };
+  return { chosen, choose };
 }
 
 /** Cycles through ascending, descending and unsorted. */

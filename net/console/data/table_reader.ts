@@ -5,6 +5,7 @@
 import type { AsOf, Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
 import { cutColumn, fromCutColumn } from "./cut_columns.ts";
+import { checkChoices } from "./editors/check_choices.ts";
 import { isLossyText, type Row, rowColumns, selectFromRow, selectValue, toParameter } from "./row_edit.ts";
 import { type Condition, filterConditions, type RowFilter } from "./row_filter.ts";
 import { type Anchor, type PageRequest, pageStatements } from "./row_page.ts";
@@ -41,7 +42,8 @@ export async function readTableNames(read: ReadRows): Promise<TableName[]> {
 export async function readTable(read: ReadRows, name: string): Promise<Table | undefined> {
   const [[found], columns, foreignKeys] = await Promise.all([
     read({
-      sql: "SELECT name, type, wr, strict FROM pragma_table_list WHERE schema = 'main' AND name = ?",
+      sql: `SELECT name, type, wr, strict, (SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1)
+        FROM pragma_table_list WHERE schema = 'main' AND name = ?1`,
       params: [name],
     }),
     read({
@@ -58,13 +60,17 @@ export async function readTable(read: ReadRows, name: string): Promise<Table | u
   ]);
   if (found === undefined) return undefined;
   const kind = found[1] as Table["kind"];
+  const checks = checkChoices(String(found[4] ?? ""));
   return {
     name: found[0] as string,
     kind,
     hasRowid: kind !== "view" && Number(found[2]) === 0,
     isStrict: Number(found[3]) === 1,
     // The value 1 marks a hidden column of a virtual table.
-    columns: columns.filter((column) => Number(column[5]) !== 1).map(toColumn),
+    columns: columns.filter((column) => Number(column[5]) !== 1).map(toColumn).map((column) => {
+      const choices = checks.get(column.name.toLowerCase());
+      return choices === undefined ? column : { ...column, choices };
+    }),
     foreignKeys: groupBy(foreignKeys, 0).map((rows) => ({
       columns: rows.map((row) => String(row[1])),
       table: String(rows[0]?.[2]),
@@ -242,7 +248,7 @@ export interface RowCount {
 }
 
 /** Counting filtered rows requires reading them, so the count stops at this limit. */
-const FITTING_MAX = 100_000;
+export const FITTING_MAX = 100_000;
 /**
  * The limit for an exact count without a filter. It is higher than `FITTING_MAX`, because counting unfiltered
  * rows is much faster. Above this limit, the count is estimated.
@@ -266,13 +272,35 @@ export async function countRows(
       return { count: Number(count), precision: "exact" };
     }
   }
+  return await countUpTo(read, table, filters, FITTING_MAX);
+}
+
+export async function countUpTo(
+  read: ReadRows,
+  table: Table,
+  filters: readonly RowFilter[],
+  max: number,
+): Promise<RowCount> {
+  const conditions = filterConditions(table, filters);
+  const rows = `SELECT 1 FROM ${quoteName(table.name)}${toWhere(conditions)} LIMIT ${max + 1}`;
   const [[count] = []] = await read({
-    sql: `SELECT count(*) FROM (SELECT 1 FROM ${name}${toWhere(conditions)} LIMIT ${FITTING_MAX + 1})`,
+    sql: `SELECT count(*) FROM (${rows})`,
     params: conditions.flatMap(({ params }) => params),
   });
-  return Number(count) > FITTING_MAX
-    ? { count: FITTING_MAX, precision: "least" }
+  return Number(count) > max
+    ? { count: max, precision: "least" }
     : { count: Number(count), precision: "exact" };
+}
+
+/** The limit for an exact count in a list of tables. */
+const LISTED_MAX = 10_000;
+
+/** Like `countRows`, but reads at most `LISTED_MAX` rows and `PROBES` samples, whatever the table's size. */
+export async function countQuickly(read: ReadRows, table: Table): Promise<RowCount> {
+  const counted = await countUpTo(read, table, [], LISTED_MAX);
+  if (counted.precision === "exact" || !table.hasRowid) return counted;
+  const estimate = await estimateRows(read, quoteName(table.name), rowKeyOf(table)?.[0]);
+  return estimate > LISTED_MAX ? { count: estimate, precision: "about" } : counted;
 }
 
 /** Estimates the row count by probing evenly spaced rowids. Returns 0 if no estimate is possible. */

@@ -16,6 +16,8 @@ export interface TableColumn {
   /** The column's 1-based position in the primary key, or 0 if it is not part of the key. */
   readonly keyPosition: number;
   readonly isGenerated: boolean;
+  /** The values that a `CHECK (column IN (…))` constraint allows. */
+  readonly choices?: readonly string[];
 }
 
 export interface ForeignKey {

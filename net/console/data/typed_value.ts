@@ -3,6 +3,7 @@ import type { SqlParameter, SqlValue } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { findMismatch } from "./column_fit.ts";
 import { fromHex } from "./cut_columns.ts";
+import { isJsonDocument, jsonError } from "./editors/json_text.ts";
 import { restoreLineEndings } from "./line_endings.ts";
 import { isLossyText } from "./row_edit.ts";
 import { parseNumber } from "./row_filter.ts";
@@ -59,8 +60,8 @@ export function checkTypedText(
   const value = fromTypedText(text, column, context);
   const isInfinity = typeof value === "object" && /^-?Infinity$/.test(text);
   if (value === null || value instanceof Uint8Array || isInfinity) return undefined;
-  const warnings = lossesOf(text, context.before);
   const mismatch = findMismatch(text, column.type, context);
+  const warnings = lossesOf(text, context.before, mismatch !== undefined);
   if (mismatch !== undefined) {
     const { expected, storedAs, hint } = mismatch;
     const quoted = text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text;
@@ -78,11 +79,14 @@ export function checkTypedText(
 }
 
 /** Describes what the old value would lose if it were edited in a text field. */
-function lossesOf(text: string, before: SqlValue): string[] {
+function lossesOf(text: string, before: SqlValue, hasMismatch: boolean): string[] {
   if (typeof before !== "string") return [];
   const losses: string[] = [];
   if (restoreLineEndings(text, before) === undefined) {
     losses.push("The stored text mixes different line endings. Saving converts all of them to LF.");
+  }
+  if (isJsonDocument(before) && jsonError(text) !== undefined && !hasMismatch) {
+    losses.push("The stored text is valid JSON, but the new text is not.");
   }
   if (isLossyText(before) && isLossyText(text)) {
     losses.push("Each \ufffd may stand for bytes that are not valid Unicode. Saving discards those bytes.");

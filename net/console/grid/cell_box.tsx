@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { toBase64 } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
@@ -17,6 +17,13 @@ import "./cell_box.css";
  */
 export type CellInput = { readonly typed: string } | { readonly value: string | Uint8Array | null };
 
+export interface CellEditor {
+  /** Renders a control below the text field. */
+  readonly render: (text: string, onText: (text: string) => void) => ComponentChildren;
+  /** Converts the field's text to the text to check and save. */
+  readonly toStored: (text: string) => string;
+}
+
 export interface CellBoxProps {
   /** The cell that the box belongs to. */
   readonly anchor: Element;
@@ -31,6 +38,8 @@ export interface CellBoxProps {
    * confirms it.
    */
   readonly check?: (text: string, before: SqlValue) => InputWarning | undefined;
+  /** Returns the typed editor for a value, if its column has one. */
+  readonly editorFor?: (value: SqlValue) => CellEditor | undefined;
   /** Whether clearing the field stores NULL. */
   readonly isEmptyNull?: (before: SqlValue) => boolean;
   readonly canBeNull?: boolean;
@@ -104,12 +113,12 @@ interface ValueFormProps extends CellBoxProps {
 function ValueForm(props: ValueFormProps) {
   const { name, value, onSave, canBeNull = false, canBeEmpty = false, onClose } = props;
   const isBlob = value instanceof Uint8Array;
-  const isLarge = isBlob
-    ? value.length > HEX_BYTES_TYPED_MAX
-    : typeof value === "string" && value.length > FIELD_CHARACTERS_MAX;
+  const isLarge = isTooLargeToEdit(value);
   const initial = isLarge ? "" : toTypedText(value);
   const [text, setText] = useState(initial);
   const [warning, setWarning] = useState<InputWarning>();
+  const editor = useMemo(() => isLarge || onSave === undefined ? undefined : props.editorFor?.(value), []);
+  const stored = editor?.toStored(text) ?? text;
   const { isSaving, error, start } = useSave(`Cannot save ${name}`, onClose);
   const save = (input: CellInput) => {
     if (onSave === undefined) return;
@@ -118,9 +127,9 @@ function ValueForm(props: ValueFormProps) {
   };
   const saveText = () => {
     if (isSaving) return;
-    if (text === initial) return onClose();
-    const found = props.check?.(text, value);
-    if (found === undefined) save({ typed: text });
+    if (stored === initial) return onClose();
+    const found = props.check?.(stored, value);
+    if (found === undefined) save({ typed: stored });
     else setWarning(found);
   };
   const edit = (next: string) => {
@@ -131,8 +140,9 @@ function ValueForm(props: ValueFormProps) {
   const isReadOnly = onSave === undefined || isSaving;
   return (
     <form
-      data-changed={text === initial ? undefined : ""}
+      data-changed={stored === initial ? undefined : ""}
       aria-busy={isSaving}
+      noValidate
       onSubmit={(event) => {
         event.preventDefault();
         saveText();
@@ -141,6 +151,7 @@ function ValueForm(props: ValueFormProps) {
       {isLarge
         ? <Beginning value={value} name={name} />
         : <ValueField {...{ name, placeholder, text, saveText, isReadOnly }} setText={edit} />}
+      {editor?.render(text, (next) => isSaving || edit(next))}
       {warning === undefined ? null : <p role="alert" class="warning">{warning.text}</p>}
       <div class="box-actions">
         {onSave === undefined || (isLarge && !isSaving)
@@ -151,7 +162,7 @@ function ValueForm(props: ValueFormProps) {
             </button>
           )}
         {warning?.canOverride
-          ? <button type="button" onClick={() => save({ typed: text })}>Save anyway</button>
+          ? <button type="button" onClick={() => save({ typed: stored })}>Save anyway</button>
           : null}
         {isReadOnly || value === null || !canBeNull
           ? null
@@ -168,6 +179,11 @@ function ValueForm(props: ValueFormProps) {
       {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
     </form>
   );
+}
+
+function isTooLargeToEdit(value: SqlValue): boolean {
+  if (value instanceof Uint8Array) return value.length > HEX_BYTES_TYPED_MAX;
+  return typeof value === "string" && value.length > FIELD_CHARACTERS_MAX;
 }
 
 function DownloadButton({ name, value }: { readonly name: string; readonly value: SqlValue }) {

@@ -18,6 +18,12 @@ export interface GridProps {
   readonly rows: readonly (readonly Cell[])[];
   /** The grid scrolls back to the top when any of these inputs changes. */
   readonly begins?: Inputs;
+  /** Identifies each row. When rows move, the active cell and the scroll position move with them. */
+  readonly rowKeys?: readonly string[];
+  /** If set, the columns are sized again only when this value changes, not when the rows change. */
+  readonly sizedFor?: unknown;
+  /** Called when the popover opens or closes. */
+  readonly onBox?: (isOpen: boolean) => void;
   readonly onSort?: (column: number) => void;
   /** The indexes of the selected rows. */
   readonly chosen?: ReadonlySet<number>;
@@ -39,8 +45,9 @@ export function Grid(props: GridProps) {
   const [active, setActive] = useState<GridPlace>({ row: 0, column: 0 });
   const [opened, setOpened] = useState<Opened>();
   const visible = useVisibleRows(scroller, rows.length);
-  const { widths, resize } = useWidths(columns, rows);
-  useScrollTo(scroller, active, widths, onChoose !== undefined);
+  const { widths, resize } = useWidths(columns, rows, props.sizedFor ?? rows);
+  const followed = useFollowedRows(scroller, props, active, setActive);
+  useScrollTo(scroller, active, widths, onChoose !== undefined, active !== followed.current);
   useEffect(() => {
     setActive(({ row, column }) => ({ row: Math.min(row, 0), column }));
     if (scroller.current !== null) scroller.current.scrollTop = 0;
@@ -48,10 +55,13 @@ export function Grid(props: GridProps) {
 
   const open = (place: GridPlace) => {
     const cell = document.getElementById(idOf(id, place));
-    if (cell !== null) setOpened({ place, cell });
+    if (cell === null) return;
+    setOpened({ place, cell });
+    props.onBox?.(true);
   };
   const close = () => {
     setOpened(undefined);
+    props.onBox?.(false);
     scroller.current?.focus({ preventScroll: true });
   };
   const onKeyDown = (event: KeyboardEvent) => {
@@ -81,9 +91,7 @@ export function Grid(props: GridProps) {
       aria-activedescendant={idOf(id, active)}
       onScroll={visible.onScroll}
       onKeyDown={onKeyDown}
-      onCopy={(event) => {
-        if (event.target === scroller.current) copyCell(event, rows[active.row]?.[active.column]);
-      }}
+      onCopy={(event) => copyCell(event, rows[active.row]?.[active.column])}
       onClick={(event) => {
         const place = placeOf(event);
         if (place !== undefined) setActive(place);
@@ -111,7 +119,9 @@ function placeOf(event: Event): GridPlace | undefined {
 /** Copies the active cell, unless the user has selected text. */
 function copyCell(event: ClipboardEvent, cell: Cell | undefined): void {
   const isMarked = !(document.getSelection()?.isCollapsed ?? true);
-  if (cell === undefined || cell instanceof CutValue || isMarked) return;
+  if (cell === undefined || cell instanceof CutValue || isMarked || event.target !== event.currentTarget) {
+    return;
+  }
   event.clipboardData?.setData("text/plain", toCopyText(cell));
   event.preventDefault();
 }
@@ -292,16 +302,51 @@ function useVisibleRows(scroller: { readonly current: HTMLDivElement | null }, c
   return { ...visibleRows(range.top, range.height, count), onScroll: measure };
 }
 
+/**
+ * Keeps the same rows active and in view after a live update. A grid that is scrolled to the top stays there,
+ * so that new first rows are visible.
+ * @returns the place to which an update last moved the active cell
+ */
+function useFollowedRows(
+  scroller: { readonly current: HTMLDivElement | null },
+  { rowKeys = [], sizedFor }: GridProps,
+  active: GridPlace,
+  setActive: (place: GridPlace) => void,
+) {
+  const last = useRef({ rowKeys, sizedFor });
+  const followed = useRef<GridPlace>(undefined);
+  useLayoutEffect(() => {
+    const [element, before] = [scroller.current, last.current];
+    last.current = { rowKeys, sizedFor };
+    if (element === null || before.sizedFor !== sizedFor || rowKeys.length === 0) return;
+    if (element.scrollTop > 0) {
+      element.scrollTop += ROW_HEIGHT *
+        shiftOf(before.rowKeys, rowKeys, Math.floor(element.scrollTop / ROW_HEIGHT));
+    }
+    if (active.row < 0) return;
+    const row = Math.min(active.row + shiftOf(before.rowKeys, rowKeys, active.row), rowKeys.length - 1);
+    if (row !== active.row) setActive(followed.current = { ...active, row: Math.max(0, row) });
+  }, [rowKeys.join("\n"), sizedFor]);
+  return followed;
+}
+
+/** Returns how far a row has moved. If the row is gone, the next remaining row is used. */
+function shiftOf(before: readonly string[], after: readonly string[], row: number): number {
+  const at = before.findIndex((key, i) => i >= row && after.includes(key));
+  return at === -1 ? 0 : after.indexOf(before[at]!) - at;
+}
+
 /** Scrolls the active cell into view, allowing for the sticky header and checkbox column. */
 function useScrollTo(
   scroller: { readonly current: HTMLDivElement | null },
   { row, column }: GridPlace,
   widths: readonly number[],
   hasChoice: boolean,
+  isMovedByUser: boolean,
 ): void {
   useLayoutEffect(() => {
     const element = scroller.current;
-    if (element === null || document.activeElement !== element) return;
+    if (element === null || document.activeElement !== element || !isMovedByUser) return;
     const head = element.querySelector("thead")?.clientHeight ?? 0;
     const covered = hasChoice ? CHOICE_WIDTH : 0;
     const left = widths.slice(0, column).reduce((sum, width) => sum + width, 0);

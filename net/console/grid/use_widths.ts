@@ -4,14 +4,19 @@ import { columnWidths } from "./grid_layout.ts";
 
 const WIDTH_MIN = 30;
 
-/** Sizes each column to its contents unless the user has resized it. */
+/** Sizes each column to its contents unless the user has resized it. A change of `sizedFor` sizes it again. */
 export function useWidths(
   columns: readonly { readonly name: string; readonly note?: string }[],
   rows: readonly (readonly Cell[])[],
+  sizedFor: unknown,
 ) {
   const [drawn, setDrawn] = useState<ReadonlyMap<string, number>>(new Map());
   const names = columns.map(({ name }) => name).join("\n");
-  const fitting = useMemo(() => columnWidths(columns, rows, textMeasure()), [names, rows]);
+  const fitting = useMemo(() => columnWidths(columns, rows, textMeasure()), [
+    names,
+    sizedFor,
+    rows.length === 0,
+  ]);
   const widths = fitting.map((width, i) => drawn.get(columns[i]?.name ?? "") ?? width);
   const resize = (column: number, { target, pointerId, clientX }: PointerEvent) => {
     const [grip, name, before] = [target, columns[column]?.name, widths[column]];

@@ -12,6 +12,7 @@ import { ResultView } from "./result_view.tsx";
 import { RunBar, type RunWhat } from "./run_bar.tsx";
 import { hasSeveral, selectedStatements, statementsIn } from "./script.ts";
 import { SqlEditor } from "./sql_editor.tsx";
+import { TableNames } from "./table_names.tsx";
 import { useSavedScripts } from "./use_saved_scripts.ts";
 import { useScriptRun } from "./use_script_run.ts";
 import "./sql.css";
@@ -55,6 +56,7 @@ function SqlWorkspace(
         elapsedMs={run.isRunning && run.pending === undefined ? run.elapsedMs : undefined}
         onCancel={run.cancel}
       >
+        <TableNames names={names.value ?? {}} editor={editor} />
         <Popover label="History" name="Query history" class="history">
           {(close) => (
             <HistoryList

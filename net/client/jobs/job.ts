@@ -42,6 +42,7 @@ export class Job<Data = unknown> {
   readonly #calls: JobCalls;
   readonly #lost = new AbortController();
   #isEnded = false;
+  #wasEndCalled = false;
 
   /** Do not call this directly. Get jobs from `Database.jobs` or `Client.jobs`. */
   constructor({ id, name, data, attempt, lease }: TakenJob, calls: JobCalls) {
@@ -62,6 +63,11 @@ export class Job<Data = unknown> {
   /** Whether the worker has called `done`, `fail` or `retry`. A call that failed does not count. */
   get isEnded(): boolean {
     return this.#isEnded;
+  }
+
+  /** Like `isEnded`, but a call that failed counts too. */
+  get wasEndCalled(): boolean {
+    return this.#wasEndCalled;
   }
 
   /**
@@ -102,7 +108,7 @@ export class Job<Data = unknown> {
   }
 
   async #end(call: () => Promise<unknown>): Promise<void> {
-    this.#isEnded = true;
+    this.#isEnded = this.#wasEndCalled = true;
     try {
       await call();
     } catch (error) {

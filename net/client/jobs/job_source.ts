@@ -8,6 +8,8 @@ export interface JobSource<Data> {
   take(count: number): Promise<Job<Data>[]>;
   /** Completes a job. Returns the next job if the same request took one. */
   finish(job: Job<Data>): Promise<Job<Data> | undefined>;
+  /** Completes a job whose loop body finished without ending it. Without this method, such a job fails. */
+  complete?(job: Job<Data>): Promise<void>;
   /** Stops renewing the job's lease. */
   release(job: Job<Data>): void;
   /** Ends any requests in flight, and returns the jobs that the worker never received to their queues. */

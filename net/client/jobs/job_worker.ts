@@ -45,8 +45,9 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
   }
 
   /**
-   * Yields jobs one at a time. The loop body must end each job, usually with `done()`. If the body throws or
-   * finishes without ending the job, the job counts as failed.
+   * Yields jobs one at a time. With `Client.jobs`, a job is completed when the loop continues to the next one.
+   * With `Database.jobs`, the body must call `done()`. Any job that is still not ended then counts as failed,
+   * as it does after a `break`, a `return` or an exception, which an iterator cannot tell apart.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
     const source = this.#openSource();
@@ -56,6 +57,8 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
         if (job === undefined) return;
         try {
           yield job;
+          // A body that caught the failure of `done(work)` or `fail()` has not done the job.
+          if (!job.wasEndCalled) await source.complete?.(job);
         } finally {
           if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
           source.release(job);

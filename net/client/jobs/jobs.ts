@@ -2,7 +2,7 @@ import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import type { JobOptions } from "../procedures/procedure_types.ts";
 import { rejectUnknown } from "../values/option_checks.ts";
-import { invalidArgument } from "../walraft_error.ts";
+import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 import { callBuiltIn, type RunCall } from "./built_in_call.ts";
 import { toJobInput } from "./call_inputs.ts";
 import { databaseSource } from "./database_source.ts";
@@ -19,6 +19,11 @@ export interface PatternWorkerOptions extends JobWorkerOptions {
    * not the copies that rollbacks keep. Databases in which the token may not take jobs are skipped.
    */
   readonly databases: string | readonly string[];
+  /**
+   * Called when the worker cannot take a job from one database, or a loop cannot complete one. The worker
+   * continues unless this function throws. Default: prints a warning to the console.
+   */
+  readonly onError?: (error: WalraftError, database: string) => void;
 }
 
 /** One job in a bulk `add` call. */
@@ -139,10 +144,19 @@ export function patternWorker<Data>(
       'Cannot start a worker without databases; pass a pattern, as in { databases: "team-*" }',
     );
   }
+  const { onError = warn } = options;
+  if (typeof onError !== "function") {
+    throw invalidArgument("Cannot start a worker: onError must be a function");
+  }
   const wait = waitingAcross(runner, [options.databases].flat());
   const callsOf = (name: string): JobCalls => jobCallsOf(runner, databaseOf(name), true);
-  const sourceOf = (settings: WorkerSettings): JobSource<Data> => new PatternSource(callsOf, wait, settings);
-  return new JobWorker<Data>(sourceOf, runner.runtime, names, options, ["databases"]);
+  const sourceOf = (settings: WorkerSettings): JobSource<Data> =>
+    new PatternSource(callsOf, wait, onError, settings);
+  return new JobWorker<Data>(sourceOf, runner.runtime, names, options, ["databases", "onError"]);
+}
+
+function warn({ message }: WalraftError, database: string): void {
+  console.warn(`The walraft job worker will retry database ${database}: ${message}`);
 }
 
 /** Implements `tx.jobs`. */

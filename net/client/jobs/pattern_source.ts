@@ -1,5 +1,5 @@
 import { positive } from "../values/call_arguments.ts";
-import { isWalraftError } from "../walraft_error.ts";
+import { isWalraftError, type WalraftError } from "../walraft_error.ts";
 import type { Job, JobCalls } from "./job.ts";
 import {
   ignoreFailure,
@@ -10,6 +10,9 @@ import {
   type WorkerSettings,
 } from "./job_source.ts";
 import type { WaitForDatabases } from "./job_wait.ts";
+
+/** Receives an error that affects only one database. */
+export type DatabaseErrorListener = (error: WalraftError, database: string) => void;
 
 /** A `jobs.take` call in flight. */
 interface Take {
@@ -22,11 +25,12 @@ interface Take {
 const TURN_MS = 100;
 /**
  * After this long, the worker gives a take's slots to other databases. A take waits for its database's write
- * lock, so one tenant's long transaction would otherwise delay every tenant.
+ * lock, so one tenant's long transaction would otherwise delay every tenant. Together with the timeout of a
+ * take, this limits the takes in flight to 40 per slot.
  */
 const SLOW_TAKE_MS = 250;
-/** Maximum number of slow takes in flight. It limits how many jobs can arrive when no slot is free. */
-const SLOW_TAKES_MAX = 16;
+/** The pause after a database's take failed doubles with each further failure, up to this long. */
+const SKIP_MS_MAX = 16_000;
 /** The length of a round, per free slot. Short rounds give different databases to different workers. */
 const DATABASES_PER_SLOT = 4;
 /** The server's limit on both the jobs in one take and the databases in one round. */
@@ -42,21 +46,28 @@ export class PatternSource<Data> implements JobSource<Data> {
   readonly #callsOf: (database: string) => JobCalls;
   readonly #wait: WaitForDatabases;
   readonly #settings: WorkerSettings;
+  readonly #onError: DatabaseErrorListener;
   readonly #stop: () => void;
   #round: string[] = [];
   #roundMs = 0;
   #poll: Promise<void> | undefined;
   #pauseMs = 0;
   readonly #takes = new Map<string, Take>();
-  /** Maps each database whose last take failed to the time until which it is skipped. */
-  readonly #skipped = new Map<string, number>();
+  /** The databases whose last take failed, and the pause before the next take from each. */
+  readonly #failing = new Map<string, { readonly pauseMs: number; readonly untilMs: number }>();
   /** The jobs that were taken but not yet given to the worker. */
   readonly #arrived: Job<Data>[] = [];
   readonly #takers = new WeakMap<Job<Data>, JobTaker<Data>>();
   #failure: { readonly error: unknown } | undefined;
   #wake: () => void = () => {};
 
-  constructor(callsOf: (database: string) => JobCalls, wait: WaitForDatabases, settings: WorkerSettings) {
+  constructor(
+    callsOf: (database: string) => JobCalls,
+    wait: WaitForDatabases,
+    onError: DatabaseErrorListener,
+    settings: WorkerSettings,
+  ) {
+    this.#onError = onError;
     this.#callsOf = callsOf;
     this.#wait = wait;
     const ended = new AbortController();
@@ -92,6 +103,10 @@ export class PatternSource<Data> implements JobSource<Data> {
     return next;
   }
 
+  async complete(job: Job<Data>): Promise<void> {
+    await job.done().catch((error) => this.#report(error, job.database));
+  }
+
   release(job: Job<Data>): void {
     this.#takers.get(job)!.release(job);
   }
@@ -106,16 +121,16 @@ export class PatternSource<Data> implements JobSource<Data> {
 
   /** Divides the free slots among the databases of this round, and requests the next round if slots remain. */
   #fill(count: number): void {
-    const takes = [...this.#takes.values()];
-    if (takes.filter(({ reserved }) => reserved === 0).length >= SLOW_TAKES_MAX) return;
-    let free = takes.reduce((left, { reserved }) => left - reserved, count);
+    let free = [...this.#takes.values()].reduce((left, { reserved }) => left - reserved, count);
     while (free > 0 && this.#round.length > 0) {
       const share = Math.min(Math.ceil(free / this.#round.length), COUNT_MAX);
       this.#startTake(this.#round.shift()!, share);
       free -= share;
     }
     if (free <= 0) return;
-    this.#poll ??= this.#nextRound(Math.min(Math.ceil(free) * DATABASES_PER_SLOT, COUNT_MAX)).then(() => {
+    // The response also includes the databases that this worker has to skip.
+    const limit = Math.ceil(free) * DATABASES_PER_SLOT + this.#takes.size + this.#failing.size;
+    this.#poll ??= this.#nextRound(Math.min(limit, COUNT_MAX)).then(() => {
       this.#poll = undefined;
       this.#wake();
     });
@@ -143,9 +158,23 @@ export class PatternSource<Data> implements JobSource<Data> {
         this.#arrived.push(job);
         this.#pauseMs = 0;
       }
+      this.#failing.delete(database);
     } catch (error) {
-      if (!isWalraftError(error) || WORKER_ERRORS.has(error.code)) this.#failure = { error };
-      else this.#skipped.set(database, this.#settings.runtime.nowMs() + TROUBLE_PAUSE_MS);
+      const lastMs = this.#failing.get(database)?.pauseMs;
+      const pauseMs = lastMs === undefined ? TROUBLE_PAUSE_MS : Math.min(2 * lastMs, SKIP_MS_MAX);
+      this.#failing.set(database, { pauseMs, untilMs: this.#settings.runtime.nowMs() + pauseMs });
+      this.#report(error, database);
+    }
+  }
+
+  /** Passes an error to the listener. The worker fails if the error concerns it, or if the listener throws. */
+  #report(error: unknown, database: string): void {
+    try {
+      if (!isWalraftError(error) || WORKER_ERRORS.has(error.code)) throw error;
+      // Dropping a tenant is routine.
+      if (error.code !== "database_not_found") this.#onError(error, database);
+    } catch (error) {
+      this.#failure = { error };
     }
   }
 
@@ -158,8 +187,12 @@ export class PatternSource<Data> implements JobSource<Data> {
       const nowMs = this.#roundMs = runtime.nowMs();
       // The pause applies only if this round yields no job.
       this.#pauseMs = nextPauseMs(this.#pauseMs, nowMs - sinceMs);
-      for (const [name, untilMs] of this.#skipped) if (untilMs <= nowMs) this.#skipped.delete(name);
-      this.#round = ready.filter((name) => !this.#takes.has(name) && !this.#skipped.has(name));
+      for (const [name, { untilMs }] of this.#failing) {
+        if (untilMs + SKIP_MS_MAX <= nowMs) this.#failing.delete(name);
+      }
+      this.#round = ready.filter((name) =>
+        !this.#takes.has(name) && (this.#failing.get(name)?.untilMs ?? nowMs) <= nowMs
+      );
     } catch (error) {
       if (signal.aborted) return;
       if (!isWalraftError(error) || error.retry === "never") this.#failure = { error };

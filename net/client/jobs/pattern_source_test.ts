@@ -1,5 +1,6 @@
 /** Tests workers that serve a pattern of databases. */
 import assert from "node:assert/strict";
+import { NodeError } from "../../../core/base/errors.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import type { Job } from "./job.ts";
 import type { PatternWorkerOptions } from "./jobs.ts";
@@ -99,17 +100,67 @@ Deno.test("a busy tenant does not starve the others", () =>
     }
   }));
 
-Deno.test("a tenant that holds its write lock does not block the others", () =>
+Deno.test("tenants that hold their write locks do not block the others", () =>
   withCluster(async (fixture) => {
     const { client, cluster } = fixture;
-    for (const name of ["team-a", "team-b"]) await client.database(name).jobs.add("mail.one");
-    const lock = await cluster.node(1).beginTransaction("team-a", { access: "write", timeoutMs: 1_000 });
+    const locked = Array.from({ length: 20 }, (_, i) => `team-a${i}`);
+    for (const name of locked) await client.database(name).jobs.add("mail.one");
+    const locks = await Promise.all(
+      locked.map((name) => cluster.node(1).beginTransaction(name, { access: "write", timeoutMs: 1_000 })),
+    );
     const { seen, stop } = startWorker(fixture);
-    await pass(fixture, 2_000);
-    assert.deepEqual([seen, lock.isOpen], [["team-b"], true]);
-    await lock.rollback(1_000);
-    await until(fixture, () => seen.length === 2);
+    await pass(fixture, 7_000);
+    await client.database("team-b").jobs.add("mail.one");
+    await pass(fixture, 1_000);
+    assert.deepEqual([seen, locks.every(({ isOpen }) => isOpen)], [["team-b"], true]);
+    await Promise.all(locks.map((lock) => lock.rollback(1_000)));
+    await until(fixture, () => seen.length === locked.length + 1);
     await stop();
+  }));
+
+Deno.test("a pattern worker reports a failing tenant, retries it with backoff, and serves the others", () =>
+  withCluster(async (fixture) => {
+    const { client, cluster } = fixture;
+    const broken = Array.from({ length: 16 }, (_, i) => `team-a${i}`);
+    for (const name of broken) await client.database(name).jobs.add("mail.one");
+    const node = cluster.node(1);
+    const write = node.write.bind(node);
+    node.write = (request) =>
+      broken.includes(request.database)
+        ? Promise.reject(new NodeError("database_full", "The quota is used up"))
+        : write(request);
+    const errors: string[] = [];
+    const { seen, stop } = startWorker(fixture, undefined, {
+      onError: ({ code }, database) => void (database === "team-a0" && errors.push(code)),
+    });
+    await pass(fixture, 12_000);
+    // The attempts were about 1, 2 and 4 seconds apart.
+    assert.deepEqual(errors, Array(4).fill("database_full"));
+    await client.database("team-b").jobs.add("mail.one");
+    await pass(fixture, 500);
+    assert.deepEqual(seen, ["team-b"]);
+    node.write = write;
+    await until(fixture, () => seen.length === broken.length + 1);
+    await stop();
+  }));
+
+Deno.test("a pattern worker's loop completes a job only if the body reaches its end", () =>
+  withCluster(async ({ client }) => {
+    const { jobs } = client.database("team-a");
+    const names = ["mail.sent", "mail.postponed", "mail.rolled_back", "mail.thrown"];
+    await jobs.add(names.map((name) => ({ name })));
+    await assert.rejects(async () => {
+      for await (const job of client.jobs("mail.*", TEAMS)) {
+        if (job.name === "mail.postponed") await job.retry({ delayMs: 60_000 });
+        if (job.name === "mail.rolled_back") await assert.rejects(job.done((tx) => tx.run("NO SQL")));
+        if (job.name === "mail.thrown") throw new Error("No mail server");
+      }
+    }, /No mail server/);
+    assert.deepEqual((await jobs.list()).map(({ name, state, attempt }) => [name, state, attempt]), [
+      ["mail.postponed", "waiting", 0],
+      ["mail.rolled_back", "waiting", 1],
+      ["mail.thrown", "waiting", 1],
+    ]);
   }));
 
 Deno.test("a pattern worker renews leases, and survives a dropped tenant without creating it again", () =>
@@ -137,6 +188,7 @@ Deno.test("a pattern worker rejects invalid arguments", () =>
     await assert.rejects(run("mail.*", {}), { code: "invalid_argument", message: /without databases/ });
     await assert.rejects(run("mail.*", { ...TEAMS, lease: 1 }), { code: "invalid_argument" });
     await assert.rejects(run("mail.*", { ...TEAMS, concurrency: 0 }), { code: "invalid_argument" });
+    await assert.rejects(run("mail.*", { ...TEAMS, onError: true }), { code: "invalid_argument" });
     await assert.rejects(run("ma*", TEAMS), { code: "bad_request", message: /jobs named "ma\*"/ });
     await assert.rejects(run("mail.*", { databases: "team-%" }), { code: "bad_request", message: /team-\*/ });
     await assert.rejects(run("mail.*", { databases: [] }), { code: "bad_request" });

@@ -1,8 +1,12 @@
+import { fromErrorRecord } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock, EventSink } from "../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";
+import { fromBytes } from "../codec/frames.ts";
+import type { LiveOutcomes, LiveRun } from "../executor/live_job.ts";
 import type { SqlPool } from "../executor/pool.ts";
 import type { PageStore } from "../pages/page_store.ts";
+import { ChangedPages } from "./live/changed_pages.ts";
 import { describeDatabase } from "./reads/read_path.ts";
 
 export interface SettingsReaderDeps {
@@ -23,12 +27,27 @@ interface SettingsQuery<Row> {
 const READ_MS_MAX = 2_000;
 /** Delay before a failed read is retried. */
 const RETRY_MS = 1_000;
+/**
+ * A result with this many rows is reread only if one of its pages changed. Every acknowledgment of a change feed
+ * consumer writes to the settings database, and must not make the main thread parse a row for each tenant.
+ */
+const MANY_ROWS = 1_000;
 
-/** Caches part of the settings database on this node and rereads it after every change. */
+/** The pages that a query read at a log index. */
+interface ReadPages {
+  readonly pages: Uint32Array | undefined;
+  readonly index: LogIndex;
+}
+
+/** Caches part of the settings database on this node and rereads it after a change. */
 export class SettingsReader<Row> {
   readonly #deps: SettingsReaderDeps;
   readonly #query: SettingsQuery<Row>;
+  readonly #changes: ChangedPages;
   #index: LogIndex = 0;
+  #isLarge = false;
+  /** Set while a large result is in effect and is not being reread. */
+  #readPages: ReadPages | undefined;
   /**
    * The index of a settings change whose read failed, and the time of the next retry. A newer change is read
    * without waiting for that time.
@@ -40,6 +59,7 @@ export class SettingsReader<Row> {
   constructor(deps: SettingsReaderDeps, query: SettingsQuery<Row>) {
     this.#deps = deps;
     this.#query = query;
+    this.#changes = new ChangedPages(deps.store, SETTINGS_DATABASE);
   }
 
   /** The index of the settings that were last read, or 0 if none were. */
@@ -72,15 +92,27 @@ export class SettingsReader<Row> {
   #changed(): LogIndex | undefined {
     const database = this.#deps.store.find(SETTINGS_DATABASE);
     const index = database === undefined ? 0 : describeDatabase(database).index;
+    if (index !== this.#index && this.#isUnaffectedThrough(index)) this.#index = index;
     return index === this.#index ? undefined : index;
+  }
+
+  #isUnaffectedThrough(index: LogIndex): boolean {
+    const read = this.#readPages;
+    if (read === undefined) return false;
+    this.#changes.collect();
+    return this.#changes.latestIndex >= index && !this.#changes.affects(read.pages, read.index);
   }
 
   async #read(): Promise<void> {
     let index = this.#changed();
     try {
       for (; index !== undefined; index = this.#changed()) {
-        await this.#query.use(await this.#rows());
+        this.#readPages = undefined;
+        const { rows, readPages } = await this.#select();
+        await this.#query.use(rows);
         this.#index = index;
+        this.#isLarge = rows.length >= MANY_ROWS;
+        this.#readPages = readPages;
       }
     } catch (error) {
       // The previously read rows stay in effect until the next attempt.
@@ -91,21 +123,26 @@ export class SettingsReader<Row> {
     this.reading = undefined;
   }
 
-  async #rows(): Promise<readonly Row[]> {
+  async #select(): Promise<{ readonly rows: readonly Row[]; readonly readPages?: ReadPages }> {
     const { store, pool, clock } = this.#deps;
     const view = store.find(SETTINGS_DATABASE)?.openView();
-    if (view === undefined) return [];
+    if (view === undefined) return { rows: [] };
     const deadlineMs = clock.nowMs() + READ_MS_MAX;
+    const query = { sql: this.#query.sql, parameters: [], ...AS_ROWS };
     try {
-      const { bytes } = await pool.read(view, {
-        sql: this.#query.sql,
-        parameters: [],
-        deadlineMs,
-        ...AS_ROWS,
-      });
-      return toRows(bytes);
+      if (!this.#isLarge) return { rows: toRows((await pool.read(view, { ...query, deadlineMs })).bytes) };
+      const index = store.publishedIndex;
+      this.#changes.collect();
+      this.#changes.forgetThrough(index);
+      const live = { lane: "long", queries: [{ ...query, timeoutMs: READ_MS_MAX }] } as const;
+      const { bytes } = await pool.read(view, { ...query, deadlineMs, live });
+      const outcome = (fromBytes(bytes) as LiveOutcomes).outcomes[0]!;
+      if ("error" in outcome) throw fromErrorRecord(outcome.error);
+      // A query in the long lane is never interrupted.
+      const { result, pages } = outcome as LiveRun;
+      return { rows: toRows(result!.bytes), readPages: { pages, index } };
     } catch (error) {
-      if (isNothingSet(error)) return [];
+      if (isNothingSet(error)) return { rows: [] };
       throw error;
     } finally {
       view.close();

@@ -101,13 +101,15 @@ async function metricsPage(): Promise<string> {
 }
 
 async function limitsPage(): Promise<string> {
-  const source = await Deno.readTextFile(new URL("../../core/base/limits.ts", import.meta.url));
-  const comments = new Map(
-    [...source.matchAll(/\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(\w+):/g)].map(([, comment = "", name]) => [
-      name,
-      comment.replace(/\n\s*\* ?/g, " ").trim(),
-    ]),
-  );
+  const directory = new URL("../../core/base/limits/", import.meta.url);
+  const comments = new Map<string, string>();
+  for await (const file of Deno.readDir(directory)) {
+    const source = await Deno.readTextFile(new URL(file.name, directory));
+    for (const [, comment = "", name = ""] of source.matchAll(/\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(\w+):/g)) {
+      ok(!comments.has(name), `LIMITS.${name} is defined twice`);
+      comments.set(name, comment.replace(/\n\s*\* ?/g, " ").trim());
+    }
+  }
   const rows = Object.entries(LIMITS).map(([name, value]) => {
     const comment = comments.get(name);
     ok(comment !== undefined, `LIMITS.${name} needs a doc comment`);

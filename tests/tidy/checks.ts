@@ -116,10 +116,10 @@ function withoutCode(markdown: string): string {
 
 /** @param names the keys of LIMITS */
 export const limitsUsed = (names: readonly string[]): Check => (files) => {
-  const sources = [...files].filter(([path]) => isSource(path) && path !== "core/base/limits.ts");
+  const sources = [...files].filter(([path]) => isSource(path) && !path.startsWith("core/base/limits"));
   const used = new Set(sources.flatMap(([, text]) => text.match(/\b[a-z][A-Za-z]+\b/g) ?? []));
   return names.filter((name) => !used.has(name)).map((name) =>
-    `core/base/limits.ts: ${name} is unused; enforce it or remove it`
+    `core/base/limits: ${name} is unused; enforce it or remove it`
   );
 };
 

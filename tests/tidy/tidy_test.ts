@@ -58,7 +58,7 @@ const RULES: readonly TidyRule[] = [
     check: checks.limitsUsed(Object.keys(LIMITS)),
     broken: {
       "core/a.ts": Object.keys(LIMITS).filter((name) => name !== "segmentBytesMax").join(" "),
-      "core/base/limits.ts": "segmentBytesMax",
+      "core/base/limits/cluster.ts": "segmentBytesMax",
       "core/a_test.ts": "segmentBytesMax",
     },
     complaint: /segmentBytesMax/,

@@ -30,8 +30,6 @@ interface Unused {
 }
 
 const UNUSED_MS_MAX = 5_000;
-/** The fraction of the memory budget that one client's SQL, parameters and claims may take. */
-const CLIENT_SHARE_MAX = 0.1;
 
 /** Implements `Live.live`: admits subscriptions, enforces their limits, and shares entries among them. */
 export class LiveQueries {
@@ -217,7 +215,7 @@ function requireBelow(count: number | undefined, name: string, value: number, sc
 }
 
 function requireClientBytes(bytes: number, budget: ByteBudget): void {
-  const value = Math.floor(budget.bytesMax * CLIENT_SHARE_MAX);
+  const value = Math.floor(budget.bytesMax * LIMITS.liveClientMemoryPercentMax / 100);
   if (bytes <= value) return;
   const message =
     `Cannot subscribe: this client's live queries would take ${bytes} bytes, but the limit is ` +

@@ -19,7 +19,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
 
-/** The limits for one connection. The defaults are in core/base/limits.ts. */
+/** The limits for one connection. The defaults are in core/base/limits/requests.ts. */
 export interface ConnectionLimits {
   readonly headBytesMax: number;
   readonly headMsMax: Milliseconds;

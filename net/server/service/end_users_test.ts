@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { createPublicKey } from "node:crypto";
 import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../core/base/settings.ts";
 import type { LiveUpdate } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -19,7 +20,6 @@ import { storedKey } from "./end_users.ts";
 import { ProviderKeys } from "./provider/provider_keys.ts";
 import { ProviderTokens } from "./provider/provider_tokens.ts";
 import { SignedTokens } from "./signed_tokens.ts";
-import { USER_CALL_BYTES_MAX, USER_CALLS_MAX } from "./user_calls.ts";
 
 const BOARD = `
   add: (title, { user }) => { walraftPrint("secret"); return ask("INSERT INTO task VALUES (?, ?) RETURNING *", title, user?.id ?? null); },
@@ -215,8 +215,8 @@ Deno.test("end users", async (t) => {
       );
     };
     const cases = [
-      ["user_calls", USER_CALLS_MAX, "1"],
-      ["user_call_bytes", 1, "1".padEnd(USER_CALL_BYTES_MAX)],
+      ["user_calls", LIMITS.userCallsMax, "1"],
+      ["user_call_bytes", 1, "1".padEnd(LIMITS.userCallBytesMax)],
     ] as const;
     for (const [limit, length, input] of cases) {
       const admitted = Array.from({ length }, () => call(annsNode!, input));

@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import { forbidden, mayCall } from "../../common/principal.ts";
 import { grantedRanges } from "./granted_ranges.ts";
@@ -19,8 +20,6 @@ interface Shared {
  * the selection again would cost one query per database.
  */
 const KEPT_MS = 300_000;
-/** Maximum number of selections on one node. Each costs a query whenever one of its databases changes. */
-export const SELECTIONS_MAX = 256;
 
 /** Implements long polling for jobs in many databases. */
 export class PatternWaits {
@@ -100,7 +99,7 @@ export class PatternWaits {
 
   /** At the limit, drops a selection that no worker is waiting for. One token may use half of the limit. */
   #makeSpace(owner: string): void {
-    const limit = { name: "job_selections", value: SELECTIONS_MAX };
+    const limit = { name: "job_selections", value: LIMITS.jobSelectionsMax };
     const all = [...this.#selections.values()];
     const own = all.filter((shared) => shared.owner === owner);
     const full = own.length >= limit.value / 2 ? own : all.length >= limit.value ? all : undefined;

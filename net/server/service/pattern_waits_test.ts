@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { ADMIN, type Grant, type Principal } from "../../common/principal.ts";
-import { PatternWaits, SELECTIONS_MAX } from "./pattern_waits.ts";
+import { PatternWaits } from "./pattern_waits.ts";
 
 const ADD = `CALL jobs.add('{"name":"mail"}')`;
 
@@ -61,7 +62,7 @@ Deno.test("a node without a leader fails an empty long poll, so that the worker 
 
 Deno.test("one token may use half of a node's selections, and unused ones are replaced", async () => {
   const { cluster, waits, wait } = await bench(1);
-  const polls = Array.from({ length: SELECTIONS_MAX / 2 }, (_, i) => wait(ADMIN, `team-${i}-*`));
+  const polls = Array.from({ length: LIMITS.jobSelectionsMax / 2 }, (_, i) => wait(ADMIN, `team-${i}-*`));
   await assert.rejects(wait(ADMIN), { code: "queue_full" });
   await cluster.finish(Promise.all([...polls, wait({ ...ADMIN, id: undefined })]));
   assert.deepEqual(await cluster.finish(wait(ADMIN)), []);

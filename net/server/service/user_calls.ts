@@ -1,12 +1,8 @@
 import { NodeError } from "../../../core/base/errors.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { statementSize, statementsSize } from "../../../core/sql/statement_size.ts";
-
-/** Maximum number of one user's calls in progress. It is a small part of a database's write queue. */
-export const USER_CALLS_MAX = 128;
-/** The total input size at which a user's further calls are rejected. A single call may be larger. */
-export const USER_CALL_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * Limits the calls that each end user has in progress on this node. A connection limit would not be enough,
@@ -27,8 +23,8 @@ export class UserCalls {
 
   async #run<T>(subject: string, bytes: number, call: () => T | Promise<T>): Promise<T> {
     const load = this.#loads.get(subject) ?? { count: 0, bytes: 0 };
-    if (load.count >= USER_CALLS_MAX) throw tooMany("user_calls", USER_CALLS_MAX);
-    if (load.bytes >= USER_CALL_BYTES_MAX) throw tooMany("user_call_bytes", USER_CALL_BYTES_MAX);
+    if (load.count >= LIMITS.userCallsMax) throw tooMany("user_calls", LIMITS.userCallsMax);
+    if (load.bytes >= LIMITS.userCallBytesMax) throw tooMany("user_call_bytes", LIMITS.userCallBytesMax);
     this.#loads.set(subject, load);
     load.count++;
     load.bytes += bytes;

@@ -1,0 +1,56 @@
+import { KIB, MIB } from "./units.ts";
+
+/** Limits on the dqlite, MySQL, line, libSQL and gRPSQLite protocols. */
+export const PROTOCOL_LIMITS = {
+  /** Maximum body size of a dqlite protocol frame. It fits the largest value, the longest statement and 1 MiB of overhead. */
+  dqliteFrameBytesMax: 69 * MIB,
+  /** Maximum number of dqlite protocol connections per node. An idle connection uses about 20 KiB. */
+  dqliteConnectionCountMax: 4_096,
+  /** Maximum number of prepared statements per connection, which bounds the memory that one client can hold. */
+  preparedStatementsMax: 4_096,
+  /**
+   * Maximum number of databases that a MySQL schema query reads, at a few milliseconds each. If there are
+   * more, it reads only the current database.
+   */
+  mysqlSchemaDatabasesMax: 200,
+  /** Maximum total length of the prepared statements of one connection, which are held in memory. */
+  preparedCharactersMax: 16 * MIB,
+
+  /** Maximum payload size of a MySQL packet. It fits the largest value, the longest statement and 1 MiB of overhead. */
+  mysqlPayloadBytesMax: 69 * MIB,
+  /** Maximum size of a MySQL packet before authentication. It fits a user name, a token and connection attributes. */
+  mysqlLoginBytesMax: 64 * KIB,
+
+  /**
+   * Maximum size of the headers, and of the body, of a line protocol request. Splitting 1 MiB of SQL into
+   * statements delays heartbeats by 40 ms.
+   */
+  lineBytesMax: 1 * MIB,
+
+  /** Maximum number of open libSQL (Hrana) streams per node, over HTTP and WebSocket together. Each uses a few KiB. */
+  hranaStreamsMax: 4_096,
+  /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
+  hranaStreamIdleMsMax: 60_000,
+  /** Maximum size of a libSQL (Hrana) WebSocket message before authentication, so that unauthenticated clients can hold little memory. */
+  hranaHelloBytesMax: 256 * KIB,
+  /** Time within which a libSQL (Hrana) WebSocket client must authenticate. */
+  hranaHelloMsMax: 10_000,
+  /** Maximum number of pending requests per libSQL (Hrana) WebSocket. At this limit, the node stops reading from the socket. */
+  hranaRequestsWaitingMax: 64,
+  /** Maximum number of SQL strings that one libSQL (Hrana) stream can store for reuse. */
+  hranaStoredTextsMax: 256,
+  /** Maximum length of an SQL string that a libSQL (Hrana) stream stores for reuse, as in the libSQL server. */
+  hranaStoredTextLengthMax: 5 * KIB,
+
+  /** Maximum number of clients that mount databases. Above it, the client that has been inactive longest is dropped. */
+  pagesClientsMax: 1_024,
+  /**
+   * Maximum number of read views per mounting client, enough for the transactions of a few connections. Each
+   * view prevents Raft log compaction.
+   */
+  pagesViewsOfClientMax: 8,
+  /** Time that a mounting client's read view is kept after its last read. The protocol does not signal the end of a read transaction. */
+  pagesViewIdleMsMax: 60_000,
+  /** Time without a heartbeat after which a client loses its writable mount. Clients send three heartbeats in this period. */
+  pagesHoldMs: 15_000,
+} as const;

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 
 /**
  * Size of a page digest, which is a truncated SHA-256. Nodes compare pages by digest, so it must resist both
@@ -19,4 +19,9 @@ export function pageDigests(bytes: Uint8Array, pageSize: number): Uint8Array {
 
 export function digestOf(bytes: Uint8Array): Uint8Array {
   return createHash("sha256").update(bytes).digest().subarray(0, PAGE_DIGEST_BYTES);
+}
+
+/** Equals `digestOf(bytes).toHex()`, but takes half the time for short inputs. */
+export function hexDigestOf(bytes: Uint8Array): string {
+  return hash("sha256", bytes, "hex").slice(0, 2 * PAGE_DIGEST_BYTES);
 }

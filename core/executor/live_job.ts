@@ -3,7 +3,7 @@ import { type ErrorCode, type ErrorRecord, NodeError, toErrorRecord } from "../b
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { toBytes } from "../codec/frames.ts";
-import { digestOf } from "../codec/page_digest.ts";
+import { hexDigestOf } from "../codec/page_digest.ts";
 import { PageCopies } from "../sql/page_copies.ts";
 import { NotPrepared } from "../sql/procedures/loaded_modules.ts";
 import type { ReaderSession } from "../sql/reader_session.ts";
@@ -43,8 +43,8 @@ export interface LiveOutcomes {
   readonly outcomes: readonly LiveOutcome[];
 }
 
-/** A job starts no further query after this long, or after its results reach this size. */
-const JOB_MAX = { ms: 10, bytes: 1024 * 1024 };
+/** A job starts no further query after this much CPU time, or after its results reach this size. */
+const JOB_MAX = { cpuMs: 10, bytes: 1024 * 1024 };
 /** In a shared job, these errors may be caused by the job rather than by the query. */
 const INTERRUPTIONS: ReadonlySet<ErrorCode> = new Set(["cancelled", "statement_timeout", "engine_failed"]);
 
@@ -76,8 +76,7 @@ export class LiveRunner {
   /** @returns the encoded `LiveOutcomes`, which contain at least one outcome */
   async run({ lane, queries }: LiveJob, context: JobContext): Promise<Uint8Array> {
     const outcomes: LiveOutcome[] = [];
-    const endMs = this.#clock.nowMs() + JOB_MAX.ms;
-    let bytes = 0;
+    let [bytes, cpuMs] = [0, 0];
     for (const query of queries) {
       const outcome = await this.#runOne(query, context, lane !== "long");
       if ("error" in outcome && outcome.error.details.module_code !== undefined) {
@@ -86,8 +85,9 @@ export class LiveRunner {
         throw new NodeError(outcome.error.code, outcome.error.message, outcome.error.details);
       }
       outcomes.push(outcome);
+      cpuMs += outcome.cpuMs;
       if ("hash" in outcome) bytes += (outcome.result?.bytes.length ?? 0) + (outcome.pages?.byteLength ?? 0);
-      if (context.session.isDead || bytes >= JOB_MAX.bytes || this.#clock.nowMs() >= endMs) break;
+      if (context.session.isDead || bytes >= JOB_MAX.bytes || cpuMs >= JOB_MAX.cpuMs) break;
     }
     return toBytes({ outcomes } satisfies LiveOutcomes);
   }
@@ -117,7 +117,7 @@ export class LiveRunner {
   #query(query: LiveQuery, { session, viewIndex, deadlineMs: jobDeadlineMs }: JobContext): LiveRun {
     const deadlineMs = Math.min(jobDeadlineMs, this.#clock.nowMs() + query.timeoutMs);
     const { fields, pages } = session.queryRecording({ ...query, viewIndex, deadlineMs }, this.#copies);
-    const hash = digestOf(fields.bytes).toHex();
+    const hash = hexDigestOf(fields.bytes);
     return { hash, pages, result: hash === query.hash ? undefined : fields };
   }
 }

@@ -44,7 +44,7 @@ const SCAN_MS = 50;
 /** A query that takes more CPU time than this runs in the `long` lane. */
 const SHARED_MS_MAX = 10;
 /** The limits on a shared job. Its time limit allows for loading a procedure's module. */
-const JOB_MAX = { queries: 128, bytes: 256 * 1024, expectedMs: 5, timeoutMs: 10_000 };
+const JOB_MAX = { queries: 128, bytes: 256 * 1024, expectedMs: 10, timeoutMs: 10_000 };
 /** The pool runs a job among short queries only if it is expected to take at most this long. */
 const SHORT_JOB_MS_MAX = 1;
 /** How long subscriptions wait while a snapshot or a branch copy makes the database unreadable. */

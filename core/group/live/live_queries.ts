@@ -4,7 +4,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { MemoryShares } from "../../base/memory_budget.ts";
 import { toBytes } from "../../codec/frames.ts";
-import { digestOf } from "../../codec/page_digest.ts";
+import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { Quarantine } from "../../executor/quarantine.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import { statementSize } from "../../sql/statement_size.ts";
@@ -145,7 +145,7 @@ export class LiveQueries {
     const { database: name, sql, parameters, caller, format, rowShape, timeoutMs } = request;
     const query = { sql, parameters, caller, format, rowShape, timeoutMs };
     const bytes = toBytes(query);
-    const key = digestOf(bytes).toHex();
+    const key = hexDigestOf(bytes);
     if (this.#databases.get(name)?.entries.has(key) !== true) this.#requireSpace(entryBytes(bytes.length));
     const database = this.#databases.get(name) ?? this.#open(name);
     let entry = database.entries.get(key);

@@ -2,7 +2,7 @@ import { fromErrorRecord, NodeError, toErrorRecord } from "../../base/errors.ts"
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { fromBytes } from "../../codec/frames.ts";
-import type { ReadLane } from "../../executor/costs.ts";
+import { SLOW_MS_MIN } from "../../executor/costs.ts";
 import type { LiveOutcome, LiveOutcomes } from "../../executor/live_job.ts";
 import type { SqlPool } from "../../executor/pool.ts";
 import type { View } from "../../pages/database.ts";
@@ -11,7 +11,7 @@ import type { DatabaseWatches } from "../reads/database_watches.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import { ChangedPages } from "./changed_pages.ts";
 import type { CpuShare } from "./cpu_share.ts";
-import type { LiveEntry, Subscriber } from "./live_entry.ts";
+import type { LiveEntry, LiveLane, Subscriber } from "./live_entry.ts";
 
 export interface LiveTotals {
   runs: number;
@@ -41,8 +41,8 @@ interface Lane {
 
 /** The minimum interval between scans for outdated results. The writes in one interval cause one rerun. */
 const SCAN_MS = 50;
-/** A query that takes more CPU time than this runs in the `long` lane. */
-const SHARED_MS_MAX = 10;
+/** The most CPU time that a query in the `short` lane may take. */
+const SHORT_MS_MAX = 10;
 /** The limits on a shared job. Its time limit allows for loading a procedure's module. */
 const JOB_MAX = { queries: 128, bytes: 256 * 1024, expectedMs: 10, timeoutMs: 10_000 };
 /** The pool runs a job among short queries only if it is expected to take at most this long. */
@@ -53,7 +53,7 @@ const UNREADABLE_MS_MAX = 10_000;
 const STEP_MS_MAX = 50;
 
 /**
- * Reruns the live queries of one database name. First runs, fast queries and slow queries have separate
+ * Reruns the live queries of one database name. First runs and queries of different cost have separate
  * lanes, so that a slow query delays only other slow queries in the same database.
  */
 export class LiveDatabase {
@@ -61,9 +61,10 @@ export class LiveDatabase {
   readonly #deps: LiveDatabaseDeps;
   readonly entries = new Map<string, LiveEntry>();
   readonly #changes: ChangedPages;
-  readonly #lanes: Readonly<Record<ReadLane, Lane>> = {
+  readonly #lanes: Readonly<Record<LiveLane, Lane>> = {
     unknown: newLane(),
     short: newLane(),
+    medium: newLane(),
     long: newLane(),
   };
   readonly #stopWatch: () => void;
@@ -122,14 +123,16 @@ export class LiveDatabase {
 
   #scan(): void {
     const changes = this.#changes;
-    const { unknown, short, long } = this.#lanes;
+    const { unknown, short, medium, long } = this.#lanes;
     this.#cancelScan = undefined;
     this.#scannedMs = this.#deps.clock.nowMs();
     changes.collect();
     for (const entry of this.entries.values()) {
       if (entry.state === "current" && changes.affects(entry.pages, entry.index)) this.#enqueue(entry);
     }
-    changes.forgetThrough(Math.min(unknown.runningIndex, short.runningIndex, long.runningIndex));
+    changes.forgetThrough(
+      Math.min(unknown.runningIndex, short.runningIndex, medium.runningIndex, long.runningIndex),
+    );
     this.#charge(short, 0, this.#scannedMs);
   }
 
@@ -141,7 +144,7 @@ export class LiveDatabase {
     this.#runSoon(entry.lane);
   }
 
-  #runSoon(name: ReadLane): void {
+  #runSoon(name: LiveLane): void {
     const lane = this.#lanes[name];
     if (lane.cancelTimer !== undefined || lane.runningIndex < Infinity || lane.queue.size === 0) return;
     const { clock } = this.#deps;
@@ -151,7 +154,7 @@ export class LiveDatabase {
     });
   }
 
-  async #run(name: ReadLane): Promise<void> {
+  async #run(name: LiveLane): Promise<void> {
     const { store, clock, totals } = this.#deps;
     const lane = this.#lanes[name];
     const entries = takeJob(lane.queue, name === "long" ? 1 : JOB_MAX.queries);
@@ -189,11 +192,14 @@ export class LiveDatabase {
   }
 
   /** Runs a job at the published index. Returns the outcomes of the entries that ran, which come first. */
-  async #execute(name: ReadLane, entries: readonly LiveEntry[]): Promise<readonly LiveOutcome[]> {
+  async #execute(name: LiveLane, entries: readonly LiveEntry[]): Promise<readonly LiveOutcome[]> {
     const { reads, pool, clock } = this.#deps;
     const queries = entries.map((entry) => entry.nextQuery());
     const isShort = entries.reduce((sum, { cpuMs }) => sum + cpuMs, 0) <= SHORT_JOB_MS_MAX;
-    const live = { lane: name === "short" && !isShort ? "unknown" : name, queries } as const;
+    const live = {
+      lane: name === "medium" || (name === "short" && !isShort) ? "unknown" : name,
+      queries,
+    } as const;
     // Activity reports, the slow statement log and the quarantine see a query only if it runs alone.
     const { sql, parameters, timeoutMs } = name === "long"
       ? queries[0]!
@@ -231,7 +237,7 @@ export class LiveDatabase {
 
   #finish(entry: LiveEntry, index: LogIndex, outcome: LiveOutcome): void {
     entry.cpuMs = outcome.cpuMs;
-    entry.lane = "alone" in outcome || outcome.cpuMs > SHARED_MS_MAX ? "long" : "short";
+    entry.lane = nextLane(entry.lane, outcome);
     if ("error" in outcome) entry.fail(fromErrorRecord(outcome.error), index);
     if (!("hash" in outcome)) return this.#enqueue(entry);
     entry.record(index, outcome);
@@ -249,6 +255,15 @@ export class LiveDatabase {
     const nowMs = clock.nowMs();
     lane.freeAtMs = share.charge(lane.freeAtMs, cpuMs + Math.min(nowMs - sinceMs, STEP_MS_MAX), nowMs);
   }
+}
+
+/**
+ * A query enters the `long` lane only if it was interrupted. Its measured time is not enough, because that can
+ * include V8's background compilation, and a fast query would then wait behind slow ones.
+ */
+function nextLane(lane: LiveLane, outcome: LiveOutcome): LiveLane {
+  if ("alone" in outcome || (lane === "long" && outcome.cpuMs >= SLOW_MS_MIN)) return "long";
+  return outcome.cpuMs > SHORT_MS_MAX ? "medium" : "short";
 }
 
 function newLane(): Lane {

@@ -5,6 +5,9 @@ import type { ReadLane } from "../../executor/costs.ts";
 import type { LiveQuery, LiveRun } from "../../executor/live_job.ts";
 import type { LiveUpdate } from "../../service/live.ts";
 
+/** `unknown` is for first runs. The others are in order of cost; see the README. */
+export type LiveLane = ReadLane | "medium";
+
 export interface Subscriber {
   /** The lowest index that the subscriber accepts. */
   readonly minIndex: LogIndex;
@@ -28,7 +31,7 @@ export class LiveEntry {
   readonly #budget: ByteBudget;
   /** `current` means that no change up to the last scan affects the result. */
   state: "current" | "outdated" | "queued" | "running" = "outdated";
-  lane: ReadLane = "unknown";
+  lane: LiveLane = "unknown";
   /** The CPU time of the last run. */
   cpuMs: Milliseconds = 0;
   /** The index, hash and pages of the last successful run. */

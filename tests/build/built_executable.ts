@@ -1,10 +1,8 @@
-import assert from "node:assert/strict";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
+import { toolDirectory } from "./tool_directory.ts";
 
 const REPOSITORY_ROOT = new URL("../../", import.meta.url).pathname;
-/** The only programs that the executable requires (see net/cli/README.md). It does not need deno, node or npx. */
-const TOOLS = "sh uname tail gzip tar cksum sync mktemp mkdir mv rm id sed".split(" ");
 
 /** An executable, set up to run in an empty directory without Deno or Node. */
 export interface BuiltExecutable {
@@ -52,24 +50,5 @@ export async function withExecutable(
     await body({ path, workDirectory, env, command });
   } finally {
     await Deno.remove(directory, { recursive: true });
-  }
-}
-
-/** Creates a directory that contains only links to the tools. The directory is used as the entire PATH. */
-export async function toolDirectory(directory: string, tools: readonly string[] = TOOLS): Promise<string> {
-  await Deno.mkdir(directory, { recursive: true });
-  for (const tool of tools) {
-    const path = (Deno.env.get("PATH") ?? "").split(":").map((each) => `${each}/${tool}`).find(isFile);
-    assert.ok(path !== undefined, `Cannot run this test: ${tool} is not on PATH`);
-    await Deno.symlink(path, `${directory}/${tool}`);
-  }
-  return directory;
-}
-
-function isFile(path: string): boolean {
-  try {
-    return Deno.statSync(path).isFile;
-  } catch {
-    return false;
   }
 }

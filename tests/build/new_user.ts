@@ -1,7 +1,7 @@
 /** A user who has only Node and npm, for the installation tests. */
 import assert from "node:assert/strict";
 import denoJson from "../../deno.json" with { type: "json" };
-import { toolDirectory } from "./built_executable.ts";
+import { toolDirectory } from "./tool_directory.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
 /** Provides the system programs that npm, git and shells need. */

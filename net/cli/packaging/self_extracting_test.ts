@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { toolDirectory } from "../../../tests/build/built_executable.ts";
+import { toolDirectory } from "../../../tests/build/tool_directory.ts";
 import { selfExtracting } from "./self_extracting.ts";
 import { ownTarget } from "./targets.ts";
 

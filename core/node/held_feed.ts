@@ -1,6 +1,7 @@
 /** Serves the change feed on top of history holds, with the help of other nodes if this one lacks the history. */
 import { parsePosition } from "../base/change_position.ts";
 import { NodeError } from "../base/errors.ts";
+import type { LogIndex, NodeId } from "../base/ids.ts";
 import type { Group } from "../group/group.ts";
 import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
 import type { MemberCalls } from "./calls/member_calls.ts";
@@ -17,7 +18,12 @@ export async function readHeldChanges(
   consumers: FeedConsumers,
   { consumer, ...request }: ChangesRequest,
 ): Promise<ChangesResponse> {
-  const read = (request: ChangesRequest) => readAnywhere(group, calls, request);
+  const read = async (request: ChangesRequest): Promise<ChangesResponse> => {
+    const response = await readAnywhere(group, calls, request);
+    const { hasMore, position, index } = response;
+    if (hasMore) pinEverywhere(group, calls, request.database, parsePosition(position).from || index);
+    return response;
+  };
   if (consumer !== undefined) return await consumers.deliver(consumer, request, read);
   const { reads, options: { clock, store } } = group;
   if (store.find(request.database) === undefined) await reads.catchUp(clock.nowMs() + request.timeoutMs);
@@ -26,16 +32,33 @@ export async function readHeldChanges(
 }
 
 /** Reads from this node's history only. */
-export async function readOwnChanges(
-  { holds, reads, options: { clock, pool, store } }: Group,
+export function readOwnChanges(
+  { reads, options: { clock, pool, store } }: Group,
   request: ChangesRequest,
 ): Promise<ChangesResponse> {
-  const response = await readChanges({ clock, store, reads, pool }, request);
-  if (response.hasMore) {
-    // Paging through a large difference can take longer than the window of recent history.
-    holds.pin(request.database, parsePosition(response.position).from || response.index);
-  }
-  return response;
+  return readChanges({ clock, store, reads, pool }, request);
+}
+
+/**
+ * Paging through a large difference can take longer than the window of recent history. Every node therefore keeps
+ * the start of the difference, so that the reader can continue after a failover.
+ */
+function pinEverywhere(
+  group: Group,
+  calls: Pick<MemberCalls, "to">,
+  database: string,
+  index: LogIndex,
+): void {
+  if (!group.holds.pin(database, index)) return;
+  // A failed call is repeated with a later response.
+  for (const id of reachableReplicas(group)) calls.to(id, "pin_history", { database, index }).catch(() => {});
+}
+
+/** Returns the other nodes that have databases and are connected to this one. */
+function reachableReplicas({ known: { current }, options: { nodeId, transport } }: Group): NodeId[] {
+  return current.members.map(({ id }) => id).filter((id) =>
+    id !== nodeId && !current.spares.includes(id) && transport.reached().some((peer) => peer.id === id)
+  );
 }
 
 /**
@@ -49,11 +72,9 @@ async function readAnywhere(
 ): Promise<ChangesResponse> {
   const own = await readOwnChanges(group, request);
   if (own.reset !== "expired") return own;
-  const { known: { current: { members, spares } }, options: { nodeId, transport } } = group;
   const { signal: _signal, timeoutMs, ...forwarded } = request;
   let failure: unknown;
-  for (const { id } of members) {
-    if (id === nodeId || spares.includes(id) || !transport.reached().some((peer) => peer.id === id)) continue;
+  for (const id of reachableReplicas(group)) {
     try {
       const response = await calls.to(id, "read_changes", forwarded, timeoutMs);
       if (response.reset !== "expired") return response;

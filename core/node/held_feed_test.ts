@@ -94,18 +94,20 @@ Deno.test("recent history is kept for a limited time, and only while the feed ha
   await cluster.close();
 });
 
-Deno.test("a reader that pages through a difference keeps it for longer than the window", async () => {
-  const fixture = await Fixture.start(1);
+Deno.test("a reader that pages through a difference keeps it past the window, on every node", async () => {
+  const fixture = await Fixture.start(3);
   await fixture.run("INSERT INTO t VALUES (1), (2), (3), (4)");
   const seen: string[] = [];
   for (let after = "0"; seen.length < 4;) {
-    const response = await fixture.read(1, { after, changesMax: 1 });
+    if (seen.length === 3) fixture.kill(fixture.cluster.member(3));
+    const response = await fixture.read(seen.length < 3 ? 3 : 2, { after, changesMax: 1 });
     seen.push(...changesOf(response));
     after = response.position;
     await fixture.run("INSERT INTO t VALUES (NULL)");
     await fixture.cluster.advance(LIMITS.feedWindowMs / 2, 500);
   }
   deepStrictEqual(seen, ["insert 1", "insert 2", "insert 3", "insert 4"]);
+  await fixture.cluster.boot(3);
   await fixture.cluster.close();
 });
 

@@ -114,11 +114,15 @@ export class HistoryHolds {
   /**
    * Keeps a database's history on this node for the length of the window, without waiting for replication.
    * @param index the oldest index to keep; defaults to the start of the window of recent history
+   * @returns whether the hold was added or extended, which happens at most once per step
    */
-  pin(name: string, index: LogIndex = RECENT): void {
+  pin(name: string, index: LogIndex = RECENT): boolean {
     const local = this.#local.get(name) ?? new Map<LogIndex, Milliseconds>();
-    if (local.size >= LOCAL_HOLDS_MAX && !local.has(index)) return;
-    this.#local.set(name, local.set(index, this.#deps.clock.nowMs() + LIMITS.feedWindowMs));
+    const untilMs = this.#deps.clock.nowMs() + LIMITS.feedWindowMs;
+    const heldUntilMs = local.get(index);
+    if (heldUntilMs === undefined ? local.size >= LOCAL_HOLDS_MAX : heldUntilMs >= untilMs) return false;
+    this.#local.set(name, local.set(index, untilMs + STEP_MS));
+    return true;
   }
 
   /** Returns the wall-clock time until which all nodes keep the database's recent history, or 0. */

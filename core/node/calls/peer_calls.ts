@@ -39,6 +39,8 @@ export interface PeerMethods extends GroupMethods {
     request: Omit<ChangesRequest, "timeoutMs" | "signal" | "consumer">;
     response: ChangesResponse;
   };
+  /** Keeps a database's history from `index` on the called node, for a reader that may fail over to it. */
+  pin_history: { request: { database: string; index: LogIndex }; response: boolean };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */

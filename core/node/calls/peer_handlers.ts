@@ -48,6 +48,7 @@ export function peerHandlers(
     activity: ({ database }) => Promise.try(() => activities.here(database)),
     cancel: ({ database, id }) => Promise.try(() => activities.cancelHere(database, id)),
     read_changes: (request, timeoutMs) => readOwnChanges(group, { ...request, timeoutMs }),
+    pin_history: ({ database, index }) => Promise.resolve(group.holds.pin(database, index)),
     traffic: () => Promise.try(() => traffic.here()),
     executor_ended: (ended) => {
       quarantine.learn(ended);

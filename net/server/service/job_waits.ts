@@ -182,7 +182,8 @@ export class JobWaits {
           `{"names":${names},"count":${count}}`,
         );
         for (const waiter of waiters.slice(0, ready)) waiter.end();
-        if (nextMs !== null) this.#pollAfter(watched, nextMs);
+        // A job can be due in years, which is longer than a timer can wait.
+        if (nextMs !== null) this.#pollAfter(watched, Math.min(nextMs, LIMITS.jobWaitMsMax));
       } catch {
         // The poll failed. Wake the waiters, so that each waiter's own call hits the error and reports it.
         for (const waiter of waiters) waiter.end();

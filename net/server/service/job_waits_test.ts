@@ -76,6 +76,16 @@ Deno.test("a job wakes calls when it becomes due", async () => {
   assert.deepEqual(bench.ended, ["a"]);
 });
 
+Deno.test("a job that is due in a year does not overflow the timer, which would fire immediately", async () => {
+  const bench = new Bench();
+  const { after } = bench.clock;
+  bench.clock.after = (ms, callback) => after.call(bench.clock, ms < 2 ** 31 ? ms : 1, callback);
+  bench.nextMs = 365 * 86_400_000;
+  bench.wait("a");
+  await bench.pass(200);
+  assert.equal(bench.looks.length, 1);
+});
+
 Deno.test("a slow poll delays the next one only briefly", async () => {
   const bench = new Bench();
   bench.lookMs = 2_000;

@@ -201,9 +201,9 @@ export class LiveDatabase {
       queries,
     } as const;
     // Activity reports, the slow statement log and the quarantine see a query only if it runs alone.
-    const { sql, parameters, timeoutMs } = name === "long"
+    const { sql, parameters, caller, timeoutMs } = name === "long"
       ? queries[0]!
-      : { sql: "live queries", parameters: [], timeoutMs: JOB_MAX.timeoutMs };
+      : { sql: "live queries", parameters: [], caller: undefined, timeoutMs: JOB_MAX.timeoutMs };
     const deadlineMs = clock.nowMs() + timeoutMs;
     const signal = name === "long" ? (this.#stopLong = new AbortController()).signal : undefined;
     let view: View | undefined;
@@ -212,6 +212,7 @@ export class LiveDatabase {
       const query = {
         sql,
         parameters,
+        caller,
         format: "live",
         rowShape: "arrays",
         deadlineMs,
@@ -262,6 +263,8 @@ export class LiveDatabase {
  * include V8's background compilation, and a fast query would then wait behind slow ones.
  */
 function nextLane(lane: LiveLane, outcome: LiveOutcome): LiveLane {
+  // A query that the quarantine rejected must not return to shared jobs, which the quarantine cannot check.
+  if (lane === "long" && "error" in outcome) return "long";
   if ("alone" in outcome || (lane === "long" && outcome.cpuMs >= SLOW_MS_MIN)) return "long";
   return outcome.cpuMs > SHORT_MS_MAX ? "medium" : "short";
 }

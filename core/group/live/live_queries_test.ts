@@ -228,6 +228,19 @@ Deno.test("a live procedure call depends on its tables, its module and its calle
   await cluster.close();
 });
 
+Deno.test("a live call that crashes executors is quarantined only for its user", async () => {
+  const cluster = await LiveCluster.open();
+  await cluster.deploy("list: () => 1", ["list"]);
+  cluster.isDeadly = ({ caller }) => typeof caller?.user === "object";
+  const caller = { ...TRUSTED_CALLER, user: { subject: "ann", claims: "{}" } };
+  const { quarantine } = cluster.node(1).member;
+  while (quarantine.rejected().length === 0) await cluster.started("CALL m.list()", { caller });
+  cluster.isDeadly = () => false;
+  strictEqual((await cluster.started("CALL m.list()")).error, undefined);
+  strictEqual((await cluster.started("CALL m.list()", { caller })).error?.code, "engine_failed");
+  await cluster.close();
+});
+
 Deno.test("a subscription follows its database's name through rollback, restore and re-creation", async () => {
   const cluster = await LiveCluster.open(2, { retainMs: 60_000 });
   const leader = cluster.node(1);

@@ -3,6 +3,7 @@ import type { Call, Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import { parseEventData, streamLost, toEventError } from "../calls/event_reader.ts";
 import { isFromOlderNode, pauseMs } from "../calls/retry.ts";
+import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 
 export interface Subscription {
@@ -181,7 +182,9 @@ export class LiveConnection {
   #list(stream: Stream): string {
     stream.listed = [...this.#subscriptions.keys()];
     const subscriptions = [...this.#subscriptions].map(([{ fields }, { hash }]) => ({ ...fields, hash }));
-    return JSON.stringify({ index: this.#runner.seenIndex, subscriptions });
+    // The time limit applies to every run of a query, so it is not the request's remaining time.
+    const timeoutMs = toNodeTimeoutMs(this.#timeoutMs);
+    return JSON.stringify({ index: this.#runner.seenIndex, subscriptions, timeout_ms: timeoutMs });
   }
 
   #receive(stream: Stream, text: string): void {

@@ -176,6 +176,18 @@ Deno.test("live() fails if no node can be reached for its first result", () =>
     await assert.rejects(db.live(TASKS).next(), { code: "network_error" });
   }));
 
+Deno.test("the client's timeoutMs is the time limit of a live query", () =>
+  LiveCluster.with(1, async (fixture) => {
+    const node = fixture.cluster.node(1);
+    const live = node.live.bind(node);
+    const timeouts: number[] = [];
+    node.live = (request, listener) => (timeouts.push(request.timeoutMs), live(request, listener));
+    const db = fixture.connect({ timeoutMs: 90_000 }).database("main");
+    await db.live(TASKS).next();
+    assert.deepEqual(timeouts, [90_000]);
+    db.close();
+  }));
+
 Deno.test("a revoked token ends a subscription, unless the client can get a new one", () =>
   LiveCluster.with(1, async (fixture) => {
     const admin = fixture.connect();

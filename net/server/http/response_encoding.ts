@@ -38,20 +38,25 @@ export function acceptedFormat(accept: string | undefined): BodyFormat {
   return "json";
 }
 
+/** Whether the accept header lists CSV before JSON and msgpack. */
 export function acceptsCsv(accept: string | undefined): boolean {
-  return prefers(accept, "text/csv");
+  if (accept === undefined || !accept.includes("text/csv")) return false;
+  const types = acceptedTypes(accept);
+  return types.find((type) => type === "text/csv" || type === "application/json" || isMsgpack(type)) ===
+    "text/csv";
 }
 
+/**
+ * Whether the accept header lists only server-sent events. A client that lists other types too may be waiting
+ * for the response to end.
+ */
 export function acceptsEvents(accept: string | undefined): boolean {
-  return prefers(accept, "text/event-stream");
+  if (accept === undefined || !accept.includes("text/event-stream")) return false;
+  return acceptedTypes(accept).join() === "text/event-stream";
 }
 
-/** Whether the accept header lists `wanted` before JSON and msgpack. */
-function prefers(accept: string | undefined, wanted: string): boolean {
-  if (accept === undefined || !accept.includes(wanted)) return false;
-  const first = accept.split(",").filter((range) => !NO_WEIGHT.test(range)).map(mediaType)
-    .find((type) => type === wanted || type === "application/json" || isMsgpack(type));
-  return first === wanted;
+function acceptedTypes(accept: string): string[] {
+  return accept.split(",").filter((range) => !NO_WEIGHT.test(range)).map(mediaType);
 }
 
 export function encodeBody(

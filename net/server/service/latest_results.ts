@@ -15,7 +15,8 @@ const BATCH_BYTES_MAX = 32 * 1024;
 
 /**
  * The subscriptions of one client connection. A new result replaces one that the client has not taken yet, so
- * a slow client holds at most one result per subscription. Those results count toward the response budget, and the SQL and values count toward `ClientMemory.kept`.
+ * a slow client holds at most one result per subscription. Those results count toward the response budget,
+ * and the SQL and values count toward `ClientMemory.kept`.
  */
 export class LatestResults {
   readonly #responses: PendingResponses;
@@ -25,6 +26,7 @@ export class LatestResults {
   readonly #active = new Map<number, () => void>();
   /** The outcomes by position, in the order in which they began to wait. */
   readonly #pending = new Map<number, Outcome>();
+  #pendingBytes = 0;
   #wake: (() => void) | undefined;
 
   /** @throws NodeError queue_full */
@@ -60,13 +62,13 @@ export class LatestResults {
       taken.push([position, outcome]);
       this.#pending.delete(position);
     }
-    this.#responses.bytes -= bytes;
+    this.#charge(-bytes);
     return taken;
   }
 
   readonly close = (): void => {
     for (const stop of this.#active.values()) stop();
-    for (const outcome of this.#pending.values()) this.#responses.bytes -= bytesOf(outcome);
+    this.#charge(-this.#pendingBytes);
     this.#kept.bytes -= this.#keptBytes;
     this.#keptBytes = 0;
     this.#active.clear();
@@ -76,17 +78,22 @@ export class LatestResults {
 
   #put(position: number, given: Outcome): void {
     const responses = this.#responses;
-    responses.bytes -= bytesOf(this.#pending.get(position));
+    this.#charge(-bytesOf(this.#pending.get(position)));
     const outcome = given instanceof NodeError
       ? given
-      : responses.refusal() ?? responses.queryRejection(bytesOf(given)) ?? given;
+      : responses.refusal() ?? responses.queryRejection(bytesOf(given), this.#pendingBytes) ?? given;
     if (outcome instanceof NodeError) {
       this.#active.get(position)?.();
       this.#active.delete(position);
     }
-    responses.bytes += bytesOf(outcome);
+    this.#charge(bytesOf(outcome));
     this.#pending.set(position, outcome);
     this.#wake?.();
+  }
+
+  #charge(bytes: number): void {
+    this.#pendingBytes += bytes;
+    this.#responses.bytes += bytes;
   }
 }
 

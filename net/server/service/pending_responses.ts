@@ -25,9 +25,11 @@ export class PendingResponses implements ByteBudget {
    * Returns an error if there is no space to buffer a query result. Calling `refusal()` before the query is
    * not enough, because many concurrent queries can pass that check before any result is buffered. Large
    * results may use only half of the budget, so that a slow client cannot block small queries or writes.
+   *
+   * @param heldBytes the size of the results that are already buffered for the same connection
    */
-  queryRejection(bytes: number): NodeError | undefined {
-    if (bytes <= SHORT_RESPONSE_BYTES) return undefined;
+  queryRejection(bytes: number, heldBytes = 0): NodeError | undefined {
+    if (bytes + heldBytes <= SHORT_RESPONSE_BYTES) return undefined;
     const bytesMax = Math.floor(this.bytesMax / 2);
     if (bytes <= bytesMax || !this.isLowered) return this.#rejectionOf(bytes, bytesMax);
     // A retry would fail even on an idle node.

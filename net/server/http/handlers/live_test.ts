@@ -84,10 +84,22 @@ Deno.test("a streamed query or call that cannot start fails with an HTTP status"
     }
   }));
 
-Deno.test("a client that prefers JSON gets an ordinary response", () =>
+Deno.test("a client that also accepts another format gets an ordinary response", () =>
   LiveCluster.with(1, async (fixture) => {
-    const response = await open(fixture, QUERY, COUNT, { accept: "application/json, text/event-stream" });
-    assert.equal(headerOf(response, "content-type"), "application/json");
+    const types = {
+      "application/json, text/event-stream": "application/json",
+      "text/event-stream, application/json": "application/json",
+      "text/event-stream, */*": "application/json",
+      "text/csv, text/event-stream": "text/csv",
+      "text/event-stream, application/msgpack": "application/msgpack",
+      "text/event-stream;q=0": "application/json",
+      "text/event-stream, application/json;q=0": "text/event-stream",
+    };
+    for (const [accept, type] of Object.entries(types)) {
+      const response = await open(fixture, QUERY, COUNT, { accept });
+      assert.equal(headerOf(response, "content-type")?.split(";")[0], type, accept);
+      if (type === "text/event-stream") await close(response);
+    }
   }));
 
 Deno.test("a streamed call sends the procedure's result", () =>
@@ -139,6 +151,20 @@ Deno.test("unread results count toward the response budget, and a result that do
     assert.deepEqual([failed.error.code, small.rows], ["queue_full", [[0]]]);
     responses.bytes -= heldByOthers;
     await Promise.all([close(unread), close(response)]);
+  }));
+
+Deno.test("a slow client's many small results cannot block other requests", () =>
+  LiveCluster.with(1, async (fixture) => {
+    const { responses } = fixture.metrics;
+    const heldByOthers = LIMITS.responsesBytesMax - 500_000;
+    responses.bytes += heldByOthers;
+    const subscriptions = Array(20).fill({ database: "main", sql: "SELECT hex(zeroblob(25000))" });
+    const unread = await open(fixture, "/v1/live", { subscriptions });
+    await fixture.until(() => responses.bytes > heldByOthers);
+    await fixture.sleep(200);
+    assert.equal(responses.refusal(), undefined);
+    responses.bytes -= heldByOthers;
+    await close(unread);
   }));
 
 Deno.test("the SQL and values of open streams count toward the node's memory budget", () =>

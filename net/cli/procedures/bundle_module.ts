@@ -13,6 +13,8 @@ const OUTPUT = "module.js";
  * the entry point's own assignment to `globalThis.walraft`.
  */
 const GLOBAL_OBJECT = /\bglobalThis\b(?!\.walraft=)|\bFunction\(|\beval\b|\breturn this\}\)?\(\)/;
+/** Strings in `currentUser` and `ProcedureError`. Tree shaking removes them from a module that uses neither. */
+const CONTRACT_2_MARKS = ["currentUser() needs the db argument", "walraft.procedure-error.v1"];
 
 /** A module in the form that a database stores. */
 export interface BundledModule {
@@ -45,11 +47,11 @@ export async function buildModule(
     const esbuild = await findEsbuild(dirname(file));
     if (joined !== undefined) await joinWithDeno(file, joined, esbuild);
     const bundle = { esbuild, file, source: joined ?? file, directory };
-    const first = await link(bundle, { hasMore: false, setsGlobals: false, throwsData: false });
+    const first = await link(bundle, { hasMore: false, setsGlobals: false, needsContract2: false });
     const parts = {
       hasMore: /\b(?:migrations|timers)\b/.test(first),
       setsGlobals: GLOBAL_OBJECT.test(first),
-      throwsData: first.includes("walraft.procedure-error.v1"),
+      needsContract2: CONTRACT_2_MARKS.some((mark) => first.includes(mark)),
     };
     const code = Object.values(parts).includes(true) ? await link(bundle, parts) : first;
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
@@ -79,8 +81,8 @@ interface Parts {
   readonly hasMore: boolean;
   /** Whether to define all provided globals as properties of `globalThis`. */
   readonly setsGlobals: boolean;
-  /** Whether the module uses `ProcedureError`, whose data older nodes would drop. */
-  readonly throwsData: boolean;
+  /** Whether the module uses `currentUser` or `ProcedureError`, which older nodes do not support. */
+  readonly needsContract2: boolean;
 }
 
 async function linkedFiles({ file, directory }: Bundle): Promise<string[]> {
@@ -91,7 +93,7 @@ async function linkedFiles({ file, directory }: Bundle): Promise<string[]> {
 /** Bundles the module together with the procedure library. */
 async function link(
   { esbuild, file, source, directory }: Bundle,
-  { hasMore, setsGlobals, throwsData }: Parts,
+  { hasMore, setsGlobals, needsContract2 }: Parts,
 ): Promise<string> {
   const { library, facts, globals } = libraryFiles();
   const entry = `${directory}/entry.js`;
@@ -109,7 +111,9 @@ async function link(
     import module from ${JSON.stringify(source)};
     import { answering } from "walraft/procedures";
     ${hasMore ? `import { moreFacts } from ${JSON.stringify(facts)};` : ""}
-    globalThis.walraft = answering(module, walraftAsk, ${hasMore ? "moreFacts" : undefined}, ${throwsData});`,
+    globalThis.walraft = answering(module, walraftAsk, ${
+      hasMore ? "moreFacts" : undefined
+    }, ${needsContract2});`,
   );
   const { success, stderr } = await new Deno.Command(esbuild, {
     args: [

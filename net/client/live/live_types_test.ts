@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { type Database, type ModuleCalls, sql } from "../mod.ts";
-import { local, procedures, reads, withInput } from "../procedures/mod.ts";
+import { currentUser, local, procedures, reads, withInput } from "../procedures/mod.ts";
 
 const board = procedures({
   add: (db, input: { title: string }) => db.run(sql`INSERT INTO task VALUES (${input.title})`).changes,
@@ -12,7 +12,7 @@ const board = procedures({
       z.string(),
       (db, title) => db.all(sql`SELECT 1 FROM task WHERE title = ${title}`).length > 0,
     ),
-    me: (_db, _input, { user }) => user?.id ?? "",
+    me: (db) => currentUser(db)?.id ?? "",
     list(db, input: { prefix: string }) {
       return db.all<{ title: string }>(sql`SELECT title FROM task WHERE title LIKE ${input.prefix} || '%'`);
     },

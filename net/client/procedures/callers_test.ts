@@ -8,7 +8,7 @@ import notes, { type NoteErrors } from "../../../tests/support/notes.ts";
 import { bundleModule } from "../../cli/procedures/bundle_module.ts";
 import { toErrorBody } from "../../common/error_body.ts";
 import { asProcedureError, type Database, type WalraftError, type WithInternal } from "../mod.ts";
-import { internal, local, type ProcedureContext, procedures, withInput } from "./mod.ts";
+import { currentUser, local, procedures, withInput } from "./mod.ts";
 import { answering } from "./module_contract.ts";
 
 const bundle = async (name: string): Promise<string> =>
@@ -53,7 +53,7 @@ async function checkErrors(db: Pick<Database, "module">): Promise<void> {
     /has 300002 characters, but the limit/,
   );
   assert.equal(await thrownBy(remove({ id: 2 })), undefined, "an ordinary error has no data");
-  assert.equal(await older(null), true, "a third parameter of the module keeps its default");
+  assert.equal(await older(null), true, "a procedure receives no third argument");
 }
 
 Deno.test("local() calls as a given user, who cannot call internal procedures", async () => {
@@ -140,45 +140,55 @@ Deno.test("a module with the new features is rejected until every node supports 
   await cluster.close();
 });
 
-Deno.test("a module fails closed if the node does not identify the caller", () => {
-  const wrapped = (...given: unknown[]) => (given[2] as ProcedureContext).user ?? "anonymous";
-  const contractOf = (own: Parameters<typeof procedures>[0]) =>
-    JSON.parse(answering(procedures(own), () => "{}")("", "").slice(1)).contract;
-  assert.equal(contractOf({ a: (_db, input) => input }), 1);
-  assert.equal(contractOf({ a: (_db, _input, _context) => 1 }), 2);
-  assert.equal(contractOf(internal({ a: () => 1 })), 2);
-  assert.ok(!ORDERS.includes("procedure-error") && NOTES.includes("procedure-error"));
+Deno.test("a bundle needs contract 2 only if it uses a feature of that contract", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "walraft-callers-" });
+  const contractOf = async (own: string): Promise<number> => {
+    await Deno.writeTextFile(
+      `${directory}/m.ts`,
+      `import { currentUser, internal, procedures, ProcedureError } from "walraft/procedures";
+      const userId = (db) => currentUser(db)?.id;
+      export default procedures(${own});`,
+    );
+    const { code } = await bundleModule(`${directory}/m.ts`);
+    const scope = { walraft: (_name: string, _input: string) => "" };
+    new Function("globalThis", "walraftAsk", code)(scope, () => "{}");
+    return JSON.parse(scope.walraft("", "").slice(1)).contract;
+  };
+  try {
+    assert.equal(await contractOf("{ a: (db, input, isAdmin) => isAdmin }"), 1);
+    assert.equal(await contractOf("{ a: (...given) => userId(given[0]) }"), 2);
+    assert.equal(await contractOf("internal({ a: () => 1 })"), 2);
+    assert.equal(await contractOf('{ a() { throw new ProcedureError("a", "b"); } }'), 2);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
 
-  const call = answering(procedures({ ...notes.procedures, wrapped }), () => assert.fail("a statement ran"));
-  for (const name of ["add", "list", "purge", "count", "wrapped"]) {
+Deno.test("a module fails closed if the node does not identify the caller", () => {
+  const call = answering(notes, () => assert.fail("a statement ran"));
+  assert.equal(call("whoami", "null", '{"user":{"id":"ann"}}'), '={"id":"ann"}');
+  assert.match(call("add", '{"text":"a"}'), /^!.*Cannot identify the caller/);
+  for (const name of ["whoami", "list", "purge", "count"]) {
     assert.match(call(name, "null"), /^!.*Cannot identify the caller/, name);
   }
   assert.equal(call("older", "null"), "=true");
-  assert.equal(call("wrapped", "null", '{"internal":false}'), '="anonymous"');
+  assert.equal(call("whoami", "null", '{"internal":false}'), "=null");
 });
 
-Deno.test("a third parameter with a default value keeps it, unless it asks for the user", () => {
-  const resultOf = (source: string) => {
-    const own = new Function(`return { ${source} }`)();
-    return answering(procedures(own), () => "{}")("a", "{}", '{"user":{"id":"ann"}}');
-  };
-  const own = [
-    "a: (db, input, depth = 7) => depth",
-    "a: (db, input = {}, depth = 7) => depth",
-    "a(db, input, options = { limit: 7 }) { return options.limit; }",
-    "a(db, input, { limit } = { limit: 7 }) { return limit; }",
-    "a(db, input, seen = {}) { return Object.keys(seen).length + 7; }",
-    `a(db, { at = Date.now(), end = "),\\"" }, user = 7) { return user; }`,
-    "['a']: function (db, /* a, b */ input, // it's (not) used\n depth = 7) { return depth; }",
-  ];
-  for (const source of own) assert.equal(resultOf(source), "=7", source);
-  const withUser = [
-    "a: (db, input = {}, { user }) => user.id",
-    "a: (db, input = {}, context) => context.user.id",
-    "a: (db, { b, c = 1 }, { user: me } = {}) => me.id",
-    "a(...given) { const [b, c, d = 1] = given; return d.user.id; }",
-  ];
-  for (const source of withUser) assert.equal(resultOf(source), '="ann"', source);
+Deno.test("a procedure receives exactly two arguments, with or without a schema", () => {
+  const count = (...given: unknown[]) => given.length;
+  const schema = { "~standard": { validate: (value: unknown) => ({ value }) } };
+  const call = answering(procedures({ count, checked: withInput(schema, count) }), () => "{}");
+  for (const name of ["count", "checked"]) assert.equal(call(name, "1", '{"user":{"id":"ann"}}'), "=2");
+});
+
+Deno.test("currentUser() follows the running call through a copy of db, and rejects other values", () => {
+  let copy: Parameters<typeof currentUser>[0] | undefined;
+  const call = answering(procedures({ me: (db) => currentUser(copy ??= { ...db })?.id }), () => "{}");
+  for (const id of ["ann", "bob"]) assert.equal(call("me", "null", `{"user":{"id":"${id}"}}`), `="${id}"`);
+  for (const other of [undefined, {}]) {
+    assert.throws(() => currentUser(other as never), /needs the db argument/);
+  }
 });
 
 Deno.test("withInput() rejects a value that is not a schema, and a schema that is async", async () => {

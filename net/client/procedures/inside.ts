@@ -2,6 +2,7 @@
  * The variant of `walraft/procedures` that is bundled into a deployed module. It also contains the entry
  * point that the node uses to call the module. `more_facts.ts` is bundled separately.
  */
+export { currentUser } from "./current_user.ts";
 export { internal, procedures, reads } from "./procedures.ts";
 export { ProcedureError } from "./procedure_error.ts";
 export { withInput } from "./with_input.ts";

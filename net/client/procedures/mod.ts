@@ -5,6 +5,7 @@
  * @module
  */
 export { local, type LocalDatabase } from "./local/local.ts";
+export { currentUser } from "./current_user.ts";
 export { internal, procedures, reads } from "./procedures.ts";
 export { ProcedureError } from "./procedure_error.ts";
 export { type InputSchema, withInput } from "./with_input.ts";

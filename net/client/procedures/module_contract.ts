@@ -3,7 +3,7 @@
  * node versions must keep supporting it. Any change to the interface needs a new contract number (see `ModuleFacts`).
  */
 import { pack, unpack } from "../../common/packed_json.ts";
-import { contextFor, hasOwnParameter, needsCaller } from "./call_context.ts";
+import { CALLER, unknownCaller } from "./current_user.ts";
 import { describe } from "./globals/describe.ts";
 import { LIBRARY_VERSION } from "./library_version.ts";
 import type { ProcedureError } from "./procedure_error.ts";
@@ -23,22 +23,23 @@ export type ModuleCall = (name: string, input: string, caller?: string) => strin
  */
 export type MoreFacts = (options: ModuleOptions) => object;
 
-/** @param throwsData whether the module's code contains `ProcedureError` */
-export function answering(module: Module, ask: Ask, more?: MoreFacts, throwsData = false): ModuleCall {
+/** @param needsContract2 whether the module's code contains `currentUser` or `ProcedureError` */
+export function answering(module: Module, ask: Ask, more?: MoreFacts, needsContract2 = false): ModuleCall {
   const { procedures, options } = module ?? {};
   if (typeof procedures !== "object" || typeof options !== "object") {
     throw new TypeError("The file does not export a module; add export default procedures({ … })");
   }
-  const db = sessionDatabase(ask);
-  const withoutContext = new Set(Object.values(procedures).filter(hasOwnParameter));
+  let currentCaller: string | undefined;
+  const db = { ...sessionDatabase(ask), [CALLER]: () => currentCaller };
   return (name, input, caller) => {
+    currentCaller = caller;
     try {
-      if (name === "") return `=${JSON.stringify(factsOf(module, throwsData, more))}`;
+      if (name === "") return `=${JSON.stringify(factsOf(module, needsContract2, more))}`;
       const procedure = Object.hasOwn(procedures, name) ? procedures[name] : undefined;
       if (procedure === undefined) throw new Error("The module has no such procedure");
-      const context = contextFor(procedure, caller);
-      const values = [db, unpack(JSON.parse(input)), ...withoutContext.has(procedure) ? [] : [context]];
-      const result = Reflect.apply(procedure, procedures, values);
+      // Older nodes pass no caller and do not know about internal procedures, so the module must protect them.
+      if (caller === undefined && isInternal(procedure)) unknownCaller();
+      const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
       // TypeScript rejects async procedures at compile time, but not all modules are type-checked.
       if (typeof (result as { then?: unknown } | undefined | null)?.then === "function") {
         throw new TypeError("A procedure cannot use async or await");
@@ -50,11 +51,15 @@ export function answering(module: Module, ask: Ask, more?: MoreFacts, throwsData
   };
 }
 
-function factsOf({ procedures, options }: Module, throwsData: boolean, more: MoreFacts = () => ({})): object {
+function factsOf(
+  { procedures, options }: Module,
+  needsContract2: boolean,
+  more: MoreFacts = () => ({}),
+): object {
   const internal = Object.keys(procedures).filter((name) => isInternal(procedures[name]!));
   return {
     // Declare the oldest contract that is sufficient, so that older nodes accept the module if they can run it.
-    contract: throwsData || Object.values(procedures).some(needsCaller) ? 2 : 1,
+    contract: needsContract2 || internal.length > 0 ? 2 : 1,
     library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),
     reads: Object.keys(procedures).filter((name) => onlyReads(procedures[name]!)),

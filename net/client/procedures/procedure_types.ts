@@ -70,12 +70,6 @@ export interface User {
   readonly claims: { readonly [name: string]: unknown };
 }
 
-/** A procedure's third argument. The server derives it from the caller's token, so clients cannot forge it. */
-export interface ProcedureContext {
-  /** Undefined for timers and for tokens without a subject. */
-  readonly user: User | undefined;
-}
-
 /** One reason why an input did not match its schema. */
 export interface InputIssue {
   /** The property names and array indexes that lead to the invalid value. */
@@ -90,7 +84,7 @@ export interface Internal {
 
 /** A module's procedures, keyed by name. */
 export interface Procedures {
-  readonly [name: string]: (db: ProcedureDatabase, input: never, context: ProcedureContext) => unknown;
+  readonly [name: string]: (db: ProcedureDatabase, input: never) => unknown;
 }
 
 export interface ModuleOptions<Name extends string = string> {
@@ -135,18 +129,12 @@ export interface WithInternal<Deployed> {
  */
 export type ModuleCalls<Deployed, Hidden = Internal> = Deployed extends Module<infer Own> ? {
     readonly [Name in keyof Own as Own[Name] extends Hidden ? never : Name]: Own[Name] extends
-      (db: never, ...input: infer Input) => infer Result
-      ? (...input: Sent<Input>) => Promise<Received<Result>>
+      (db: never, ...input: infer Input) => infer Result ? (...input: Input) => Promise<Received<Result>>
       : never;
   }
   : Deployed extends ModuleInDefault<infer Inner> ? ModuleCalls<Inner, Hidden>
   : Deployed extends WithInternal<infer Inner> ? ModuleCalls<Inner, never>
   : never;
-
-/** Drops the context from a procedure's parameters. An input without a type annotation is not sent. */
-type Sent<Input extends unknown[]> = Input extends [infer First, unknown, ...unknown[]]
-  ? [First] extends [never] ? [] : undefined extends First ? [input?: First] : [input: First]
-  : Input;
 
 /** An undefined result arrives as null, because JSON has no undefined. */
 type Received<Result> = Result extends undefined | void ? null : Result;

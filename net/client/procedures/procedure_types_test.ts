@@ -5,6 +5,7 @@ import type notes from "../../../tests/support/notes.ts";
 import type { NoteErrors } from "../../../tests/support/notes.ts";
 import { asProcedureError } from "../mod.ts";
 import {
+  currentUser,
   type ModuleCalls,
   ProcedureError,
   procedures,
@@ -76,6 +77,7 @@ export async function usesOfCallers(
 ): Promise<void> {
   same<Parameters<typeof calls.add>, [input: { text: string; tags?: string[] | undefined }]>();
   same<Parameters<typeof calls.remove>, [input: { id: number }]>();
+  same<Parameters<typeof calls.list>, [input?: { limit: number } | undefined]>();
   same<Parameters<typeof calls.whoami>, []>();
   same<ReturnType<typeof calls.whoami>, Promise<User | null>>();
   same<ReturnType<typeof calls.list>, Promise<{ text: string }[]>>();
@@ -85,7 +87,8 @@ export async function usesOfCallers(
   if (thrown?.code === "not_yours") same<typeof thrown.data, { id: bigint; owner: string }>();
   if (thrown?.code === "invalid_input") same<typeof thrown.data.issues[0]["message"], string>();
   // @ts-expect-error the caller may have no user
-  procedures({ me: (_db, _input, { user }) => user.id });
+  procedures({ me: (db) => currentUser(db).id });
+  procedures({ walk: (_db, id: number, depth = 0) => id + depth });
   // @ts-expect-error a read-only procedure cannot write
   reads({ stock: withInput(z.number(), (db) => db.run("DELETE FROM item").changes) });
   // @ts-expect-error the input has the schema's type

@@ -1,11 +1,4 @@
-import type {
-  Internal,
-  Module,
-  ModuleOptions,
-  ProcedureContext,
-  ProcedureReader,
-  Procedures,
-} from "./procedure_types.ts";
+import type { Internal, Module, ModuleOptions, ProcedureReader, Procedures } from "./procedure_types.ts";
 import type { Checked } from "./rejected_types.ts";
 
 /** Marks read-only procedures. A registered symbol works across multiple copies of the package. */
@@ -28,9 +21,7 @@ export function procedures<const Own extends Procedures>(
  * `...reads({ … })`.
  */
 export function reads<
-  const Own extends {
-    readonly [name: string]: (db: ProcedureReader, input: never, context: ProcedureContext) => unknown;
-  },
+  const Own extends { readonly [name: string]: (db: ProcedureReader, input: never) => unknown },
 >(own: Own): Own {
   for (const procedure of Object.values(own)) Object.defineProperty(procedure, READS, { value: true });
   return own;

@@ -1,5 +1,5 @@
 import { ProcedureError } from "./procedure_error.ts";
-import type { InputIssue, ProcedureContext, ProcedureDatabase } from "./procedure_types.ts";
+import type { InputIssue, ProcedureDatabase } from "./procedure_types.ts";
 
 /** The part of [Standard Schema](https://standardschema.dev) that walraft uses. zod and valibot implement it. */
 export interface InputSchema<Input = unknown, Output = Input> {
@@ -30,16 +30,16 @@ const MESSAGE_LENGTH_MAX = 256;
  */
 export function withInput<Input, Output, Result, Db = ProcedureDatabase>(
   schema: InputSchema<Input, Output>,
-  run: (db: Db, input: Output, context: ProcedureContext) => Result,
-): (db: Db, input: Input, context: ProcedureContext) => Result {
+  run: (db: Db, input: Output) => Result,
+): (db: Db, ...input: undefined extends Input ? [input?: Input] : [input: Input]) => Result {
   if (typeof schema?.["~standard"]?.validate !== "function" || typeof run !== "function") {
     throw new TypeError("withInput needs a Standard Schema, such as a zod or valibot schema, and a function");
   }
-  function validating(this: unknown, db: Db, input: Input, context: ProcedureContext): Result {
-    return run.call(this, db, parse(schema, input), context);
+  function validating(this: unknown, db: Db, input: Input): Result {
+    return run.call(this, db, parse(schema, input));
   }
-  // Inherit the marks of `reads` and `internal`, and the parameter count, which shows whether `run` needs its caller.
-  return Object.defineProperty(Object.setPrototypeOf(validating, run), "length", { value: run.length });
+  // Inherit the marks of `reads` and `internal`.
+  return Object.setPrototypeOf(validating, run);
 }
 
 function parse<Output>(schema: InputSchema<unknown, Output>, input: unknown): Output {

@@ -1,5 +1,13 @@
 /** A module that uses every feature of contract 2. `contract_2.txt` is its bundle from the first version with them. */
-import { type InputSchema, internal, ProcedureError, procedures, reads, withInput } from "walraft/procedures";
+import {
+  currentUser,
+  type InputSchema,
+  internal,
+  ProcedureError,
+  procedures,
+  reads,
+  withInput,
+} from "walraft/procedures";
 
 const NUMBER: InputSchema<number> = {
   "~standard": {
@@ -9,7 +17,7 @@ const NUMBER: InputSchema<number> = {
 
 // deno-lint-ignore walraft/no-default-export -- A module is a default export.
 export default procedures({
-  whoami: (_db, _input, { user }) => user ?? null,
+  whoami: (db) => currentUser(db) ?? null,
   double: withInput(NUMBER, (_db, value) => value * 2),
   fail() {
     throw new ProcedureError("golden", "It failed", { big: 2n ** 60n });

@@ -12,14 +12,19 @@ const LINE_END = 10;
  * A WebSocket client's stream that runs on the leader instead of this node. This node forwards each request
  * and identifies the stream with a baton, as an HTTP client would.
  */
-export class ForwardedStream implements Pick<Stream, "respond" | "cursor" | "close"> {
+export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" | "cursor" | "close"> {
   readonly #service: Pick<HranaService, "handle">;
-  readonly #client: { readonly database: string; readonly principal: Principal };
+  #client: { readonly database: string; readonly principal: Principal };
   #baton: string | undefined;
 
   constructor(service: Pick<HranaService, "handle">, database: string, principal: Principal) {
     this.#service = service;
     this.#client = { database, principal };
+  }
+
+  /** See `Stream.beginRequest`. The stream keeps its original grants, because the baton is bound to them. */
+  beginRequest(user: Principal["user"]): void {
+    this.#client = { ...this.#client, principal: { ...this.#client.principal, user } };
   }
 
   async respond(request: StreamRequest, signal: CancelSignal): Promise<Json> {

@@ -113,8 +113,8 @@ export class HranaService {
     principal: Principal,
     stream?: SocketStream,
   ): Promise<SocketStream> {
-    if (stream instanceof ForwardedStream) return stream;
-    if (stream?.isUnused !== false && this.#needsLeader([request])) {
+    const isMovable = !(stream instanceof ForwardedStream) && stream?.isUnused !== false;
+    if (isMovable && this.#needsLeader([request])) {
       await stream?.close();
       return new ForwardedStream(this, database, principal);
     }
@@ -122,7 +122,8 @@ export class HranaService {
       stream = this.#open({ database, principal });
       this.#streams.attach(stream, ownerOf({ principal }));
     }
-    stream.beginRequest();
+    // A later hello can switch from a signed token to a stored one, which has no user.
+    stream.beginRequest(principal.user ?? null);
     return stream;
   }
 
@@ -221,7 +222,7 @@ export class HranaService {
     const { stream, sequence } = baton === undefined
       ? { stream: this.#open(message), sequence: 0 }
       : this.#streams.take(baton, owner);
-    stream.beginRequest();
+    stream.beginRequest(message.principal?.user);
     try {
       return await work(stream, async () => {
         // A disconnected client will never receive the baton, so close the stream now.
@@ -239,12 +240,14 @@ export class HranaService {
   }
 
   #open({ database, principal = ADMIN }: Pick<HranaMessage, "database" | "principal">): Stream {
-    const node = this.#access.nodeFor(principal);
+    // The stream modifies its principal, so it needs its own copy.
+    const client = { ...principal };
+    const node = this.#access.nodeFor(client);
     const { responses, calls } = this.memory;
     const retries = this.#retries.of(() => `${database} ${ownerOf({ principal })}`);
     const options = { format: HRANA, responses, calls, retries, mayBeMissing: this.#createDatabases };
     const { compatibility } = this.#access;
-    return new Stream(new Session(node, database, options), this.memory, async () => {
+    return new Stream(new Session(node, database, options), client, this.memory, async () => {
       await compatibility.refresh();
       return compatibility.get(database, "libsqlUniqueCode");
     });
@@ -253,7 +256,7 @@ export class HranaService {
 
 /**
  * Returns the key that identifies a stream's owner. Signed tokens have no ID, so the key also includes the
- * token's grants.
+ * token's grants. It omits the subject, so that a client can switch tokens during a stream.
  */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);

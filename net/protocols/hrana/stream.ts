@@ -6,6 +6,7 @@ import type { EncodedFields, SqlParameter, SqlParameters } from "../../../core/s
 import type { ClientMemory } from "../../server/service/client_memory.ts";
 import type { PendingResponses } from "../../server/service/pending_responses.ts";
 import { Session } from "../../server/service/session.ts";
+import type { Principal } from "../../common/principal.ts";
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import { type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
@@ -18,6 +19,7 @@ export type Json = readonly (string | Uint8Array)[];
 /** A stream is a connection to one database: its requests run in order, one at a time. */
 export class Stream {
   readonly #session: Session;
+  readonly #client: { user?: Principal["user"] };
   readonly #uniqueCode: () => Promise<string | undefined>;
   readonly #pending: PendingResponses;
   readonly #storedSql: StoredSql;
@@ -28,16 +30,29 @@ export class Stream {
   /** Size of the results of the current request, which stay in memory until the request completes. */
   responseBytes = 0;
 
-  /** Starts a request. Its statements share one timeout and one result size limit. */
-  beginRequest(): void {
+  /**
+   * Starts a request. Its statements share one timeout and one result size limit.
+   * @param user the user of the request's token, which can differ from the token that opened the stream
+   */
+  beginRequest(user: Principal["user"]): void {
+    this.#client.user = user;
     this.responseBytes = 0;
     this.#session.beginRequest();
   }
 
-  /** @param uniqueCode returns the configured error code for a duplicate key */
-  constructor(session: Session, memory: ClientMemory, uniqueCode: () => Promise<string | undefined>) {
+  /**
+   * @param client the principal that the session's node reads on every call; the stream updates its user
+   * @param uniqueCode returns the configured error code for a duplicate key
+   */
+  constructor(
+    session: Session,
+    client: Principal,
+    memory: ClientMemory,
+    uniqueCode: () => Promise<string | undefined>,
+  ) {
     this.#uniqueCode = uniqueCode;
     this.#session = session;
+    this.#client = client;
     this.#pending = memory.responses;
     this.#storedSql = new StoredSql(memory);
   }

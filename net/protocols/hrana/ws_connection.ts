@@ -162,7 +162,8 @@ export class HranaConnection {
   }
 
   async #respond(request: Request): Promise<Json> {
-    await this.#client;
+    // Remember the principal, because a later hello can replace it before the request runs.
+    const principal = (await this.#client)!;
     // Reject requests after the client has disconnected. Cleanup has already run, so a stream or cursor
     // opened now would never be closed.
     if (this.#gone.signal.aborted) {
@@ -187,7 +188,7 @@ export class HranaConnection {
         break;
       case "open_cursor":
         requireFreeSpace(this.#cursors, LIMITS.hranaRequestsWaitingMax, "cursors");
-        await this.#openCursor(request.cursor_id, request.stream_id, request.batch);
+        await this.#openCursor(request.cursor_id, request.stream_id, request.batch, principal);
         break;
       case "fetch_cursor":
         return await this.#fetch(request.cursor_id, request.max_count);
@@ -200,6 +201,7 @@ export class HranaConnection {
         return await this.#inTurn(
           this.#stream(request.stream_id),
           asked,
+          principal,
           (stream) => stream.respond(asked, signal),
         );
       }
@@ -207,7 +209,7 @@ export class HranaConnection {
     return [JSON.stringify({ type: request.type })];
   }
 
-  async #openCursor(id: number, streamId: number, batch: Batch): Promise<void> {
+  async #openCursor(id: number, streamId: number, batch: Batch, principal: Principal): Promise<void> {
     const steps = batch.steps.map((step) => ({ ...step, stmt: this.#withText(step.stmt) }));
     const stream = this.#stream(streamId);
     this.#closeCursor(id);
@@ -215,12 +217,14 @@ export class HranaConnection {
     this.#cursors.set(id, cursor);
     const { signal } = this.#gone;
     const asked = { type: "batch", batch: { steps } } as const;
-    cursor.opened = this.#inTurn(stream, asked, (each) => each.cursor(asked.batch, signal)).then((lines) => {
-      if (this.#cursors.get(id) !== cursor) return;
-      const text = new TextDecoder().decode(joinJson(lines));
-      cursor.entries = text === "" ? [] : text.trimEnd().split("\n");
-      this.#service.memory.responses.bytes += cursor.bytes = text.length;
-    });
+    cursor.opened = this.#inTurn(stream, asked, principal, (each) => each.cursor(asked.batch, signal)).then(
+      (lines) => {
+        if (this.#cursors.get(id) !== cursor) return;
+        const text = new TextDecoder().decode(joinJson(lines));
+        cursor.entries = text === "" ? [] : text.trimEnd().split("\n");
+        this.#service.memory.responses.bytes += cursor.bytes = text.length;
+      },
+    );
     await cursor.opened;
   }
 
@@ -241,11 +245,11 @@ export class HranaConnection {
   async #inTurn(
     open: OpenStream,
     request: StreamRequest,
+    principal: Principal,
     ask: (stream: SocketStream) => Promise<Json>,
   ): Promise<Json> {
     const work = async (): Promise<Json> => {
-      const principal = await this.#client;
-      open.stream = await this.#service.streamFor(request, this.#database, principal!, open.stream);
+      open.stream = await this.#service.streamFor(request, this.#database, principal, open.stream);
       return await ask(open.stream);
     };
     return await (open.last = open.last.then(work, work));

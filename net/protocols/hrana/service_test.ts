@@ -420,3 +420,38 @@ Deno.test("HranaService reserves the write lock for a retry on a new stream, and
   await cluster.finish(service.close());
   await cluster.close();
 });
+
+Deno.test("HranaService describes transaction control and the foreign key switch without running them", async () => {
+  const cluster = await NodeCluster.start(1);
+  await cluster.execute("CREATE TABLE t (a)");
+  const node = cluster.node(1);
+  const { clock } = cluster.network;
+  const service = new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(1));
+  const texts = [
+    "BEGIN",
+    "COMMIT",
+    "ROLLBACK",
+    "SAVEPOINT a",
+    "RELEASE a",
+    "PRAGMA foreign_keys=off",
+    "BEGIN IMMEDIATE",
+  ];
+  const describes = texts.map((sql) => ({ type: "describe", sql }));
+  const begin = { type: "execute", stmt: { sql: "BEGIN IMMEDIATE" } };
+  for (const before of [[], [begin]]) {
+    const requests = [...before, ...describes, { type: "get_autocommit" }, { type: "close" }];
+    const message = {
+      database: "main",
+      kind: "pipeline",
+      request: PipelineRequest.parse({ requests }),
+    } as const;
+    const json = await cluster.finish(service.handle(message, new AbortController().signal));
+    const results = JSON.parse(new TextDecoder().decode(joinJson(json))).results.slice(before.length);
+    texts.forEach((sql, i) => {
+      const expected = { params: [], cols: [], is_explain: false, is_readonly: sql !== "BEGIN IMMEDIATE" };
+      deepStrictEqual(results[i].response?.result, expected, sql);
+    });
+    equal(results[texts.length].response.is_autocommit, before.length === 0);
+  }
+  await cluster.close();
+});

@@ -212,7 +212,14 @@ export class Session {
    * Compiles a statement without running it, on the connection that would run it.
    * @throws NodeError if SQLite rejects the statement
    */
-  async describe({ keyword, text }: StatementText, signal?: CancelSignal): Promise<StatementDescription> {
+  async describe(
+    { kind, keyword, text }: StatementText,
+    signal?: CancelSignal,
+  ): Promise<StatementDescription> {
+    // The session handles these statements itself, and the executors' connections reject them.
+    if (!/^(?:read|call|write)$/.test(kind) || SET_FOREIGN_KEYS.test(text)) {
+      return { isReadOnly: kind !== "begin_immediate", isExplain: false, parameters: [], columns: [] };
+    }
     // Never compile a PRAGMA inside the transaction. Some PRAGMAs take effect during compilation and could
     // affect other clients.
     const isInside = this.#state.kind === "open" && keyword !== "PRAGMA";

@@ -31,6 +31,7 @@ const DECAY = 0.05;
 /** Page jobs have no SQL, so these strings serve as their keys in `QueryCosts`. */
 export const WHOLE_PAGES: Readonly<Record<PagesJob["kind"], string>> = {
   read: "whole pages",
+  versions: "page versions",
   pack: "packed pages",
   compare: "compared pages",
   code: "pages with code",

@@ -51,12 +51,19 @@ export interface ReadJob {
   readonly wallMs?: Milliseconds | undefined;
 }
 
+export interface PageAtIndex {
+  readonly pageNumber: PageNumber;
+  readonly index: LogIndex;
+}
+
 /**
  * An operation on a view's pages. `pack` and `compare` use the pages as they would appear in a plain `.db`
  * file.
  */
 export type PagesJob =
   | { readonly kind: "read"; readonly first: PageNumber; readonly count: number }
+  /** Reads each page at its own index, which must be published and not older than the view. */
+  | { readonly kind: "versions"; readonly versions: readonly PageAtIndex[] }
   /**
    * Returns the pages that would change if shared module code were embedded in the database
    * (`pages_with_code.ts`). `missing` lists the hashes of code that the cluster does not have. If `file` is

@@ -4,7 +4,7 @@ import type { PageNumber } from "../base/ids.ts";
 import type { Disk } from "../base/ports.ts";
 import { toBytes } from "../codec/frames.ts";
 import type { LogPageSource } from "../pages/log_page_source.ts";
-import type { PagesJob } from "./messages.ts";
+import type { PageAtIndex, PagesJob } from "./messages.ts";
 
 /** The result of a `compare` job. */
 export interface Difference {
@@ -12,7 +12,7 @@ export interface Difference {
 }
 
 /**
- * @returns the raw pages for `read`, a serialized `PackedPages` for `pack`, or a serialized `Difference` for
+ * @returns the raw pages for `read` and `versions`, a serialized `PackedPages` for `pack`, or a serialized `Difference` for
  * `compare`
  */
 export function runPagesJob(
@@ -21,6 +21,7 @@ export function runPagesJob(
   disk: Disk,
 ): Uint8Array {
   if (job.kind === "read") return readPages(source, job.first, job.count);
+  if (job.kind === "versions") return readVersions(source, job.versions);
   const pages = new FilePages(source, job.shape);
   if (job.kind === "pack") return toBytes(packPages(pages, job.pageNumbers, job.crc));
   const file = disk.openFile(job.file, "read");
@@ -38,5 +39,16 @@ function readPages(source: LogPageSource, first: PageNumber, count: number): Uin
   for (let i = 0; i < count; i++) {
     source.readPage(first + i, bytes.subarray(i * pageSize, (i + 1) * pageSize));
   }
+  return bytes;
+}
+
+/** Moves the source to other indexes, so the caller must restore its index. */
+function readVersions(source: LogPageSource, versions: readonly PageAtIndex[]): Uint8Array {
+  const { pageSize } = source;
+  const bytes = new Uint8Array(versions.length * pageSize);
+  versions.forEach(({ pageNumber, index }, i) => {
+    source.at = index;
+    source.readPage(pageNumber, bytes.subarray(i * pageSize, (i + 1) * pageSize));
+  });
   return bytes;
 }

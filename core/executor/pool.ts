@@ -10,6 +10,7 @@ import type { Database, View } from "../pages/database.ts";
 import { fileShapeOf } from "../pages/file_shape.ts";
 import type {
   MessageFromExecutor,
+  PageAtIndex,
   PagesJob,
   TransactionResults,
   UnpackMessage,
@@ -205,6 +206,11 @@ export class SqlPool {
    */
   readPages(view: View, first: PageNumber, count: number): Promise<Uint8Array> {
     return this.#runPagesJob(view, { kind: "read", first, count });
+  }
+
+  /** Like `readPages`, but reads each page at its own index, which must not be older than the view. */
+  readVersions(view: View, versions: readonly PageAtIndex[]): Promise<Uint8Array> {
+    return this.#runPagesJob(view, { kind: "versions", versions });
   }
 
   /**

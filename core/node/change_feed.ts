@@ -84,12 +84,12 @@ function requireOrder(from: LogIndex, to: LogIndex, until: LogIndex, current: Lo
 }
 
 /** Returns the index of the last write at or before `index`. If that write is checkpointed, it may be older. */
-function lastChangeAt(database: Database, index: LogIndex): LogIndex {
+export function lastChangeAt(database: Database, index: LogIndex): LogIndex {
   return database.feed.lastChange(index)?.index ?? database.checkpoint.index;
 }
 
 /** An index before the start of the history is still readable if the database was not written in between. */
-function viewIndexOf(database: Database, index: LogIndex): LogIndex {
+export function viewIndexOf(database: Database, index: LogIndex): LogIndex {
   return Math.max(index, database.historyFrom);
 }
 

@@ -3,7 +3,7 @@ import { NodeError } from "../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import { RecentMap } from "../base/recent_map.ts";
-import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../base/settings.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
 import type { Group } from "../group/group.ts";
 import {
   advanceConsumer,
@@ -19,11 +19,8 @@ import {
 import { describeDatabase } from "../group/reads/read_path.ts";
 import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
 import type { Consumer } from "../service/consumers.ts";
-import type { Databases } from "../service/databases.ts";
-import type { Sql } from "../service/sql.ts";
-import type { Statement } from "../sql/values.ts";
+import type { SettingsAccess } from "./settings_access.ts";
 
-type SettingsNode = Pick<Sql, "query" | "write"> & Pick<Databases, "createDatabase">;
 type StoredConsumer = Hold & { readonly position: LogIndex };
 
 const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
@@ -34,7 +31,7 @@ const LEASE_WRITE_MS = 5_000;
 
 /** Writes the history holds of the change feed: the positions of named consumers, and the lease of all readers. */
 export class FeedConsumers {
-  readonly #node: SettingsNode;
+  readonly #settings: SettingsAccess;
   readonly #group: Group;
   readonly #requireDatabases: (action: string) => void;
   /** The latest attempt to write each database's lease. */
@@ -43,8 +40,8 @@ export class FeedConsumers {
   );
 
   /** @param requireDatabases throws if this node is a spare */
-  constructor(node: SettingsNode, group: Group, requireDatabases: (action: string) => void) {
-    this.#node = node;
+  constructor(settings: SettingsAccess, group: Group, requireDatabases: (action: string) => void) {
+    this.#settings = settings;
     this.#group = group;
     this.#requireDatabases = requireDatabases;
   }
@@ -63,7 +60,10 @@ export class FeedConsumers {
     if (leftMs > LIMITS.feedLeaseMs / 2 || database === SETTINGS_DATABASE) return;
     let attempt = this.#leases.get(database);
     if (attempt === undefined || clock.nowMs() - attempt.startMs > 2 * LEASE_WRITE_MS) {
-      const done = this.#write(renewLease(database, wallMs, clusterId), clock.nowMs() + LEASE_WRITE_MS)
+      const done = this.#settings.write(
+        renewLease(database, wallMs, clusterId),
+        clock.nowMs() + LEASE_WRITE_MS,
+      )
         .catch((error) => events.event("history_not_held", { database, error: String(error) }));
       this.#leases.set(database, attempt = { startMs: clock.nowMs(), done });
     }
@@ -140,7 +140,7 @@ export class FeedConsumers {
     const deadlineMs = this.#begin("delete a consumer", timeoutMs);
     requireConsumerName(name);
     if (!(await this.#read(database, deadlineMs)).some((each) => each.name === name)) return false;
-    await this.#write([deleteConsumer(database, name)], deadlineMs);
+    await this.#settings.write([deleteConsumer(database, name)], deadlineMs);
     return true;
   }
 
@@ -170,7 +170,7 @@ export class FeedConsumers {
     const created = await this.#advance(wanted, deadlineMs);
     if (created !== undefined) return created;
     // The cluster is at its limit, so delete the consumers of dropped databases and try again.
-    await this.#write([deleteOrphans(holds.orphans, store.publishedIndex, clusterId)], deadlineMs);
+    await this.#settings.write([deleteOrphans(holds.orphans, store.publishedIndex, clusterId)], deadlineMs);
     const retried = await this.#advance(wanted, deadlineMs);
     if (retried === undefined) throw tooMany(name, "the cluster", "historyHoldsMax");
     return retried;
@@ -191,7 +191,7 @@ export class FeedConsumers {
     deadlineMs: Milliseconds,
   ): Promise<StoredConsumer | undefined> {
     const { clock, clusterId } = this.#group.options;
-    await this.#write(
+    await this.#settings.write(
       advanceConsumer({ ...consumer, updatedMs: Math.floor(clock.wallMs()) }, clusterId),
       deadlineMs,
     );
@@ -209,38 +209,13 @@ export class FeedConsumers {
     return this.#group.options.clock.nowMs() + timeoutMs;
   }
 
-  /** The query is linearizable, so this node has caught up when it returns, even if there is no table. */
+  /** The query is linearizable, so this node has caught up when it returns. */
   async #read(database: string, deadlineMs: Milliseconds): Promise<StoredConsumer[]> {
-    const { clock, clusterId } = this.#group.options;
-    try {
-      const { fields } = await this.#node.query({
-        database: SETTINGS_DATABASE,
-        sql: SELECT_CONSUMERS,
-        parameters: [database],
-        level: "linearizable",
-        timeoutMs: deadlineMs - clock.nowMs(),
-        ...AS_ROWS,
-      });
-      return toRows<HoldRow>(fields.bytes).map((row) => toHold(row, clusterId)) as StoredConsumer[];
-    } catch (error) {
-      if (isNothingSet(error)) return [];
-      throw error;
-    }
-  }
-
-  async #write(statements: readonly Statement[], deadlineMs: Milliseconds): Promise<void> {
-    const { clock, store } = this.#group.options;
-    const database = SETTINGS_DATABASE;
-    if (store.find(database) === undefined) {
-      await this.#node.createDatabase(database, false, deadlineMs - clock.nowMs());
-    }
-    await this.#node.write({
-      database,
-      kind: "batch",
-      statements,
-      timeoutMs: deadlineMs - clock.nowMs(),
-      ...AS_ROWS,
-    });
+    const rows = await this.#settings.read<HoldRow>(
+      { sql: SELECT_CONSUMERS, parameters: [database] },
+      deadlineMs,
+    );
+    return rows.map((row) => toHold(row, this.#group.options.clusterId)) as StoredConsumer[];
   }
 }
 

@@ -27,7 +27,9 @@ import { readHeldChanges } from "./held_feed.ts";
 import { KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import { nodeMetrics } from "./node_metrics.ts";
 import { pastChanges } from "./past_changes.ts";
+import { EmbeddedReplicas } from "./replicas/embedded_replicas.ts";
 import { rollBack } from "./rollbacks.ts";
+import { SettingsAccess } from "./settings_access.ts";
 import type { ChangesRequest, ChangesResponse } from "../service/changes.ts";
 import type {
   ArchiveTakeover,
@@ -59,6 +61,7 @@ import type {
 import type { LiveListener, LiveRequest } from "../service/live.ts";
 import type { NodeService } from "../service/node_service.ts";
 import type { PageView, PageWriter, PageWriterOptions } from "../service/pages.ts";
+import type { Replicas } from "../service/replicas.ts";
 import { RequestKeys } from "../service/request_keys.ts";
 import type {
   ActivityReport,
@@ -137,6 +140,7 @@ export class Node implements NodeService {
   readonly #keyed: KeyedChanges;
   readonly #branches: Branches;
   readonly #consumers: FeedConsumers;
+  readonly #replicas: EmbeddedReplicas;
   #stopping: Promise<void> | undefined;
 
   constructor(member: NodeRuntime) {
@@ -146,7 +150,9 @@ export class Node implements NodeService {
     const deps = { calls, clock, random, store: member.group.options.store };
     const keyed = this.#keyed = new KeyedChanges({ ...deps, node: this, keys: new RequestKeys(this, clock) });
     this.#branches = new Branches({ ...deps, past, keyed });
-    this.#consumers = new FeedConsumers(this, member.group, (action) => this.#requireDatabases(action));
+    const settings = new SettingsAccess(this, member.group.options);
+    this.#consumers = new FeedConsumers(settings, member.group, (action) => this.#requireDatabases(action));
+    this.#replicas = member.replicas = new EmbeddedReplicas(settings, member.group, calls);
   }
 
   get clusterId(): string {
@@ -158,6 +164,7 @@ export class Node implements NodeService {
   }
 
   stop(): Promise<void> {
+    this.#replicas.stop();
     return this.#stopping ??= this.member.stop();
   }
 
@@ -427,6 +434,10 @@ export class Node implements NodeService {
   listConsumers: Consumers["listConsumers"] = (...given) => this.#consumers.list(...given);
   acknowledge: Consumers["acknowledge"] = (...given) => this.#consumers.acknowledge(...given);
   deleteConsumer: Consumers["deleteConsumer"] = (...given) => this.#consumers.delete(...given);
+
+  startReplica: Replicas["startReplica"] = (...given) => this.#replicas.start(...given);
+  exportReplica: Replicas["exportReplica"] = (...given) => this.#replicas.export(...given);
+  readFrames: Replicas["readFrames"] = (request) => this.#replicas.read(request);
 
   activity(database: string): Promise<ActivityReport> {
     return this.member.activities.everywhere(database);

@@ -20,6 +20,7 @@ import { MemberSearch } from "./calls/member_search.ts";
 import { Past } from "./past.ts";
 import { RecordedPeers } from "./recorded_peers.ts";
 import { beganWithFirstRelease } from "./start/first_release.ts";
+import type { EmbeddedReplicas } from "./replicas/embedded_replicas.ts";
 import { Ticker } from "./ticker.ts";
 import { Traffic } from "./traffic/traffic.ts";
 
@@ -36,6 +37,8 @@ export class NodeRuntime implements TransportHandler {
   readonly ticker: Ticker;
   readonly calls: MemberCalls;
   readonly handlers: PeerHandlers;
+  /** Set by `Node`, because serving replicas requires queries and writes. */
+  replicas: EmbeddedReplicas | undefined;
   readonly passed: ForwardedMessages;
   readonly transactions: HeldTransactions;
   readonly uploads: Uploads;
@@ -101,6 +104,7 @@ export class NodeRuntime implements TransportHandler {
       traffic,
       quarantine,
       queued,
+      replicas: () => this.replicas,
     });
     const calls = this.calls = new MemberCalls({ ...options, remote, handlers, driver, known, quorum });
     queued.calls = calls;

@@ -78,18 +78,18 @@ export class Feed {
   }
 
   publish(commitIndex: LogIndex): void {
-    this.#publishedEnd = Math.max(this.#publishedEnd, this.#endOf(commitIndex));
+    this.#publishedEnd = Math.max(this.#publishedEnd, this.endOf(commitIndex));
   }
 
   /** Removes the versions from `index` onward after a log truncation. Only the writer has read them. */
   dropFrom(index: LogIndex): void {
-    this.#end = Math.max(this.#publishedEnd, this.#endOf(index - 1));
+    this.#end = Math.max(this.#publishedEnd, this.endOf(index - 1));
     this.#chunks.length = Math.ceil((this.#end - this.#first) / CHUNK_VERSIONS_MAX);
   }
 
   /** Removes the versions through `index`, which the `.db` file now contains. */
   checkpointed(index: LogIndex): void {
-    this.#begin = this.#endOf(index);
+    this.#begin = this.endOf(index);
     this.#publishedEnd = Math.max(this.#publishedEnd, this.#begin);
     const isEmpty = this.#begin === this.#end;
     const chunks = isEmpty
@@ -110,7 +110,7 @@ export class Feed {
 
   /** Returns all versions through `index`. */
   through(index: LogIndex): Float64Array[] {
-    const end = this.#endOf(index);
+    const end = this.endOf(index);
     const chunks: Float64Array[] = [];
     for (let from = this.#begin; from < end;) {
       const chunk = this.read(from, end);
@@ -135,21 +135,21 @@ export class Feed {
    * page versions up to and including it. Returns undefined if all changes through `index` are checkpointed.
    */
   lastChange(index: LogIndex): { readonly index: LogIndex; readonly versionCount: number } | undefined {
-    const end = this.#endOf(index);
+    const end = this.endOf(index);
     if (this.#begin === end) return undefined;
     return { index: this.#field(end - 1, Field.index), versionCount: end - this.#begin };
   }
 
   /** Finds the first published change after `index` that is not checkpointed. */
   nextChange(index: LogIndex): { readonly index: LogIndex; readonly position: LogPosition } | undefined {
-    const next = this.#endOf(index);
+    const next = this.endOf(index);
     if (next >= this.#publishedEnd) return undefined;
     return { index: this.#field(next, Field.index), position: this.#field(next, Field.position) };
   }
 
   /** Returns the page count at `index`, or undefined if the `.db` file's page count applies. */
   pageCountAt(index: LogIndex): number | undefined {
-    const end = this.#endOf(index);
+    const end = this.endOf(index);
     return this.#begin < end ? this.#field(end - 1, Field.pageCount) : undefined;
   }
 
@@ -166,7 +166,7 @@ export class Feed {
   }
 
   /** Returns the sequence number of the first version after entry `index`. */
-  #endOf(index: LogIndex): number {
+  endOf(index: LogIndex): number {
     let low = this.#begin;
     let high = this.#end;
     while (low < high) {

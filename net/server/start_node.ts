@@ -40,6 +40,7 @@ import { formatHostPort } from "../common/host_port.ts";
 import { UsageError } from "../common/usage_error.ts";
 import { ConsolePages } from "./console_routes.ts";
 import { HranaHttp } from "../protocols/hrana/http.ts";
+import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
 import { createApp } from "./http/app.ts";
 import { errorResponse } from "./http/error_response.ts";
@@ -157,7 +158,11 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events,
       version,
       ...pages,
-      extensions: [new ConsolePages({ random, origins: pages.memberOrigins }), new HranaHttp(hrana, version)],
+      extensions: [
+        new ConsolePages({ random, origins: pages.memberOrigins }),
+        new HranaHttp(hrana, version),
+        new ReplicaRoutes(client),
+      ],
     });
   app = appFor(access);
   const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };

@@ -68,6 +68,26 @@ Deno.test("the fork report matches v1/fork.json and can be read", async () => {
   });
 });
 
+Deno.test("v1/replica_generations.sql: a stored generation keeps its frame numbers", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  const { index } = await cluster.execute("CREATE TABLE t (v)");
+  const { id } = await cluster.finish(node.describeDatabase("main"));
+  const values = { CLUSTER: node.clusterId, NAMED_AT: id, MARK: index };
+  for (const line of new TextDecoder().decode(golden("v1/replica_generations.sql")).trim().split("\n")) {
+    const sql = line.replace(/CLUSTER|NAMED_AT|MARK/g, (name) => `${values[name as keyof typeof values]}`);
+    await cluster.execute(sql, SETTINGS_DATABASE);
+  }
+  const read = (generation: number, first: number) =>
+    cluster.finish(node.readFrames({ database: "main", generation, first, count: 128, timeoutMs: 10_000 }));
+  equal((await read(5_000_000, 4_096)).generation, 5_000_000);
+  await cluster.execute("INSERT INTO t VALUES (1)");
+  deepEqual((await read(5_000_000, 4_096)).frames, [{ pageNumber: 2, pageCount: 2 }]);
+  // Frame 4,096 completes the generation.
+  equal((await read(5_000_000, 4_097)).generation, 5_000_001);
+  await cluster.close();
+});
+
 Deno.test("v1/history_holds.sql: consumers and leases can be read and changed", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);

@@ -145,6 +145,18 @@ export class FakeNodeService implements NodeService {
     return this.#respond(() => name === CONSUMER.name);
   }
 
+  startReplica(): Promise<number> {
+    return this.#respond(() => 2);
+  }
+
+  exportReplica(): ReturnType<NodeService["exportReplica"]> {
+    return this.#respond(() => ({ bytes: 0, chunks: (async function* () {})() }));
+  }
+
+  readFrames(): ReturnType<NodeService["readFrames"]> {
+    return this.#respond(() => ({ frames: [], pages: new Uint8Array(0), generation: 2 }));
+  }
+
   changeIndex(name: string): number {
     return this.databases.has(name) ? 12 : 0;
   }

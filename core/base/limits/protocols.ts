@@ -41,6 +41,12 @@ export const PROTOCOL_LIMITS = {
   hranaStoredTextsMax: 256,
   /** Maximum length of an SQL string that a libSQL (Hrana) stream stores for reuse, as in the libSQL server. */
   hranaStoredTextLengthMax: 5 * KIB,
+  /** How long nodes keep the changes that an embedded replica needs after its last sync, within half of the Raft log's limit. */
+  replicaHistoryMs: 7 * 24 * 3_600_000,
+  /** Maximum number of pages in one response to an embedded replica. libSQL's client requests this many. */
+  replicaFramesMax: 128,
+  /** Maximum number of embedded replica generations stored per database. Each covers about 16 MiB of changes. */
+  replicaGenerationsMax: 1_000,
 
   /** Maximum number of clients that mount databases. Above it, the client that has been inactive longest is dropped. */
   pagesClientsMax: 1_024,

@@ -20,6 +20,8 @@ const IS_CONSUMER = "expires_ms IS NULL";
 const IS_KNOWN = `EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = ?2)`;
 /** The name of the lease that all readers of a database's change feed share. It is not a valid consumer name. */
 const READERS = "";
+/** The name of the lease that all embedded replicas of a database share. It is not a valid consumer name either. */
+const REPLICAS = "(replicas)";
 
 export const SELECT_HOLDS =
   `SELECT database, name, cluster, position, updated_ms, expires_ms, delivered, reset FROM ${TABLE}`;
@@ -103,6 +105,10 @@ export function deleteOrphans(databases: readonly string[], index: LogIndex, clu
   return { sql, parameters: [JSON.stringify(databases), index, clusterId] };
 }
 
+export function deleteLapsed(wallMs: Milliseconds): Statement {
+  return { sql: `DELETE FROM ${TABLE} WHERE expires_ms < ?`, parameters: [wallMs] };
+}
+
 /** Creates or renews the lease of a database's feed readers, and deletes lapsed leases. */
 export function renewLease(database: string, wallMs: Milliseconds, clusterId: string): Statement[] {
   const sql =
@@ -110,7 +116,23 @@ export function renewLease(database: string, wallMs: Milliseconds, clusterId: st
     (SELECT count(expires_ms) FROM ${TABLE}) < ${LIMITS.historyHoldsMax}`;
   return [
     CREATE,
-    { sql: `DELETE FROM ${TABLE} WHERE expires_ms < ?`, parameters: [wallMs] },
+    deleteLapsed(wallMs),
     { sql, parameters: [database, READERS, clusterId, wallMs, wallMs + LIMITS.feedLeaseMs] },
   ];
+}
+
+/**
+ * Creates or renews the lease of a database's embedded replicas. The table is written only if the lease changes.
+ * @param range a query for the position and the expiry time, whose parameters are the database, the cluster ID,
+ * a value of its own and the wall-clock time
+ */
+export function holdForReplicas({ sql: range, parameters }: Statement): Statement[] {
+  const sql = `WITH held (position, expires_ms) AS (${range})
+    INSERT INTO ${TABLE} SELECT ?1, '${REPLICAS}', ?2, position, ?4, expires_ms, NULL, NULL FROM held
+    WHERE position IS NOT NULL AND (EXISTS (SELECT 1 FROM ${TABLE} WHERE database = ?1 AND name = '${REPLICAS}')
+      OR (SELECT count(*) FROM ${TABLE} WHERE expires_ms > ?4) < ${LIMITS.historyHoldsMax})
+    ON CONFLICT DO UPDATE SET cluster = ?2, position = excluded.position, updated_ms = ?4,
+      expires_ms = excluded.expires_ms
+    WHERE (cluster, position, expires_ms) != (?2, excluded.position, excluded.expires_ms)`;
+  return [CREATE, { sql, parameters }];
 }

@@ -11,6 +11,7 @@ import type { GroupMethods } from "../../group/group_calls.ts";
 import type { Membership } from "../../raft/membership.ts";
 import type { ChangesRequest, ChangesResponse } from "../../service/changes.ts";
 import type { DatabaseTraffic, MemberTraffic, NewMember, PassedMessage } from "../../service/cluster.ts";
+import type { FramesRequest, FramesResponse } from "../../service/replicas.ts";
 import type {
   Activity,
   CancelOutcome,
@@ -41,6 +42,8 @@ export interface PeerMethods extends GroupMethods {
   };
   /** Keeps a database's history from `index` on the called node, for a reader that may fail over to it. */
   pin_history: { request: { database: string; index: LogIndex }; response: boolean };
+  /** Reads an embedded replica's frames from the called node's own history. Returns null if it lacks them. */
+  read_frames: { request: Omit<FramesRequest, "timeoutMs">; response: FramesResponse | null };
   /** Returns the called node's load. */
   traffic: { request: Record<string, never>; response: OwnTraffic };
   /** Reports that a client's statement crashed an executor on the calling node. */

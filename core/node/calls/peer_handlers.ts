@@ -5,6 +5,7 @@ import { groupHandlers, requireLeadership, withCertificate } from "../../group/g
 import type { Activities } from "../activities.ts";
 import { readOwnChanges } from "../held_feed.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
+import type { EmbeddedReplicas } from "../replicas/embedded_replicas.ts";
 import { beganWithFirstRelease } from "../start/first_release.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import type { ForwardedMessages } from "./forwarded_messages.ts";
@@ -23,12 +24,14 @@ export interface PeerHandlersDeps {
   readonly activities: Activities;
   readonly traffic: Traffic;
   readonly quarantine: Quarantine;
+  readonly replicas: () => EmbeddedReplicas | undefined;
   readonly queued: QueuedWrites;
 }
 
 /** Returns the handlers for calls from members and from nodes that have not joined yet. */
 export function peerHandlers(
-  { options, group, passed, transactions, activities, traffic, quarantine, queued }: PeerHandlersDeps,
+  { options, group, passed, transactions, activities, traffic, quarantine, queued, replicas }:
+    PeerHandlersDeps,
 ): PeerHandlers {
   const { clusterId, nodeId, clock, transport, disk } = options;
   const { admin, driver } = group;
@@ -49,6 +52,11 @@ export function peerHandlers(
     cancel: ({ database, id }) => Promise.try(() => activities.cancelHere(database, id)),
     read_changes: (request, timeoutMs) => readOwnChanges(group, { ...request, timeoutMs }),
     pin_history: ({ database, index }) => Promise.resolve(group.holds.pin(database, index)),
+    read_frames: (request, timeoutMs) =>
+      replicas()?.readOwn({ ...request, timeoutMs }, true) ??
+        Promise.reject(
+          new NodeError("index_not_reached", "Cannot read frames: the node is starting; try again"),
+        ),
     traffic: () => Promise.try(() => traffic.here()),
     executor_ended: (ended) => {
       quarantine.learn(ended);

@@ -166,7 +166,7 @@ async function protobufResponse(endpoint: string, json: Uint8Array): Promise<Htt
   return { status: 200, headers: [`content-type: ${PROTOBUF}`], body: [bytes] };
 }
 
-function databaseOf(request: HttpRequest, segment: string | undefined): string {
+export function databaseOf(request: HttpRequest, segment: string | undefined): string {
   const name = segment === undefined ? request.headers.get("x-namespace") : decodeSegment(segment);
   return validate(DatabasePath, { database: name ?? DATABASE_DEFAULT }).database;
 }

@@ -276,6 +276,12 @@ const CALLS: {
   activity: ["monitor", (node) => node.activity("shop")],
   listConsumers: ["read", (node) => node.listConsumers("shop", 1_000)],
   acknowledge: ["write", (node) => node.acknowledge("shop", "search", undefined, 1_000)],
+  startReplica: ["read", (node) => node.startReplica("shop", 1_000)],
+  exportReplica: ["read", (node) => node.exportReplica("shop", 2, 1_000)],
+  readFrames: [
+    "read",
+    (node) => node.readFrames({ database: "shop", generation: 2, first: 1, count: 1, timeoutMs: 1_000 }),
+  ],
   deleteConsumer: ["write", (node) => node.deleteConsumer("shop", "search", 1_000)],
   cancel: ["write", (node) => node.cancel("shop", "1-1")],
   checkpoint: ["admin", (node) => node.checkpoint("shop", "passive", 1_000)],

@@ -77,6 +77,9 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   branch: "read",
   diff: "read",
   openPages: "read",
+  startReplica: "read",
+  exportReplica: "read",
+  readFrames: "read",
   writeOutcome: "statement",
   // Write permission is enough. Canceling discards another client's changes, but any writer could already
   // undo those changes.

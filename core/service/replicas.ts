@@ -1,8 +1,5 @@
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
 
-/** The only page size that libSQL's replicas support. */
-export const REPLICA_PAGE_SIZE = 4_096;
-
 export interface FramesRequest {
   readonly database: string;
   readonly generation: number;

@@ -149,6 +149,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const access = new Access(node, { clock, random, token: adminToken(options, clock, events), ...verifiers });
   const pages = forPages(node, access, options);
   const hrana = new HranaService(node, access, createDatabases, clock, random, metrics.memory);
+  const libsql = (client: Access) => [new HranaHttp(hrana, version), new ReplicaRoutes(client)];
   const appFor = (client: Access): HttpHandler =>
     createApp({
       access: client,
@@ -158,11 +159,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
       events,
       version,
       ...pages,
-      extensions: [
-        new ConsolePages({ random, origins: pages.memberOrigins }),
-        new HranaHttp(hrana, version),
-        new ReplicaRoutes(client),
-      ],
+      extensions: [new ConsolePages({ random, origins: pages.memberOrigins }), ...libsql(client)],
     });
   app = appFor(access);
   const shared = { node, access, createDatabases, clock, random, events, limits, memory: metrics.memory };

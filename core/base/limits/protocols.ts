@@ -45,6 +45,8 @@ export const PROTOCOL_LIMITS = {
   replicaHistoryMs: 7 * 24 * 3_600_000,
   /** Maximum number of pages in one response to an embedded replica. libSQL's client requests this many. */
   replicaFramesMax: 128,
+  /** The page size of a database that has embedded replicas. libSQL's client supports no other size. */
+  replicaPageBytes: 4 * KIB,
   /** Maximum number of embedded replica generations stored per database. Each covers about 16 MiB of changes. */
   replicaGenerationsMax: 1_000,
 

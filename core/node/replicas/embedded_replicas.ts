@@ -6,12 +6,7 @@ import type { Group } from "../../group/group.ts";
 import { fileChunks } from "../../group/reads/file_view.ts";
 import type { Database } from "../../pages/database.ts";
 import { presentAsView, presentAsWal } from "../../pages/database_header.ts";
-import {
-  type FramesRequest,
-  type FramesResponse,
-  REPLICA_PAGE_SIZE,
-  type Replicas,
-} from "../../service/replicas.ts";
+import type { FramesRequest, FramesResponse, Replicas } from "../../service/replicas.ts";
 import type { MemberCalls } from "../calls/member_calls.ts";
 import { isUnknownCall } from "../calls/peer_calls.ts";
 import { lastChangeAt, viewIndexOf } from "../change_feed.ts";
@@ -139,7 +134,7 @@ export class EmbeddedReplicas {
     try {
       const pages = await pool.readVersions(view, sources);
       sources.forEach(({ pageNumber }, i) => {
-        if (pageNumber === 1) presentAsWal(pages.subarray(i * REPLICA_PAGE_SIZE));
+        if (pageNumber === 1) presentAsWal(pages.subarray(i * LIMITS.replicaPageBytes));
       });
       const frames = sources.map(({ pageNumber, pageCount }) => ({ pageNumber, pageCount }));
       return { frames, pages, generation: generation.number };
@@ -204,11 +199,11 @@ function requireSupported({ name, pageSize }: Database): void {
   if (name === SETTINGS_DATABASE) {
     throw new NodeError("bad_request", `${action}: it stores the replicas' positions; use a backup instead`);
   }
-  if (pageSize === REPLICA_PAGE_SIZE) return;
+  if (pageSize === LIMITS.replicaPageBytes) return;
   throw new NodeError(
     "bad_request",
-    `${action}: its page size is ${pageSize} bytes, and libSQL supports only ${REPLICA_PAGE_SIZE}; download a ` +
-      `backup, run PRAGMA page_size = ${REPLICA_PAGE_SIZE} and VACUUM on that file, and restore it`,
+    `${action}: its page size is ${pageSize} bytes, and libSQL supports only ${LIMITS.replicaPageBytes}; download a ` +
+      `backup, run PRAGMA page_size = ${LIMITS.replicaPageBytes} and VACUUM on that file, and restore it`,
   );
 }
 

@@ -5,8 +5,9 @@ import type { NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { HEADER_BYTES } from "../../pages/database_header.ts";
-import { type FramesResponse, REPLICA_PAGE_SIZE as PAGE } from "../../service/replicas.ts";
+import type { FramesResponse } from "../../service/replicas.ts";
 
+const PAGE = LIMITS.replicaPageBytes;
 const MS = 10_000;
 const MIB = 1024 * 1024;
 const START_AGAIN = { code: "view_expired", message: /delete the local file/ };

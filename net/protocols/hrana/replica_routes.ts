@@ -1,7 +1,7 @@
 /** The HTTP routes from which libSQL's embedded replicas (`syncUrl`) download a database and its changes. */
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { type FramesResponse, REPLICA_PAGE_SIZE, type Replicas } from "../../../core/service/replicas.ts";
+import type { FramesResponse, Replicas } from "../../../core/service/replicas.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
 import type { Principal } from "../../common/principal.ts";
 import {
@@ -21,7 +21,7 @@ const PATH =
 const FAILED = 1;
 /** A frame header has the page number, the page count and 16 bytes that the client ignores. */
 const HEADER_BYTES = 24;
-const FRAME_BYTES = HEADER_BYTES + REPLICA_PAGE_SIZE;
+const FRAME_BYTES = HEADER_BYTES + LIMITS.replicaPageBytes;
 const BYTES_HEADER = "content-type: application/octet-stream";
 const NO_STORE = "cache-control: no-store";
 const TIMEOUT_MS = LIMITS.requestMsDefault;
@@ -94,7 +94,7 @@ function encodeFrames({ frames, pages }: FramesResponse): Uint8Array {
     view.setUint32(i * FRAME_BYTES, pageNumber);
     view.setUint32(i * FRAME_BYTES + 4, pageCount);
     bytes.set(
-      pages.subarray(i * REPLICA_PAGE_SIZE, (i + 1) * REPLICA_PAGE_SIZE),
+      pages.subarray(i * LIMITS.replicaPageBytes, (i + 1) * LIMITS.replicaPageBytes),
       i * FRAME_BYTES + HEADER_BYTES,
     );
   });

@@ -21,6 +21,8 @@ export interface TableChange {
   /** The part of CREATE TABLE after the table name. */
   readonly definition: string;
   readonly sources: readonly ColumnSource[];
+  /** Called with the empty draft table, before the old table changes. May throw to reject the change. */
+  readonly checkDraft?: (draft: StoredTable) => void;
 }
 
 const NOT_NULL_FAILED = 1299;
@@ -55,6 +57,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
   }
   const isIntact = hasIntactSchema(session, old);
   const draft = makeDraft(session, old.name, change.definition);
+  change.checkDraft?.(draft);
   const keepsRows = isStoredAlike(old, draft, change.sources);
   const check = isChecked && (!keepsRows || old.references !== draft.references)
     ? new ForeignKeyCheck(session)
@@ -68,12 +71,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
     try {
       takeRows(session, old, draft, change.sources);
     } catch (error) {
-      if (!(error instanceof SqliteError)) throw error;
-      throw new SqliteError(
-        error.resultCode,
-        error.message.replaceAll(draft.name, old.name),
-        error.sqlOffset,
-      );
+      throw withoutDraft(error, draft.name, old.name);
     }
   }
   check?.finish(old.name);
@@ -83,12 +81,22 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
 
 const isSame = (one: string, other: string): boolean => one.toLowerCase() === other.toLowerCase();
 
+/** Removes the draft table's name from an error, and the offset, which does not refer to the client's SQL. */
+function withoutDraft(error: unknown, draft: string, table: string): unknown {
+  if (!(error instanceof SqliteError)) return error;
+  return new SqliteError(error.resultCode, error.message.replaceAll(draft, () => table), undefined);
+}
+
 /** Creates an empty table with the new definition. */
 function makeDraft(session: SqlSession, table: string, definition: string): StoredTable {
   let name = `${table}~`;
   const isThere = "SELECT 1 FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE";
   while (session.examine(isThere, [name], () => true).length > 0) name += "~";
-  session.use(`CREATE TABLE ${quoted(name)} ${definition}`, ({ engine }) => engine.step());
+  try {
+    session.use(`CREATE TABLE ${quoted(name)} ${definition}`, ({ engine }) => engine.step());
+  } catch (error) {
+    throw withoutDraft(error, name, table);
+  }
   const draft = storedTable(session, name);
   if (draft === undefined) throw rejected("a table definition must list its columns in parentheses");
   return draft;
@@ -128,9 +136,9 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   );
   const counts = (): string =>
     changed.map(({ name, defaultText }) => {
-      const sql = `SELECT count(*) FROM ${quoted(old.name)} WHERE ${quoted(name)} COLLATE BINARY IS ${
-        defaultValue(defaultText)
-      }`;
+      // An index stores the old default, so it would hide the change.
+      const sql = `SELECT count(*) FROM ${quoted(old.name)} NOT INDEXED
+        WHERE ${quoted(name)} COLLATE BINARY IS ${defaultValue(defaultText)}`;
       return session.examine(sql, [], text)[0];
     }).join();
   const before = counts();
@@ -202,7 +210,8 @@ function takeRows(
     [old.name],
     text,
   );
-  run(`INSERT INTO ${into} (${names.join()}) SELECT ${values.join()} FROM ${from}`);
+  // OR ABORT overrides the table's ON CONFLICT clauses, which could drop or change rows without an error.
+  run(`INSERT OR ABORT INTO ${into} (${names.join()}) SELECT ${values.join()} FROM ${from}`);
   run(`DROP TABLE ${from}`);
   // Use the legacy rename. A normal rename would fail, because the dropped table is still referenced by views
   // and by triggers on other tables.

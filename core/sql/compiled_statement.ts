@@ -1,4 +1,5 @@
 import type { ResultColumn } from "./results/result_writer.ts";
+import type { ColumnChange } from "./column_change.ts";
 import type { ColumnOrigin, EngineStatement } from "./engine.ts";
 import type { StatementFacts } from "./policy/statement_policy.ts";
 
@@ -28,6 +29,8 @@ export class CompiledStatement {
   readonly returnsRows: boolean;
   /** Whether the statement runs or parses triggers and views that may contain double-quoted string literals. */
   readonly needsQuotedTexts: boolean;
+  /** Set for libSQL's ALTER COLUMN. The writer then makes this change instead of running `engine`. */
+  readonly columnChange: ColumnChange | undefined;
   /**
    * The number of successful runs that were reported through `SqlSession.isUsedAgain`. Other runs are not
    * counted.
@@ -47,7 +50,9 @@ export class CompiledStatement {
     facts: StatementFacts,
     isKept: boolean,
     needsQuotedTexts: boolean,
+    columnChange?: ColumnChange,
   ) {
+    this.columnChange = columnChange;
     this.engine = engine;
     this.#sql = sql;
     this.facts = facts;

@@ -4,6 +4,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, Random } from "../base/ports.ts";
 import { withoutBlank } from "../base/blank_text.ts";
+import { parseColumnChange } from "./column_change.ts";
 import { CompiledStatement } from "./compiled_statement.ts";
 import {
   type AddedFunctions,
@@ -204,7 +205,11 @@ export class SqlSession {
     if (known !== undefined) return known;
     this.#checkText(sql);
     const isCacheable = sql.length <= LIMITS.cachedStatementLengthMax;
-    const { statement, rest } = this.#prepare(settledPragma(sql) ?? sql, isCacheable);
+    const columnChange = parseColumnChange(sql);
+    const { statement, rest } = this.#prepare(
+      columnChange?.standIn ?? settledPragma(sql) ?? sql,
+      isCacheable,
+    );
     if (statement === undefined) throw rejected("the SQL contains no statement");
     const compiled = new CompiledStatement(
       statement,
@@ -212,6 +217,7 @@ export class SqlSession {
       this.policy.facts(),
       isCacheable,
       this.#acceptsQuotedTexts,
+      columnChange,
     );
     const collation = compiled.facts.changesSchema ? this.#addedCollationIn(sql) : undefined;
     if (withoutBlank(rest) === "" && collation === undefined) return compiled;

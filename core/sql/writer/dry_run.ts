@@ -85,7 +85,8 @@ export class DryRun {
     this.#watch(false);
     const run = () =>
       this.#session.use(sql, (compiled) => {
-        this.#watch(true);
+        // ALTER COLUMN may copy the table, but it adds and removes no rows.
+        this.#watch(compiled.columnChange === undefined);
         return compiled.facts.hasInner ? undefined : { result: counted(compiled) };
       });
     const done = finishing(run, () => this.#watch(true));

@@ -2,10 +2,13 @@
 import type { EngineStatement } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 
+export type Affinity = "number" | "real" | "text" | "any";
+
 export interface StoredColumn {
   readonly name: string;
   /** The column's affinity and collation. */
   readonly rules: string;
+  readonly affinity: Affinity;
   readonly isFilled: boolean;
   readonly isKey: boolean;
   readonly isGenerated: boolean;
@@ -56,6 +59,7 @@ export function storedTable(session: SqlSession, table: string): StoredTable | u
   const columns = session.examine(COLUMNS, [name], (row) => ({
     name: text(row, 0),
     rules: isStrict ? text(row, 1).toUpperCase() : affinityOf(text(row, 1)),
+    affinity: isStrict && /^any$/i.test(text(row, 1)) ? "any" : affinityOf(text(row, 1)),
     isFilled: row.columnInteger(2) === 1,
     isKey: row.columnInteger(3) !== 0,
     isGenerated: row.columnInteger(4) !== 0,
@@ -71,7 +75,7 @@ export function storedTable(session: SqlSession, table: string): StoredTable | u
  * Follows https://sqlite.org/datatype3.html#determination_of_column_affinity, but merges INTEGER and NUMERIC,
  * which store values identically.
  */
-function affinityOf(type: string): string {
+function affinityOf(type: string): Affinity {
   if (/INT/i.test(type)) return "number";
   if (/CHAR|CLOB|TEXT/i.test(type)) return "text";
   if (type === "" || /BLOB/i.test(type)) return "any";

@@ -7,6 +7,7 @@ import type { Clock } from "../../base/ports.ts";
 import { type ResultFormats, ResultWriters } from "../results/result_formats.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { EngineLimit, SqliteError } from "../engine.ts";
+import { alterColumn } from "./alter_column.ts";
 import { DryRun } from "./dry_run.ts";
 import { ForeignKeys } from "./foreign_keys.ts";
 import type { IdempotencyStore } from "./idempotency.ts";
@@ -204,6 +205,8 @@ export class WriteRunner {
     }
     const run = () => this.#statement(compiled, parameters, target);
     const mayFailLate = !compiled.isReadOnly && (compiled.returnsRows || compiled.facts.altersTable);
+    // A column change runs several statements, so SQLite cannot undo it after an error.
+    if (compiled.columnChange !== undefined) return this.#inSavepoint(undefined, run);
     return mayFailLate ? this.#inSavepoint(compiled, run) : run();
   }
 
@@ -407,7 +410,9 @@ export class WriteRunner {
     const reserved = compiled.facts.altersTable ? reservedNames(this.#session) : undefined;
     const totalBefore = connection.totalChanges();
     const rowidBefore = connection.lastInsertRowid();
-    let hasRow = engine.step();
+    let hasRow = false;
+    if (compiled.columnChange === undefined) hasRow = engine.step();
+    else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
     let rowCount = 0;
     if (compiled.returnsRows) {
       rowCount = writeRows(writer, engine, hasRow, compiled.columns(), target.limits);

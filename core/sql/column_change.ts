@@ -1,0 +1,84 @@
+/** Parses libSQL's `ALTER TABLE t ALTER COLUMN a TO a TYPE …`, which `writer/alter_column.ts` implements. */
+import { rejected } from "./sql_errors.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "./sql_tokens.ts";
+
+export interface ColumnChange {
+  readonly table: string;
+  readonly column: string;
+  /** The column's new definition, starting with its name. */
+  readonly definition: string;
+  /**
+   * The SQL to compile in place of the statement. It renames the column to its current name, and never runs.
+   * SQLite thus resolves the names and applies the statement policy as for any other ALTER TABLE.
+   */
+  readonly standIn: string;
+}
+
+/** Rules out most statements by their first characters. */
+const MAY_ALTER = /^\s*(?:alter\b|--|\/\*|;)/i;
+/** The tokens before the definition. `null` matches any token. */
+const HEAD = ["alter", "table", null, "alter", "column", null, "to"];
+
+/**
+ * @returns undefined for any other statement, including SQLite's own forms of ALTER COLUMN
+ * @throws NodeError statement_refused
+ */
+export function parseColumnChange(sql: string): ColumnChange | undefined {
+  if (!MAY_ALTER.test(sql)) return undefined;
+  const tokens = tokensOf(sql);
+  const head: SqlToken[] = [];
+  let schema = "";
+  while (head.length < HEAD.length) {
+    const token = tokens.next().value;
+    if (token === undefined) return undefined;
+    const expected = HEAD[head.length];
+    if (token.text === ";" && head.length === 0) continue;
+    if (token.text === "." && head.length === 3 && schema === "") schema = `${head.pop()!.text}.`;
+    else if (expected === null || foldCase(token.text) === expected) head.push(token);
+    else return undefined;
+  }
+  const [table, column] = [head[2]!, head[5]!];
+  const { first, last, rest } = readDefinition(sql, tokens);
+  if (foldCase(nameOf(first)) !== foldCase(nameOf(column))) {
+    throw rejected(
+      `ALTER COLUMN cannot rename ${column.text} to ${first.text}; repeat the column's name after TO, or use RENAME COLUMN`,
+    );
+  }
+  return {
+    table: nameOf(table),
+    column: nameOf(column),
+    definition: sql.slice(first.start, last.end),
+    standIn: `ALTER TABLE ${schema}${table.text} RENAME COLUMN ${column.text} TO ${column.text}${rest}`,
+  };
+}
+
+/**
+ * Reads to the end of the statement. The definition becomes part of a CREATE TABLE statement, so it must not
+ * add a column, close the column list or leave a quote open.
+ */
+function readDefinition(
+  sql: string,
+  tokens: Iterable<SqlToken>,
+): { readonly first: SqlToken; readonly last: SqlToken; readonly rest: string } {
+  let first: SqlToken | undefined;
+  let last: SqlToken | undefined;
+  let rest = "";
+  for (const token of tokens) {
+    const { text, depth, start } = token;
+    if (text === ";") {
+      rest = sql.slice(start);
+      break;
+    }
+    if (depth < 0 || (depth === 0 && text === ",") || /^['"`[]$/.test(text)) throw malformed();
+    first ??= token;
+    last = token;
+  }
+  if (first === undefined || last === undefined || last.depth > 0 || last.text === "(") throw malformed();
+  return { first, last, rest };
+}
+
+function malformed(): Error {
+  return rejected(
+    "ALTER COLUMN needs one complete column definition, as in ALTER TABLE t ALTER COLUMN a TO a TEXT NOT NULL",
+  );
+}

@@ -41,6 +41,7 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
       return readOnlyError();
     default:
       if (error.message === PATTERN_TOO_LONG) return patternTooLong(details);
+      if (missingFunction(error)?.toLowerCase() === "call") return misusedCall(error, details);
       if (error.resultCode === CORRUPT_INDEX) return indexOutdated(error, details);
       return new NodeError("sql_error", `Cannot run the statement: ${error.message}`, details);
   }
@@ -50,6 +51,13 @@ function indexOutdated({ message }: SqliteError, details: ErrorDetails): NodeErr
   const text =
     `Cannot run the statement: ${message}: an index does not match its table, which can happen after a change of ` +
     "SQLite build. Run REINDEX, then try again; any open transaction was rolled back";
+  return new NodeError("sql_error", text, details);
+}
+
+/** See `net/protocols/hrana/select_call.ts`. */
+function misusedCall({ message }: SqliteError, details: ErrorDetails): NodeError {
+  const text = `Cannot run the statement: ${message}; a procedure call must be a whole statement: ` +
+    "CALL module.procedure(?), or from a libSQL client, SELECT call('module.procedure', ?) with a literal name and no alias";
   return new NodeError("sql_error", text, details);
 }
 

@@ -43,6 +43,23 @@ def use_library(url: str) -> None:
     connection.execute("DELETE FROM book")
     connection.rollback()
     assert connection.execute("SELECT * FROM book").fetchall() == [(1, "Solaris")]
+    connection.execute("ALTER TABLE book ALTER COLUMN title TO title TEXT NOT NULL")
+    assert connection.execute("SELECT * FROM pragma_table_info('book')").fetchall()[1][3] == 1
+
+    def cached() -> str:
+        other = libsql.connect(database=url, auth_token="")
+        return other.execute("SELECT call('cache.get', ?)", ('{"key":"k"}',)).fetchone()[0]
+
+    # Outside a transaction, a call commits even if its result is never fetched.
+    store = "SELECT call('cache.set', json_object('key', 'k', 'value', ?))"
+    connection.execute(store, ("first",))
+    assert "first" in cached()
+    for end, expected in ((connection.rollback, "first"), (connection.commit, "second")):
+        # The package opens a transaction before an UPDATE.
+        connection.execute("UPDATE book SET title = title")
+        connection.execute(store, ("second",))
+        end()
+        assert expected in cached()
 
 
 asyncio.run(use(sys.argv[1]))

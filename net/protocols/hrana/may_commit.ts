@@ -1,5 +1,6 @@
 import { statementsOf, type StatementText } from "../../common/sql_text.ts";
 import type { StreamRequest } from "./messages.ts";
+import { clientStatementsOf } from "./select_call.ts";
 
 /**
  * Whether requests that received no response may have committed a write.
@@ -16,7 +17,7 @@ export function mayCommit(requests: readonly StreamRequest[], isInTransaction: b
       // that the SQL is a write, which commits unless a transaction is open. The SQL cannot end that
       // transaction: if any stored SQL could, `isInTransaction` would be false.
       if (text === undefined && !isInside) return true;
-      for (const { kind, keyword } of statementsOf(text ?? "")) {
+      for (const { kind, keyword } of clientStatementsOf(text ?? "")) {
         if (kind === "commit") return true;
         if (kind === "rollback") isInside = false;
         else if (kind.startsWith("begin")) isInside = true;

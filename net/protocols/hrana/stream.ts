@@ -7,9 +7,10 @@ import type { ClientMemory } from "../../server/service/client_memory.ts";
 import type { PendingResponses } from "../../server/service/pending_responses.ts";
 import { Session } from "../../server/service/session.ts";
 import type { Principal } from "../../common/principal.ts";
-import { statementsOf, type StatementText } from "../../common/sql_text.ts";
+import type { StatementText } from "../../common/sql_text.ts";
 import { type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { endsTransaction, isQuery } from "./may_commit.ts";
+import { clientStatementsOf } from "./select_call.ts";
 import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
 
@@ -95,7 +96,7 @@ export class Stream {
       case "batch":
         return ['{"type":"batch","result":', ...await this.batch(request.batch, signal), "}"];
       case "sequence":
-        for (const statement of statementsOf(this.#textOf(request))) {
+        for (const statement of clientStatementsOf(this.#textOf(request))) {
           await this.#runStatement(statement, [], signal);
         }
         break;
@@ -325,7 +326,7 @@ function outcomeOf({ outcome }: EncodedFields): string {
 }
 
 function onlyStatement(sql: string): StatementText {
-  const statements = statementsOf(sql);
+  const statements = clientStatementsOf(sql);
   const first = statements.next();
   if (first.done) throw badRequest("the SQL contains no statement");
   if (!statements.next().done) {

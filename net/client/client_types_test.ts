@@ -101,8 +101,8 @@ export function responsesOfNodes(): void {
 /** This function is only type-checked, never called. */
 export async function clientTypes(client: Client, db: Database): Promise<void> {
   same<SqlValue, CoreValue>();
-  same<SqlParameter, CoreParameter>();
-  same<SqlParameters, CoreParameters>();
+  same<SqlParameter, CoreParameter | Float32Array>();
+  same<CoreParameters extends SqlParameters ? true : false, true>();
   same<ReadLevel, CoreReadLevel>();
 
   const plain = connect("http://127.0.0.1:4001");

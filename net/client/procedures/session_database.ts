@@ -1,5 +1,6 @@
 import { toCacheInput, toJobInput } from "../jobs/call_inputs.ts";
 import { pack, unpack } from "../../common/packed_json.ts";
+import { vectorBytes } from "../values/json_values.ts";
 import type { SqlParameter, SqlParameters } from "../values/row_types.ts";
 import type { ProcedureDatabase, ProcedureSql } from "./procedure_types.ts";
 
@@ -70,9 +71,11 @@ function toParameter(value: SqlParameter, place: number | string): unknown {
   if (value === null || /^(?:string|boolean|bigint)$/.test(typeof value) || value instanceof Uint8Array) {
     return pack(value);
   }
+  if (value instanceof Float32Array) return pack(vectorBytes(value));
   if (typeof value === "number" && !Number.isNaN(value)) return pack(value);
   const { real } = Object(value) as { real?: unknown };
   if (typeof real === "number") return { real: String(real) };
-  const advice = "null, a number, bigint, string, boolean or Uint8Array; convert a Date with toISOString()";
+  const advice =
+    "null, a number, bigint, string, boolean, Uint8Array or Float32Array; convert a Date with toISOString()";
   throw new TypeError(`Cannot bind value ${place}, ${String(value)}: SQLite accepts ${advice}`);
 }

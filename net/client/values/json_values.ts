@@ -36,6 +36,11 @@ export function fromBase64(text: string): Uint8Array {
   return bytes;
 }
 
+/** Returns a vector's bytes. They are little-endian, as the format requires, on every supported platform. */
+export function vectorBytes({ buffer, byteOffset, byteLength }: Float32Array): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength);
+}
+
 function encodeReal(value: number, path: string): JsonValue {
   if (Number.isNaN(value)) {
     throw invalidArgument(`Cannot bind ${path}: NaN has no SQLite value; use null`);
@@ -65,11 +70,14 @@ export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   if (typeof value === "number") return encodeNumber(value, path);
   if (typeof value === "bigint") return encodeBigint(value, path);
   if (value instanceof Uint8Array) return { base64: toBase64(value) };
+  if (value instanceof Float32Array) return { base64: toBase64(vectorBytes(value)) };
   if (typeof value === "object" && "real" in value && typeof value.real === "number") {
     return encodeReal(value.real, path);
   }
   const isDate = (value as unknown) instanceof Date;
-  const advice = isDate ? "date.toISOString()" : "null, number, bigint, string, boolean or Uint8Array";
+  const advice = isDate
+    ? "date.toISOString()"
+    : "null, number, bigint, string, boolean, Uint8Array or Float32Array";
   throw invalidArgument(
     `Cannot bind ${path}: ${typeof value}${isDate ? " Date" : ""} is not a SQLite value; use ${advice}`,
   );

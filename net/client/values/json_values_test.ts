@@ -47,6 +47,7 @@ Deno.test("encodeParameter() writes the documented forms", () => {
     [-Infinity, { real: "-Infinity" }],
     [true, true],
     [new Uint8Array([0, 1, 255]), { base64: "AAH/" }],
+    [new Float32Array([9, 1, 9]).subarray(1, 2), { base64: "AACAPw==" }],
     ["\0", "\0"],
   ];
   for (const [value, form] of forms) assert.deepEqual(encodeParameter(value, "p"), form);

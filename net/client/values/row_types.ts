@@ -10,9 +10,10 @@ export type SqlValue = null | number | bigint | string | Uint8Array;
 
 /**
  * A value to bind. Safe integers are bound as INTEGER and other numbers as REAL; use `{ real: 3 }` to force
- * REAL. Booleans become 1 and 0. A bigint must fit in 64 bits.
+ * REAL. Booleans become 1 and 0. A bigint must fit in 64 bits. A Float32Array becomes a vector, which
+ * is a BLOB of its bytes.
  */
-export type SqlParameter = SqlValue | boolean | { readonly real: number };
+export type SqlParameter = SqlValue | boolean | Float32Array | { readonly real: number };
 
 /** Positional or named parameters. Names may omit the `:`, `@` or `$` prefix. */
 export type SqlParameters = readonly SqlParameter[] | { readonly [name: string]: SqlParameter };

@@ -6,6 +6,7 @@
 import type { Clock, Random } from "../base/ports.ts";
 import type { InstancePool } from "./instance_pool.ts";
 import type { SqlValue } from "./values.ts";
+import type { VectorMetric } from "./vectors/vector_values.ts";
 
 /** The available SQLite builds. core/sql/README.md compares them. */
 export const ENGINE_NAMES = ["wa-sqlite", "sqlite-wasm"] as const;
@@ -201,10 +202,12 @@ export interface PreparedText {
   readonly rest: string;
 }
 
-/** A SQL function that a protocol adds to the built-in ones. */
+/** A SQL function that walraft adds to the built-in ones. */
 export interface AddedFunction {
   /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
+  /** By default, the function accepts any number of arguments. */
+  readonly argumentCount?: number;
   /**
    * If true, the function receives a row counter as an extra first argument. The counter is the number of
    * times that the statement has already called the function. It works only if the first SQL argument is a
@@ -217,6 +220,11 @@ export interface AddedFunction {
    * @param shouldStop slow functions must poll this every few milliseconds and throw when it returns true
    */
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
+}
+
+/** A distance function for vectors. The engine computes it in SQLite's memory, without copying the vectors. */
+export interface DistanceFunction {
+  readonly metric: VectorMetric;
 }
 
 /** A collation that a protocol adds. Statements may use it, but a schema may not. */
@@ -272,10 +280,10 @@ export interface EngineConnection {
    */
   watchRows(watcher: RowWatcher | undefined): boolean;
   /**
-   * Adds a function that accepts any number of arguments. Statements may call it, but views, triggers,
-   * indexes and CHECK constraints may not.
+   * Adds a function. Statements may call it, but views, triggers, indexes, generated columns and CHECK
+   * constraints may not.
    */
-  addFunction(name: string, added: AddedFunction, shouldStop: () => boolean): void;
+  addFunction(name: string, added: AddedFunction | DistanceFunction, shouldStop: () => boolean): void;
   addCollation(name: string, added: AddedCollation): void;
   /** Equivalent to `sqlite3_wal_checkpoint_v2` in TRUNCATE mode. */
   checkpointTruncate(): void;

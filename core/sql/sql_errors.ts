@@ -6,6 +6,8 @@ import { isLoweredByBudget } from "./session_limits.ts";
 /** https://sqlite.org/rescode.html#corrupt_index */
 export const CORRUPT_INDEX = 779;
 const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
+/** A vector index raises its errors as invalid JSON paths; see `vectors/vector_index.ts`. */
+const VECTOR_INDEX_ERROR = /^bad JSON path: '(vector index.*)'$/;
 
 /** Session state that explains why SQLite failed. */
 export interface FailureContext {
@@ -43,7 +45,11 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
       if (error.message === PATTERN_TOO_LONG) return patternTooLong(details);
       if (missingFunction(error)?.toLowerCase() === "call") return misusedCall(error, details);
       if (error.resultCode === CORRUPT_INDEX) return indexOutdated(error, details);
-      return new NodeError("sql_error", `Cannot run the statement: ${error.message}`, details);
+      return new NodeError(
+        "sql_error",
+        `Cannot run the statement: ${error.message.replace(VECTOR_INDEX_ERROR, "$1")}`,
+        details,
+      );
   }
 }
 

@@ -28,6 +28,8 @@ import { StatementCache } from "./statement_cache.ts";
 import { StatementPolicy } from "./policy/statement_policy.ts";
 import type { TemporarySpace } from "./temporary_file.ts";
 import type { SqlParameters } from "./values.ts";
+import { VECTOR_FUNCTIONS } from "./vectors/vector_functions.ts";
+import { rejectStoredVectorCall, translateVectorSql } from "./vectors/vector_sql.ts";
 
 /** An estimate of a session's JavaScript objects and page buffers, with a few cached statements. */
 const SESSION_OBJECT_BYTES = 32 * 1024;
@@ -67,6 +69,7 @@ export class SqlSession {
   readonly #options: SqlSessionOptions;
   readonly #cache: StatementCache;
   readonly #internal = new Map<string, EngineStatement>();
+  readonly #addedNames = new Set<string>();
   #deadlineMs: Milliseconds = Infinity;
   #stopped: "timeout" | "cancelled" | undefined;
   #isDead = false;
@@ -204,11 +207,10 @@ export class SqlSession {
     this.policy.begin();
     if (known !== undefined) return known;
     this.#checkText(sql);
-    const isCacheable = sql.length <= LIMITS.cachedStatementLengthMax;
     const columnChange = parseColumnChange(sql);
-    const { statement, rest } = this.#prepare(
+    const { statement, rest, isCacheable } = this.#prepareWithVectors(
       columnChange?.standIn ?? settledPragma(sql) ?? sql,
-      isCacheable,
+      sql.length <= LIMITS.cachedStatementLengthMax,
     );
     if (statement === undefined) throw rejected("the SQL contains no statement");
     const compiled = new CompiledStatement(
@@ -219,15 +221,22 @@ export class SqlSession {
       this.#acceptsQuotedTexts,
       columnChange,
     );
-    const collation = compiled.facts.changesSchema ? this.#addedCollationIn(sql) : undefined;
-    if (withoutBlank(rest) === "" && collation === undefined) return compiled;
+    const rejection = this.#rejectCompiled(sql, compiled, rest);
+    if (rejection === undefined) return compiled;
     statement.finalize();
-    if (collation === undefined) {
-      throw rejected("the SQL contains several statements; send them separately in one batch");
+    throw rejected(rejection);
+  }
+
+  /** Returns the reason for rejecting a statement that SQLite has accepted, if there is one. */
+  #rejectCompiled(sql: string, { facts }: CompiledStatement, rest: string): string | undefined {
+    const collation = facts.changesSchema ? this.#addedCollationIn(sql) : undefined;
+    if (collation !== undefined) {
+      return `a schema cannot use the collation ${collation}, which other SQLite programs lack; use NOCASE`;
     }
-    throw rejected(
-      `a schema cannot use the collation ${collation}, which other SQLite programs lack; use NOCASE`,
-    );
+    if (withoutBlank(rest) !== "") {
+      return "the SQL contains several statements; send them separately in one batch";
+    }
+    return facts.altersTable ? rejectStoredVectorCall(sql) : undefined;
   }
 
   /**
@@ -240,6 +249,29 @@ export class SqlSession {
     return [...this.#options.functions ?? []].find(([name, added]) =>
       "compare" in added && text.includes(name)
     )?.[0];
+  }
+
+  /**
+   * Translates libSQL's vector index syntax only after SQLite has rejected it, so that other statements pay
+   * nothing. A translation is never cached, because it depends on the schema.
+   */
+  #prepareWithVectors(sql: string, isCacheable: boolean): PreparedText & { readonly isCacheable: boolean } {
+    let translated: string | undefined;
+    try {
+      const { statement, rest } = this.#prepare(sql, isCacheable);
+      return { statement, rest, isCacheable };
+    } catch (error) {
+      if (error instanceof SqliteError) translated = translateVectorSql(this, sql, error);
+      if (translated === undefined) throw error;
+    }
+    try {
+      return { ...this.#prepare(translated, false), isCacheable: false };
+    } catch (error) {
+      // The offset would refer to SQL that the client has never seen.
+      throw error instanceof SqliteError
+        ? new SqliteError(error.resultCode, error.message, undefined)
+        : error;
+    }
   }
 
   /**
@@ -258,20 +290,20 @@ export class SqlSession {
     }
   }
 
-  /** Registers protocol functions on first use, because most sessions need none. */
+  /** Registers protocol and vector functions on first use, because most sessions need none. */
   #prepareWithFunctions(sql: string, isCacheable: boolean): PreparedText {
     const { functions } = this.#options;
     for (;;) {
       try {
         return this.connection.prepare(sql, isCacheable);
       } catch (error) {
-        const name = functions === undefined ? undefined : missingFunction(error);
-        const added = name === undefined ? undefined : functions!.get(name.toLowerCase());
-        // The loop adds each function at most once, so it terminates. An added function accepts any number of
-        // arguments, so SQLite never reports it as missing again.
-        if (added === undefined) throw error;
-        if ("compare" in added) this.connection.addCollation(name!, added);
-        else this.connection.addFunction(name!, added, () => this.shouldStop());
+        const name = missingFunction(error)?.toLowerCase() ?? "";
+        const added = functions?.get(name) ?? VECTOR_FUNCTIONS.get(name);
+        // A name is still reported after it was added if a function is used as a collation, or the reverse.
+        if (added === undefined || this.#addedNames.has(name)) throw error;
+        this.#addedNames.add(name);
+        if ("compare" in added) this.connection.addCollation(name, added);
+        else this.connection.addFunction(name, added, () => this.shouldStop());
       }
     }
   }

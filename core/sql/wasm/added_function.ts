@@ -14,12 +14,12 @@ const WORD_BYTES = 4;
 export function addedFunction(
   instance: ModuleSource,
   name: string,
-  { isDeterministic, countsRows, run }: AddedFunction,
+  { isDeterministic, argumentCount = -1, countsRows, run }: AddedFunction,
   shouldStop: () => boolean,
 ): SqlFunction {
   return {
     name,
-    argumentCount: -1,
+    argumentCount,
     isDeterministic,
     isDirectOnly: true,
     run: (context, count, pointers) => {
@@ -48,7 +48,7 @@ function rowsBefore(module: SqliteModule, context: number): number {
   return count;
 }
 
-function valueAt(module: SqliteModule, value: number): SqlValue {
+export function valueAt(module: SqliteModule, value: number): SqlValue {
   switch (module._sqlite3_value_type(value)) {
     case StorageClass.integer: {
       const low = module._sqlite3_value_int64(value);
@@ -86,7 +86,7 @@ function giveResult(module: SqliteModule, context: number, value: SqlValue): voi
   give(context, pointer, bytes.length, module._getSqliteFree());
 }
 
-function giveError(module: SqliteModule, context: number, message: string): void {
+export function giveError(module: SqliteModule, context: number, message: string): void {
   const bytes = TEXT.encode(message);
   const pointer = module._sqlite3_malloc(bytes.length + 1);
   if (pointer === 0) return module._sqlite3_result_error_nomem(context);

@@ -5,9 +5,19 @@
  * JavaScript would receive these integers as BigInts, at the cost of one allocation per page read. The
  * adapter instead splits each integer into two 32-bit halves, low half first. It also gives JavaScript
  * functions a WebAssembly type, so that they can be stored in C's table of function pointers.
- *
- * Binary format: https://webassembly.github.io/spec/core/binary/.
  */
+import {
+  body,
+  type Bytes,
+  FUNCTION_KIND,
+  HEADER,
+  I32,
+  Section,
+  section,
+  text,
+  type,
+  unsigned,
+} from "./wasm_binary.ts";
 
 /**
  * Parameter types, a colon and an optional result type, where `i` is 32 bits and `I` is 64 bits. Examples:
@@ -29,13 +39,7 @@ interface FunctionPair {
   readonly result: string;
 }
 
-type Bytes = readonly number[];
-
-const I32 = 0x7f;
 const I64 = 0x7e;
-const FUNCTION_TYPE = 0x60;
-const FUNCTION_KIND = 0x00;
-const Section = { types: 1, imports: 2, functions: 3, globals: 6, exports: 7, code: 10 } as const;
 const Op = {
   end: 0x0b,
   call: 0x10,
@@ -85,7 +89,7 @@ function assemble(all: readonly FunctionPair[]): Bytes {
   const cSide = (position: number): Bytes => unsigned(2 * position);
   const jsSide = (position: number): Bytes => unsigned(2 * position + 1);
   return [
-    ...[0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00],
+    ...HEADER,
     ...section(Section.types, [...all.flatMap((pair) => [cType(pair), jsType(pair)]), type([], [I32])]),
     ...section(
       Section.imports,
@@ -142,7 +146,7 @@ function callBody({ parameters, result }: FunctionPair, target: number): Bytes {
   if (result !== "I") return body([], code);
   code.push(Op.localTee, ...unsigned(local), Op.i64Const, HALF_BITS, Op.i64ShiftRightSigned, Op.i32Wrap);
   code.push(Op.globalSet, 0, Op.localGet, ...unsigned(local), Op.i32Wrap);
-  return body([1, I64], code);
+  return body([I64], code);
 }
 
 /** Generates code that splits the arguments and calls JavaScript. */
@@ -155,28 +159,4 @@ function callbackBody({ parameters }: FunctionPair, target: number): Bytes {
     code.push(Op.i32Wrap, ...get, Op.i64Const, HALF_BITS, Op.i64ShiftRightSigned, Op.i32Wrap);
   }
   return body([], [...code, Op.call, ...unsigned(target)]);
-}
-
-/** @param locals at most one group of locals, given as a count and a type */
-function body(locals: Bytes, code: Bytes): Bytes {
-  const content = [locals.length === 0 ? 0 : 1, ...locals, ...code, Op.end];
-  return [...unsigned(content.length), ...content];
-}
-
-function type(parameters: Bytes, results: Bytes): Bytes {
-  return [FUNCTION_TYPE, ...unsigned(parameters.length), ...parameters, results.length, ...results];
-}
-
-function section(id: number, items: readonly Bytes[]): Bytes {
-  const content = [...unsigned(items.length), ...items.flat()];
-  return [id, ...unsigned(content.length), ...content];
-}
-
-function text(value: string): Bytes {
-  return [...unsigned(value.length), ...new TextEncoder().encode(value)];
-}
-
-/** Encodes a value as unsigned LEB128. */
-function unsigned(value: number): Bytes {
-  return value < 0x80 ? [value] : [value & 0x7f | 0x80, ...unsigned(value >>> 7)];
 }

@@ -8,6 +8,7 @@
  * that V8's stack always overflows first. V8 then throws a RangeError, which kills the instance (promise 7).
  */
 import { assert } from "../../base/assert.ts";
+import { I32, unsigned } from "./wasm_binary.ts";
 
 /**
  * The size of the C stack. In measurements, V8's stack always overflowed before the C stack exceeded 1 MiB.
@@ -22,7 +23,6 @@ export const HEADER_BYTES = 8;
 const GLOBAL_SECTION = 6;
 const EXPORT_SECTION = 7;
 const GLOBAL_KIND = 3;
-const I32 = 0x7f;
 const MUTABLE = 1;
 
 /**
@@ -80,9 +80,4 @@ export function readUnsigned(bytes: Uint8Array, position: number): { value: numb
     value |= (byte & 0x7f) << shift;
     if (byte < 0x80) return { value, next: next + 1 };
   }
-}
-
-/** Encodes a value as unsigned LEB128. */
-function unsigned(value: number): readonly number[] {
-  return value < 0x80 ? [value] : [value & 0x7f | 0x80, ...unsigned(value >>> 7)];
 }

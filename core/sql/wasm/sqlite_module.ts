@@ -11,6 +11,8 @@ export interface SqliteModule {
    */
   readonly HEAPU8: Uint8Array;
   readonly HEAP32: Int32Array;
+  /** The memory behind the heap views. */
+  readonly memory: WebAssembly.Memory;
   UTF8ToString(pointer: number): string;
   /** Returns the high half of the previous call's 64-bit result. */
   getTempRet0(): number;

@@ -81,6 +81,7 @@ export function sqliteWasmModule(
     get HEAP32() {
       return memory.words;
     },
+    memory: memory.memory,
     UTF8ToString: (pointer) => memory.textAt(pointer),
     getTempRet0: adapted.high,
     _getSqliteFree: () => freeAddress,

@@ -1,5 +1,5 @@
 import factory from "wa-sqlite/dist/wa-sqlite.mjs";
-import { assert } from "../../base/assert.ts";
+import { assert, assertDefined } from "../../base/assert.ts";
 import type { EngineModule } from "../engine.ts";
 import { replaceCallbackRelays } from "./callback_relays.ts";
 import { moveStack, STACK_BYTES } from "./own_stack.ts";
@@ -94,6 +94,9 @@ export function waSqliteEngine(wasm: WebAssembly.Module): EngineModule {
       });
       relays?.attach(module);
       moveStack(exports, module._malloc);
+      // The build's export names are minified.
+      const memory = Object.values(exports).find((value) => value instanceof WebAssembly.Memory);
+      Object.assign(module, { memory: assertDefined(memory, "wa-sqlite's memory") });
       return new WasmEngine(new WaSqliteInstance(module, host.heapBytesMax), host);
     },
   };

@@ -5,6 +5,7 @@ import {
   type Authorizer,
   type AuthorizerVerdict,
   type ColumnOrigin,
+  type DistanceFunction,
   type EngineConnection,
   type PreparedText,
   ResultCode,
@@ -14,6 +15,7 @@ import {
 } from "../engine.ts";
 import { addedFunction } from "./added_function.ts";
 import { BindingArena } from "./binding_arena.ts";
+import { vectorDistance } from "./vector_distance.ts";
 import type { VfsBridge } from "./vfs_bridge.ts";
 import type { ModuleSource, SqlFunction, SqliteInstance, SqliteModule } from "./sqlite_module.ts";
 import { WasmStatement } from "./wasm_statement.ts";
@@ -207,10 +209,12 @@ export class WasmConnection implements EngineConnection {
     return true;
   }
 
-  addFunction(name: string, added: AddedFunction, shouldStop: () => boolean): void {
+  addFunction(name: string, added: AddedFunction | DistanceFunction, shouldStop: () => boolean): void {
     const code = this.#instance.replaceFunction(
       this.#db,
-      addedFunction(this.#instance, name, added, shouldStop),
+      "metric" in added
+        ? vectorDistance(this.#instance, name, added.metric)
+        : addedFunction(this.#instance, name, added, shouldStop),
     );
     assert(code === 0, () => `Cannot add ${name}(): SQLite returned ${code}`);
   }

@@ -1,0 +1,155 @@
+/**
+ * Records a libSQL vector index as an ordinary partial index whose condition is never true. The index stays
+ * empty and needs no custom function. SQLite itself then lists it, drops it with its table, follows renames
+ * and rolls it back.
+ *
+ * A comment in the condition holds the metric and the dimensions. The condition also rejects vectors of
+ * another length, as libSQL does, because a single such row would make every search fail. An index cannot use
+ * RAISE, so the error is raised by passing its message to `json_extract` as an invalid path.
+ */
+import type { EngineStatement } from "../engine.ts";
+import type { SqlSession } from "../sql_session.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
+import { quoted } from "../writer/stored_table.ts";
+import { DIMENSIONS_MAX, ELEMENT_BYTES, VectorError, type VectorMetric } from "./vector_values.ts";
+
+export interface VectorIndex {
+  readonly name: string;
+  readonly table: string;
+  readonly column: string;
+  /** The column that identifies a row, as SQL. */
+  readonly key: string;
+  readonly metric: VectorMetric;
+  readonly dimensions: number;
+  /** The parenthesized condition that selects the indexed rows. */
+  readonly condition: string;
+}
+
+/** Matches the stored text that follows WHERE, up to the user's condition. */
+const MARKER = /^ \/\* vector index v1: (cosine|l2), (\d+) dimensions \*\/ CASE WHEN \(/;
+const COLUMN_TYPE = /^(?:F32_BLOB|FLOAT32) *\( *(\d+) *\)$/i;
+const METRICS: Readonly<Record<string, VectorMetric>> = {
+  "metric=cosine": "cosine",
+  "metric=cos": "cosine",
+  "metric=l2": "l2",
+};
+/** These options tune libSQL's approximate search, so they cannot affect an exact one. */
+const TUNING =
+  /^(?:type=diskann|compress_neighbors=float(?:1bit|8|16|b16|32)|(?:alpha|search_l|insert_l|max_neighbors)=[\d.]+)$/;
+const USAGE = "write CREATE INDEX name ON table (libsql_vector_idx(column, 'option=value', …))";
+const UTF8 = new TextDecoder();
+
+const textOf = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
+
+/**
+ * Translates `CREATE INDEX … (libsql_vector_idx(…))`. SQLite has already checked the statement's syntax, the
+ * index name and the table.
+ *
+ * @throws VectorError
+ */
+export function translateCreateIndex(session: SqlSession, sql: string): string {
+  const all = [...tokensOf(sql)];
+  const open = all.findIndex(({ text }) => text === "(");
+  const head = all.slice(0, open).map(({ text }) => foldCase(text)).join(" ");
+  if (/\bcreate unique index /.test(head)) throw invalid("it cannot be UNIQUE");
+  if (!/^(?:; )*(?:explain (?:query plan )?)?create index /.test(head)) throw invalid(USAGE);
+  const close = closingOf(all, open);
+  const [columnToken, ...options] = argumentsOf(all.slice(open + 1, close));
+  const dimensions = dimensionsOf(session, nameOf(all[open - 1]!), nameOf(columnToken));
+  const semicolon = all.findIndex(({ text }, at) => at > close && text === ";");
+  const last = (semicolon < 0 ? all.length : semicolon) - 1;
+  const condition = last > close ? sql.slice(all[close + 2]!.start, all[last]!.end) : "1";
+  const column = quoted(nameOf(columnToken));
+  const length = `CASE typeof(${column}) WHEN 'blob' THEN length(${column}) / ${ELEMENT_BYTES}.0 ` +
+    `ELSE length(${column}) - length(replace(${column}, ',', '')) + 1 END`;
+  const message = `printf('vector index(insert): dimensions are different: %g != ${dimensions}', ${length})`;
+  return `${sql.slice(0, all[open]!.end)}${column}) ` +
+    `WHERE /* vector index v1: ${metricOf(options)}, ${dimensions} dimensions */ ` +
+    `CASE WHEN (${condition}) AND ${length} <> ${dimensions} THEN json_extract('0', ${message}) END` +
+    sql.slice(all[last]!.end);
+}
+
+/** Returns the position of the parenthesis that closes the one at `open`, or -1. */
+export function closingOf(tokens: readonly SqlToken[], open: number): number {
+  for (let at = open + 1; at < tokens.length; at++) if (tokens[at]!.depth <= tokens[open]!.depth) return at;
+  return -1;
+}
+
+/** Returns the arguments of `libsql_vector_idx(…)`, each of which must be a single token. */
+function argumentsOf(call: readonly SqlToken[]): [SqlToken, ...SqlToken[]] {
+  const shape = call.map(({ text }) => /^[(),]$/.test(text) ? text : "x").join("");
+  if (!/^x\(x(?:,x)*\)$/.test(shape) || foldCase(nameOf(call[0]!)) !== "libsql_vector_idx") {
+    throw invalid(USAGE);
+  }
+  return call.filter((_, at) => at > 0 && at % 2 === 0) as [SqlToken, ...SqlToken[]];
+}
+
+function metricOf(options: readonly SqlToken[]): VectorMetric {
+  let metric: VectorMetric = "cosine";
+  for (const token of options) {
+    const option = foldCase(nameOf(token));
+    if (Object.hasOwn(METRICS, option)) metric = METRICS[option]!;
+    else if (!TUNING.test(option)) {
+      throw invalid(`invalid vector index parameter ${token.text}; use 'metric=cosine' or 'metric=l2'`);
+    }
+  }
+  return metric;
+}
+
+function dimensionsOf(session: SqlSession, table: string, column: string): number {
+  const [type] = session.examine(
+    "SELECT type FROM pragma_table_xinfo(?1) WHERE name = ?2 COLLATE NOCASE",
+    [table, column],
+    (row) => textOf(row, 0),
+  );
+  if (type === undefined) throw new VectorError(`no such column: ${column}`);
+  const dimensions = Number(COLUMN_TYPE.exec(type)?.[1] ?? 0);
+  if (dimensions < 1 || dimensions > DIMENSIONS_MAX) {
+    throw invalid(
+      `unexpected vector column type: ${
+        type || "none"
+      }; use F32_BLOB(n) with 1 to ${DIMENSIONS_MAX} dimensions`,
+    );
+  }
+  keyOf(session, table);
+  return dimensions;
+}
+
+/** Returns the rowid, or the primary key of a WITHOUT ROWID table. */
+function keyOf(session: SqlSession, table: string): string {
+  const [key = "_rowid_", second] = session.examine(
+    "SELECT c.name FROM pragma_table_list(?1) t, pragma_table_info(?1) c WHERE t.wr AND c.pk",
+    [table],
+    (row) => quoted(textOf(row, 0)),
+  );
+  if (second !== undefined) throw invalid("unsupported for tables without ROWID and composite primary key");
+  return key;
+}
+
+/** Returns the vector index with this name, or all vector indexes. */
+export function vectorIndexes(session: SqlSession, name: string | undefined): VectorIndex[] {
+  const candidates = session.examine(
+    `SELECT s.name, s.tbl_name, s.sql, c.name FROM sqlite_schema s, pragma_index_info(s.name) c
+      WHERE s.type = 'index' AND s.sql LIKE '%/* vector index v1:%' AND s.name = coalesce(?1, s.name) COLLATE NOCASE`,
+    [name ?? null],
+    (row) => ({ name: textOf(row, 0), table: textOf(row, 1), sql: textOf(row, 2), column: textOf(row, 3) }),
+  );
+  return candidates.flatMap(({ sql, ...names }) => {
+    const tokens = [...tokensOf(sql)];
+    const where = tokens.findIndex(({ text }) => text === "WHERE");
+    const marker = where < 0 ? null : MARKER.exec(sql.slice(tokens[where]!.end));
+    if (marker === null) return [];
+    const open = where + ["WHERE", "CASE", "WHEN"].length;
+    return {
+      ...names,
+      key: keyOf(session, names.table),
+      metric: marker[1] as VectorMetric,
+      dimensions: Number(marker[2]),
+      condition: sql.slice(tokens[open]!.start, tokens[closingOf(tokens, open)]!.end),
+    };
+  });
+}
+
+function invalid(reason: string): VectorError {
+  return new VectorError(`vector index: ${reason}`);
+}

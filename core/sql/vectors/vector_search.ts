@@ -1,0 +1,143 @@
+/** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that scans the table. */
+import type { SqlSession } from "../sql_session.ts";
+import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
+import type { SqlValue } from "../values.ts";
+import { quoted } from "../writer/stored_table.ts";
+import { closingOf, type VectorIndex, vectorIndexes } from "./vector_index.ts";
+import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
+
+/** The SQL name of `checkSearch`. */
+export const CHECK_SEARCH = "walraft_vector_search";
+/** Translating a call takes time in proportion to the statement's length, and cannot be interrupted. */
+const CALLS_MAX = 100;
+const DISTANCE = { cosine: "vector_distance_cos", l2: "vector_distance_l2" } as const;
+const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
+/** The keywords that can follow a table without an alias. */
+const AFTER_TABLE =
+  /^(?:cross|except|full|group|having|inner|intersect|join|left|limit|natural|on|order|returning|right|union|using|where|window)$/;
+
+interface Edit {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
+}
+
+/**
+ * Replaces every call in `sql`. The arguments stay in place and appear once, so parameters keep their numbers.
+ * @throws VectorError
+ */
+export function translateSearches(session: SqlSession, sql: string): string {
+  const tokens = [...tokensOf(sql)];
+  const words = tokens.map((token) => token.text.startsWith("'") ? "'" : foldCase(nameOf(token)));
+  const calls = words.flatMap((word, at) => word === "vector_top_k" && words[at + 1] === "(" ? [at] : []);
+  if (calls.length === 0) {
+    throw invalid("call vector_top_k(index, vector, k) directly, not in a view or trigger");
+  }
+  if (calls.length > CALLS_MAX) throw invalid(`a statement can call vector_top_k at most ${CALLS_MAX} times`);
+  const edits = calls.flatMap((at) => editsOf(session, tokens, words, at)).sort((a, b) => a.start - b.start);
+  return edits.map(({ start, text }, at) => sql.slice(edits[at - 1]?.end ?? 0, start) + text).join("") +
+    sql.slice(edits.at(-1)!.end);
+}
+
+/** @param words the tokens in lowercase and without quotes */
+function editsOf(
+  session: SqlSession,
+  tokens: readonly SqlToken[],
+  words: readonly string[],
+  at: number,
+): Edit[] {
+  const close = closingOf(tokens, at + 1);
+  const inside = tokens.slice(at + 2, close);
+  const commas = inside.filter(({ text, depth }) => text === "," && depth === tokens[at]!.depth + 1);
+  if (close < 0 || commas.length !== 2) {
+    throw invalid("expected 3 parameters: vector_top_k(index, vector, k)");
+  }
+  // If the index name is a parameter or an expression, any index may be chosen at run time.
+  const isLiteral = words[at + 2] === "'" && inside[1] === commas[0];
+  const indexes = vectorIndexes(session, isLiteral ? indexName(nameOf(inside[0]!)) : undefined);
+  const first = words[at - 1] === "." ? at - 2 : at;
+  const isList = words[first - 1] === "in";
+  const alias = aliasAt(tokens, close + 1);
+  const rowids = isList ? [] : usedRowids(tokens, words, at, alias ?? "vector_top_k");
+  const search = searchOf(indexes, ["id", ...rowids]);
+  return [
+    {
+      start: tokens[first]!.start,
+      end: tokens[at + 1]!.end,
+      text: "(WITH walraft_arguments (name, vector, k) AS MATERIALIZED (SELECT ",
+    },
+    { ...tokens[close]!, text: `), ${search})${isList || alias !== undefined ? "" : " AS vector_top_k"} ` },
+  ];
+}
+
+function aliasAt(tokens: readonly SqlToken[], at: number): string | undefined {
+  const word = foldCase(tokens[at]?.text ?? ";");
+  if (/^[,;)]$/.test(word) || AFTER_TABLE.test(word)) return undefined;
+  const alias = tokens[word === "as" ? at + 1 : at];
+  return alias && foldCase(nameOf(alias));
+}
+
+/**
+ * Returns the rowid names that may refer to the call at `at`. In libSQL, its rowid equals its `id`. A subquery
+ * has no hidden columns, so these are added only where needed, to keep them out of `SELECT *`.
+ */
+function usedRowids(
+  tokens: readonly SqlToken[],
+  words: readonly string[],
+  at: number,
+  alias: string,
+): string[] {
+  // Search the innermost enclosing SELECT, or else the whole statement.
+  let [start, end] = [0, tokens.length];
+  for (let [open, depth] = [at, tokens[at]!.depth]; open >= 0 && start === 0; open--) {
+    if (tokens[open]!.depth >= depth) continue;
+    depth = tokens[open]!.depth;
+    if (/^(?:select|with)$/.test(words[open + 1]!)) [start, end] = [open, closingOf(tokens, open)];
+  }
+  const scope = words.slice(start, end);
+  return ROWID_NAMES.filter((name) =>
+    scope.some((word, place) => word === name && (scope[place - 1] !== "." || scope[place - 2] === alias))
+  );
+}
+
+/** Builds one scan per index. Each index except the chosen one gets `LIMIT 0`, which reads nothing. */
+function searchOf(indexes: readonly VectorIndex[], columns: readonly string[]): string {
+  const known = JSON.stringify(indexes.map(({ name, dimensions }) => [foldCase(name), dimensions]));
+  const select = (key: string): string => `SELECT ${columns.map((name) => `${key} AS ${name}`).join(", ")}`;
+  const scans = indexes.map(({ table, column, key, metric, condition }, position) =>
+    `SELECT * FROM (${select(`${quoted(table)}.${key}`)} FROM main.${quoted(table)} ` +
+    `WHERE typeof(${quoted(column)}) <> 'null' AND ${condition} ` +
+    `ORDER BY ${DISTANCE[metric]}(${quoted(column)}, (SELECT vector FROM walraft_search)) NULLS LAST, 1 ` +
+    `LIMIT (SELECT iif(chosen = ${position}, k, 0) FROM walraft_search))`
+  );
+  return "walraft_search (chosen, vector, k) AS MATERIALIZED (" +
+    `SELECT ${CHECK_SEARCH}(name, vector, k, '${known.replaceAll("'", "''")}'), vector32(vector), k ` +
+    `FROM walraft_arguments) ${scans.join(" UNION ALL ") || `${select("chosen")} FROM walraft_search`}`;
+}
+
+/**
+ * Checks the arguments of `vector_top_k` at run time, and returns the position of the chosen index. The fourth
+ * value lists each index's name and dimensions as JSON.
+ *
+ * @throws VectorError
+ */
+export function checkSearch([name, vector = null, k, known]: readonly SqlValue[]): number {
+  if (typeof name !== "string") throw invalid("first parameter (index) must be a string");
+  const indexes = JSON.parse(String(known)) as [name: string, dimensions: number][];
+  const position = indexes.findIndex(([each]) => each === indexName(name));
+  if (position < 0) throw invalid(`no such vector index: ${name}`);
+  const [given, expected] = [toVector(vector).length / ELEMENT_BYTES, indexes[position]![1]];
+  if (given !== expected) throw invalid(`dimensions are different: ${given} != ${expected}`);
+  if ((typeof k !== "bigint" && !Number.isSafeInteger(k)) || Number(k) < 0) {
+    throw invalid("third parameter (k) must be a non-negative integer");
+  }
+  return position;
+}
+
+function indexName(name: string): string {
+  return foldCase(name).replace(/^main\./, "");
+}
+
+function invalid(reason: string): VectorError {
+  return new VectorError(`vector index(search): ${reason}`);
+}

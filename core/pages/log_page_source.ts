@@ -8,6 +8,7 @@ import { type FileHolder, OpenFiles } from "./open_files.ts";
 import { type CorruptPlace, type PageCorruption, PageCorruptionError } from "./page_corruption.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { PageSumReader } from "./page_sums.ts";
+import { ReadAhead } from "./read_ahead.ts";
 import { RecentChanges } from "./recent_changes.ts";
 
 /**
@@ -23,6 +24,7 @@ export class LogPageSource implements FileHolder {
   readonly #onCorruption: (corruption: PageCorruption) => void;
   readonly #openFiles: OpenFiles;
   #file: DiskFile | undefined;
+  #readAhead: ReadAhead | undefined;
   #sums: PageSumReader | undefined;
   /** The index to read at. Readers set it to their view's index, and the writer leaves it at the tip. */
   at: LogIndex = Infinity;
@@ -104,7 +106,7 @@ export class LogPageSource implements FileHolder {
   /** See `FileHolder`. The cached checksums are kept. */
   closeFiles(): void {
     this.#file?.close();
-    this.#file = undefined;
+    this.#file = this.#readAhead = undefined;
     this.#sums?.closeFile();
   }
 
@@ -120,11 +122,16 @@ export class LogPageSource implements FileHolder {
     }
     this.#openFiles.use(this);
     this.#file ??= this.#disk.openFile(path, "read");
-    const read = this.#file.readAt(into, (pageNumber - 1) * this.pageSize);
+    const offset = (pageNumber - 1) * this.pageSize;
+    const sums = hasSums ? this.#sums ??= new PageSumReader(this.#disk, nameOfDatabaseFile(path)) : undefined;
+    if (sums !== undefined && (this.#readAhead ??= new ReadAhead()).read(this.#file, into, offset)) {
+      // A buffered page that fails its checksum may predate a repair, so it is read again below.
+      if (sums.get(pageNumber) === crc32(into)) return;
+    }
+    const read = this.#file.readAt(into, offset);
     if (read < into.length) into.fill(0, read);
-    if (!hasSums) return;
+    if (sums === undefined) return;
     const sum = crc32(into);
-    const sums = this.#sums ??= new PageSumReader(this.#disk, nameOfDatabaseFile(path));
     if (sums.get(pageNumber) === sum) return;
     // The cached checksum may predate a repair, so reload it.
     sums.close();

@@ -220,3 +220,26 @@ Deno.test("LogPageSource reports a missing checksum or a truncated .db file as c
   bench.follow(source, { ...bench.file(3, false), pageCount: 2 });
   deepStrictEqual(found(source, 3), [1, 2, 0], "a version 1 record has no checksums");
 });
+
+Deno.test("LogPageSource reads ahead in a scan, but verifies each page and ignores faults in later ones", async () => {
+  const bench = await Bench.open();
+  const values = Array.from({ length: 200 }, (_, at) => at);
+  const source = bench.source(values, true);
+  bench.append(0, [1], values.length);
+  bench.follow(source, { ...bench.file(values.length, true), pageCount: values.length });
+  deepStrictEqual(found(source, 200), values);
+  const page = new Uint8Array(PAGE);
+  bench.disk.flipBit("db/main.db", 59 * PAGE, 0);
+  deepStrictEqual(found(source, 59), values.slice(0, 59));
+  bench.disk.flipBit("db/main.db", 59 * PAGE, 0);
+  deepStrictEqual(
+    [source.readPage(60, page), page[0], bench.damage],
+    [true, 59, []],
+    "repaired after buffering",
+  );
+  bench.disk.flipBit("db/main.db", 60 * PAGE, 0);
+  deepStrictEqual([source.readPage(61, page), page[0]], [true, 60], "served from the buffer");
+  deepStrictEqual(found(source, 62).slice(59), [59, "damaged", 61]);
+  bench.disk.failReads("db/main.db", 50 * PAGE, 51 * PAGE);
+  deepStrictEqual(found(source, 50), values.slice(0, 50));
+});

@@ -7,6 +7,7 @@ import { run as scans } from "./scans_bench.ts";
 import type { ScenarioOptions, ScenarioRow } from "./scenario.ts";
 import { run as spread } from "./spread_bench.ts";
 import { run as sysbench } from "./sysbench_bench.ts";
+import { run as vectors } from "./vectors_bench.ts";
 
 interface Scenario {
   /** `--only` matches `scenario/NAME`. */
@@ -25,6 +26,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "spread", title: "Many small databases", run: spread },
   { name: "sysbench", title: "sysbench over the MySQL protocol", run: sysbench },
   { name: "scans", title: "Full-text queries and table scans", run: scans },
+  { name: "vectors", title: "Vector search", run: vectors },
   { name: "live", title: "Live queries", run: live },
   { name: "regions", title: "Nodes in different regions", run: regions },
   { name: "restore", title: "Restore from the archive", run: restore },

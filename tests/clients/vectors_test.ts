@@ -206,6 +206,9 @@ Deno.test("clients search vectors on three nodes with tokens", async (test) => {
       ["[2,1]"],
     );
     deepStrictEqual(rows, [{ title: "close", e: "[2,1.5]", d: 0.5 }]);
+    await connection.query("CREATE INDEX by_l2 ON doc ((libsql_vector_idx(e, 'metric=l2')))");
+    const [found] = await connection.execute("SELECT id FROM vector_top_k('doc.by_l2', ?, 1)", ["[0.5,0]"]);
+    deepStrictEqual(found, [{ id: 1 }]);
     await connection.end();
   });
 

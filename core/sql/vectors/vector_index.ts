@@ -76,7 +76,10 @@ export function closingOf(tokens: readonly SqlToken[], open: number): number {
 }
 
 /** Returns the arguments of `libsql_vector_idx(…)`, each of which must be a single token. */
-function argumentsOf(call: readonly SqlToken[]): [SqlToken, ...SqlToken[]] {
+function argumentsOf(key: readonly SqlToken[]): [SqlToken, ...SqlToken[]] {
+  // The call may be in parentheses, as MySQL's syntax requires.
+  const parentheses = key.findIndex(({ text }) => text !== "(");
+  const call = key.slice(parentheses, key.length - parentheses);
   const shape = call.map(({ text }) => /^[(),]$/.test(text) ? text : "x").join("");
   if (!/^x\(x(?:,x)*\)$/.test(shape) || foldCase(nameOf(call[0]!)) !== "libsql_vector_idx") {
     throw invalid(USAGE);

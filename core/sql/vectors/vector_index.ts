@@ -8,6 +8,7 @@
  * RAISE, so the error is raised by passing its message to `json_extract` as an invalid path.
  */
 import type { EngineStatement } from "../engine.ts";
+import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../sql_tokens.ts";
 import { quoted } from "../writer/stored_table.ts";
@@ -151,6 +152,29 @@ export function vectorIndexes(session: SqlSession, name: string | undefined): Ve
       condition: sql.slice(tokens[open]!.start, tokens[closingOf(tokens, open)]!.end),
     };
   });
+}
+
+/**
+ * Rejects a redefined table if a column now declares other dimensions than its vector index has recorded.
+ * @throws NodeError statement_refused
+ */
+export function requireIndexedDimensions(session: SqlSession, table: string): void {
+  const indexes = session.examine(
+    `SELECT s.name, s.sql, c.name, c.type FROM sqlite_schema s, pragma_index_info(s.name) i, pragma_table_xinfo(?1) c
+      WHERE s.type = 'index' AND s.tbl_name = ?1 COLLATE NOCASE AND s.sql LIKE '%/* vector index v1:%' AND c.cid = i.cid`,
+    [table],
+    (row) => ({ name: textOf(row, 0), sql: textOf(row, 1), column: textOf(row, 2), type: textOf(row, 3) }),
+  );
+  for (const { name, sql, column, type } of indexes) {
+    const where = tokensOf(sql).find(({ text }) => text === "WHERE");
+    const recorded = where && MARKER.exec(sql.slice(where.end))?.[2];
+    const declared = COLUMN_TYPE.exec(type)?.[1];
+    if (recorded === undefined || declared === undefined || Number(declared) === Number(recorded)) continue;
+    throw rejected(
+      `the vector index ${name} requires ${recorded} dimensions, not ${declared}; ` +
+        `drop the index, change ${table}.${column} and its vectors, and then recreate the index`,
+    );
+  }
 }
 
 function invalid(reason: string): VectorError {

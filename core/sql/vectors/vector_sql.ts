@@ -30,7 +30,7 @@ export function translateVectorSql(session: SqlSession, sql: string, error: Sqli
 /**
  * Rejects an ALTER TABLE statement that would store a call of a vector function. SQLite rejects such calls in
  * other schema statements, but does not look up the functions in a new column. An expression in ALTER TABLE
- * is always in parentheses, unlike a type such as `vector(3)`.
+ * is always in parentheses, unlike a type such as `vector(3)`. Inside an expression, a type follows AS.
  */
 export function rejectStoredVectorCall(sql: string): string | undefined {
   let name = "";
@@ -38,7 +38,7 @@ export function rejectStoredVectorCall(sql: string): string | undefined {
     if (token.text === "(" && token.depth > 0 && VECTOR_FUNCTIONS.has(name)) {
       return `unsafe use of ${name}(): a schema cannot call it, because other SQLite programs lack it`;
     }
-    name = foldCase(nameOf(token));
+    name = name === "as" ? "" : foldCase(nameOf(token));
   }
   return undefined;
 }

@@ -93,6 +93,7 @@ for (const engine of ENGINE_NAMES) {
     database.batch([
       "CREATE TABLE vector (id PRIMARY KEY)",
       "ALTER TABLE doc ADD f vector(3) REFERENCES vector(id)",
+      "ALTER TABLE doc ADD g AS (CAST(kind AS vector(3)))",
     ]);
   });
 
@@ -198,6 +199,23 @@ Deno.test("a vector index follows renames, rollbacks and drops", async () => {
   throws(() => database.execute("ALTER TABLE note DROP embedding"), /error in index near/);
   database.execute("DROP TABLE note");
   await rejects(nearest(database, "near"), /no such vector index/);
+});
+
+Deno.test("ALTER COLUMN keeps a vector index, and cannot change its dimensions", async () => {
+  const database = await openDocs();
+  const alter = "ALTER TABLE doc ALTER COLUMN";
+  database.batch([`${alter} kind TO kind BLOB`, `${alter} e TO e FLOAT32(2) DEFAULT '[1,2]'`]);
+  for (const type of ["F32_BLOB(3)", "FLOAT32(3)"]) {
+    throws(() => database.execute(`${alter} E TO E ${type}`), /index near requires 2 dimensions, not 3/);
+  }
+  deepStrictEqual(await nearest(database, "near"), [1, 2, 3]);
+  throws(() => database.execute("UPDATE doc SET e = '[1,2,3]'"), /dimensions are different: 3 != 2/);
+  database.batch([
+    "DROP INDEX near",
+    `${alter} e TO e F32_BLOB(3)`,
+    "UPDATE doc SET e = '[1,2,3]'",
+    "CREATE INDEX near ON doc (libsql_vector_idx(e))",
+  ]);
 });
 
 Deno.test("stock SQLite can write a table that has a vector index", async () => {

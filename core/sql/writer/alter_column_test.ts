@@ -111,6 +111,31 @@ Deno.test("a new default does not change the rows that predate an indexed column
   assertIntact(database);
 });
 
+Deno.test("a new default does not change older rows, however the defaults are written", async () => {
+  using database = await open(["CREATE TABLE t(id)"]);
+  const cases: readonly (readonly [type: string, from: string, to: string])[] = [
+    ["TEXT", "0.00", "9.99"],
+    ["TEXT", "+1.50", "'x'"],
+    ["TEXT", "(- 1e3)", "NULL"],
+    ["TEXT", "007", "8"],
+    ["TEXT", "true", "false"],
+    ["INT", "true", "2"],
+    ["INT", "false", "'none'"],
+    ["", "1", "1.0"],
+  ];
+  for (const [type, from, to] of cases) {
+    database.batch([
+      "DROP TABLE t",
+      "CREATE TABLE t(id)",
+      "INSERT INTO t VALUES (1)",
+      `ALTER TABLE t ADD a ${type} DEFAULT ${from}`,
+    ]);
+    const before = await valuesOf(database);
+    database.execute(`${ALTER} ${type} DEFAULT ${to}`);
+    assert.equal(await valuesOf(database), before, `${type} DEFAULT ${from}`);
+  }
+});
+
 const TABLES = [
   "CREATE TABLE t(id INTEGER PRIMARY KEY, a TEXT, u TEXT UNIQUE ON CONFLICT REPLACE)",
   "INSERT INTO t VALUES (1, NULL, 'x'), (2, '2', 'X'), (3, '7', NULL)",

@@ -12,6 +12,7 @@ import { type EngineStatement, SqliteError } from "../engine.ts";
 import { rejected } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameters } from "../values.ts";
+import { requireIndexedDimensions } from "../vectors/vector_index.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 import { changeSchemaText } from "./schema_text.ts";
 import { quoted, type StoredColumn, type StoredTable, storedTable } from "./stored_table.ts";
@@ -75,6 +76,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
     }
   }
   check?.finish(old.name);
+  requireIndexedDimensions(session, old.name);
   const lost = old.columns.some(({ name }) => !draft.columns.some((column) => isSame(column.name, name)));
   if (lost && isIntact) hasIntactSchema(session, storedTable(session, old.name)!, true);
 }
@@ -134,13 +136,7 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   const changed = old.columns.filter(({ defaultText }, index) =>
     defaultText !== draft.columns[index]!.defaultText
   );
-  const counts = (): string =>
-    changed.map(({ name, defaultText }) => {
-      // An index stores the old default, so it would hide the change.
-      const sql = `SELECT count(*) FROM ${quoted(old.name)} NOT INDEXED
-        WHERE ${quoted(name)} COLLATE BINARY IS ${defaultValue(defaultText)}`;
-      return session.examine(sql, [], text)[0];
-    }).join();
+  const counts = (): string => changed.map((column) => countDefaults(session, old.name, column)).join();
   const before = counts();
   session.examine(`DROP TABLE ${quoted(draft.name)}`, [], () => undefined);
   const body = draft.sql.slice(`CREATE TABLE ${quoted(draft.name)}`.length);
@@ -156,6 +152,22 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
   );
   if (fills || CHECKS_ROWS.test(body)) checkRows(session, old.name);
   return true;
+}
+
+/** Returns row counts that change if any row reads a different default for the column. */
+function countDefaults(session: SqlSession, table: string, { name, defaultText }: StoredColumn): string {
+  const conditions = [
+    // Without the plus sign, IS TRUE would match every nonzero number.
+    `${quoted(name)} COLLATE BINARY IS +${defaultValue(defaultText)}`,
+    // In a TEXT column, such a row reads DEFAULT 0.00 as '0.00', although the expression converts to '0.0'.
+    `${quoted(name)} COLLATE BINARY IS ${literal((defaultText ?? "").replace(/^\+|[\s()]/g, ""))}`,
+    // 1 and 1.0 compare as equal.
+    `typeof(${quoted(name)}) = 'integer'`,
+  ];
+  const counts = conditions.map((condition) => `count(*) FILTER (WHERE ${condition})`);
+  // An index stores the old default, so it would hide the change.
+  const sql = `SELECT json_array(${counts.join()}) FROM ${quoted(table)} NOT INDEXED`;
+  return session.examine(sql, [], text)[0]!;
 }
 
 /** Verifies that existing rows satisfy the new constraints. */

@@ -83,8 +83,8 @@ Deno.test("an embedded replica reads its own writes through any node, and surviv
 
   const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];
   using replica = open(path, urlOf(follower!), token);
-  // This write gives the client a stream on the leader.
-  await replica.execute("INSERT INTO item (name) VALUES ('before')");
+  // After a write that returns rows, the client keeps its stream on the leader open.
+  await replica.execute("INSERT INTO item (name) VALUES ('before') RETURNING id");
   await leader.kill();
   deepStrictEqual(await rows(replica, "SELECT count(*) FROM item"), [[count += 1]]);
   await write(cluster, "REPLACE INTO item (id) VALUES (1000)");

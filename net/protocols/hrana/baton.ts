@@ -9,6 +9,8 @@ export interface Baton {
   /** The number of the request within the stream. */
   readonly sequence: number;
   readonly isInTransaction: boolean;
+  /** See `Stream.isReplaceable`. The flag is a leading zero in the sequence, which older nodes can parse. */
+  readonly isReplaceable: boolean;
 }
 
 const MAC_CHARACTERS = 22;
@@ -24,8 +26,8 @@ export class BatonSigner {
     this.#key = key;
   }
 
-  sign({ member, stream, sequence, isInTransaction }: Baton, owner: string): string {
-    const text = `${member}.${stream}.${sequence}.${isInTransaction ? 1 : 0}`;
+  sign({ member, stream, sequence, isInTransaction, isReplaceable }: Baton, owner: string): string {
+    const text = `${member}.${stream}.${isReplaceable ? "0" : ""}${sequence}.${isInTransaction ? 1 : 0}`;
     return `${text}.${this.#mac(`${text} ${owner}`)}`;
   }
 
@@ -57,7 +59,8 @@ export function readBaton(text: string): Baton | undefined {
     number,
     number,
   ];
-  return { member, stream, sequence, isInTransaction: inTransaction === 1 };
+  const isReplaceable = /^0\d/.test(match[3]!);
+  return { member, stream, sequence, isInTransaction: inTransaction === 1, isReplaceable };
 }
 
 const RESPONSE_HEAD_BYTES = 200;

@@ -84,6 +84,18 @@ export class HranaService {
 
   /** @throws NodeError if the protocol requires a status other than 200 */
   async handle(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+    try {
+      return await this.#route(message, signal);
+    } catch (error) {
+      if (!(error instanceof NodeError) || !mayReplaceStream(message) || !this.#node.runsHere("read")) {
+        throw error;
+      }
+      const request = { ...message.request, baton: undefined };
+      return await this.#respond({ ...message, request } as HranaMessage, signal, true);
+    }
+  }
+
+  async #route(message: HranaMessage, signal: CancelSignal): Promise<Json> {
     const baton = "baton" in message.request ? message.request.baton : undefined;
     const held = baton === undefined ? undefined : readBaton(baton);
     if (held === undefined || held.member === this.#node.nodeId) {
@@ -166,7 +178,8 @@ export class HranaService {
     );
   }
 
-  async #respond(message: HranaMessage, signal: CancelSignal): Promise<Json> {
+  /** @param isReplacement whether the message opens a stream in place of a lost one */
+  async #respond(message: HranaMessage, signal: CancelSignal, isReplacement = false): Promise<Json> {
     switch (message.kind) {
       case "pipeline": {
         const { requests, baton } = message.request;
@@ -174,6 +187,7 @@ export class HranaService {
           this.#streams.requireFreeSpace(ownerOf(message));
         }
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
+          if (isReplacement) stream.loseCounters();
           const results: (string | Uint8Array)[] = [];
           for (const request of requests) {
             if (results.length > 0) results.push(",");
@@ -260,6 +274,16 @@ export class HranaService {
  */
 function ownerOf({ principal: { id, grants } = ADMIN }: Pick<HranaMessage, "principal">): string {
   return JSON.stringify([id, grants]);
+}
+
+/**
+ * Whether the message may run in a new stream if its own stream is lost. libSQL's native client keeps a rejected
+ * baton forever, but describes each statement before running it. Only `describe` qualifies, because any other
+ * request may already have run. The baton needs no valid signature, since the client could open a stream anyway.
+ */
+function mayReplaceStream({ request }: HranaMessage): boolean {
+  return "requests" in request && readBaton(request.baton ?? "")?.isReplaceable === true &&
+    request.requests.length > 0 && request.requests.every(({ type }) => type === "describe");
 }
 
 function streamLost(member: NodeId, mayHaveCommitted: boolean, cause: NodeError): NodeError {

@@ -73,6 +73,16 @@ export class Stream {
     return this.#session.isUnused && this.#storedSql.isEmpty;
   }
 
+  /** Whether the stream's only state is the values of `last_insert_rowid()` and `changes()`. */
+  get isReplaceable(): boolean {
+    return this.#session.hasOnlyCounters && this.#storedSql.isEmpty;
+  }
+
+  /** See `Session.loseCounters`. */
+  loseCounters(): void {
+    this.#session.loseCounters();
+  }
+
   /**
    * The returned promise never rejects. A failed request produces an error result, and the next request still
    * runs.

@@ -80,8 +80,9 @@ export class StreamTable {
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
     });
     this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
-    const { isInTransaction } = stream;
-    return this.#signer.sign({ member: this.#member, stream: id, sequence, isInTransaction }, owner);
+    const { isInTransaction, isReplaceable } = stream;
+    const baton = { member: this.#member, stream: id, sequence, isInTransaction, isReplaceable };
+    return this.#signer.sign(baton, owner);
   }
 
   /**

@@ -110,6 +110,7 @@ export class Session {
   #optimistic: { firstStatement?: Statement } | undefined;
   #state: TransactionState = NONE;
   #client = FRESH;
+  #hasLostCounters = false;
   #isClosed = false;
   /**
    * The log index at which the previous statement in this request read or wrote. It is 0 before the first
@@ -139,7 +140,20 @@ export class Session {
 
   /** Whether the session still has the state of a new connection. */
   get isUnused(): boolean {
-    return this.#state.kind === "none" && this.#client === FRESH;
+    return this.#state.kind === "none" && this.#client === FRESH && !this.#hasLostCounters;
+  }
+
+  /** Whether the session's only state is the values of `last_insert_rowid()` and `changes()`. */
+  get hasOnlyCounters(): boolean {
+    return this.#state.kind === "none" && this.#client.foreignKeys === FRESH.foreignKeys;
+  }
+
+  /**
+   * Marks the session as the replacement of a lost one. Until the next insert, statements that call
+   * `last_insert_rowid()` or `changes()` fail, because those functions would silently return 0.
+   */
+  loseCounters(): void {
+    this.#hasLostCounters = true;
   }
 
   /**
@@ -165,6 +179,7 @@ export class Session {
     signal?: CancelSignal,
   ): EncodedFields | undefined | Promise<EncodedFields | undefined> {
     const { kind, keyword, text } = statement;
+    if (this.#hasLostCounters && callsOneOf(STATE_FUNCTIONS, text)) return Promise.reject(countersLost());
     switch (kind) {
       case "begin":
         return this.#begin("deferred", signal);
@@ -307,6 +322,7 @@ export class Session {
     if (fields.outcome !== undefined && COUNTS_CHANGES.test(keyword)) {
       const { changes, lastInsertRowid } = fields.outcome;
       this.#client = { ...this.#client, changes, lastInsertRowid };
+      if (lastInsertRowid !== FRESH.lastInsertRowid) this.#hasLostCounters = false;
     }
     return fields;
   }
@@ -482,6 +498,12 @@ const SQLITE_ABORT_ROLLBACK = 516;
 /** Builds an error that imitates one from SQLite, including the result code. */
 function rejection(message: string): NodeError {
   return new NodeError("sql_error", `Cannot run the statement: ${message}`, { sqlite_code: SQLITE_ERROR });
+}
+
+function countersLost(): NodeError {
+  return rejection(
+    "last_insert_rowid() and changes() are unknown because the previous stream was lost; use RETURNING instead",
+  );
 }
 
 function transactionLost(): NodeError {

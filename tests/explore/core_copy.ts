@@ -29,13 +29,14 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 export async function loadCore(edits: readonly SourceEdit[] = []): Promise<Core> {
   const directory = await mkdtemp(join(tmpdir(), "walraft-explore-"));
   try {
-    for (const path of await sourcePaths()) {
+    const paths = await sourcePaths();
+    for (const path of paths) {
       const target = join(directory, path);
       await mkdir(dirname(target), { recursive: true });
       await cp(join(ROOT, path), target);
       await writeFile(target, openedSource(path, await readFile(target, "utf8"), edits));
     }
-    const unknown = edits.find(({ file }) => file !== DRIVER && !DIRECTORIES.includes(dirname(file)));
+    const unknown = edits.find(({ file }) => !paths.includes(file));
     assert(unknown === undefined, () => `Cannot edit ${unknown?.file}: it is not copied`);
     return await import(pathToFileURL(join(directory, DRIVER)).href) as Core;
   } finally {
@@ -46,7 +47,7 @@ export async function loadCore(edits: readonly SourceEdit[] = []): Promise<Core>
 async function sourcePaths(): Promise<string[]> {
   const paths = [DRIVER];
   for (const directory of DIRECTORIES) {
-    for (const name of await readdir(join(ROOT, directory))) {
+    for (const name of await readdir(join(ROOT, directory), { recursive: true })) {
       if (name.endsWith(".ts") && !isTest(name)) paths.push(`${directory}/${name}`);
     }
   }

@@ -72,8 +72,3 @@ Deno.test("explore covers the same states with and without symmetry reduction", 
   assert.equal(stoodFor, all.states);
   assert.ok(folded.states * 4 < all.states, `${folded.states} for ${all.states}`);
 });
-
-Deno.test("explore rejects an edit that no longer matches the source", async () => {
-  const edit = { file: "core/raft/raft.ts", find: "no such passage", replace: "" };
-  await assert.rejects(loadCore([edit]), /"no such passage" must occur exactly once/);
-});

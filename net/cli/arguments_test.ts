@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
 import type { ParsedCommand } from "./arguments.ts";
 import { COMMANDS } from "./commands.ts";
-import { SERVE } from "./node/serve.ts";
+import { SERVE, serveOptionsOf } from "./node/serve.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
 import { SHELL } from "./shell/shell.ts";
 import { STATUS } from "./admin/status.ts";
@@ -43,6 +43,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     jwtKeyFile: undefined,
     leaseMs: 0,
     readers: undefined,
+    processes: "auto",
     memory: undefined,
     retainMs: 0,
     logBytes: 1_073_741_824,
@@ -322,6 +323,26 @@ Deno.test("parseCommandLine() accepts origins only in the form that browsers sen
   ) {
     assertRejected(/for --cors-origin: it must be an origin/, `serve --data d --cors-origin ${wrong}`);
   }
+});
+
+Deno.test("parseCommandLine() accepts a count or auto for --processes", () => {
+  const processes = (flags: string, WALRAFT_PROCESSES = ""): number | "auto" =>
+    options(SERVE, `serve --data d${flags}`, { WALRAFT_PROCESSES }).processes;
+  assert.deepEqual([processes(" --processes 0"), processes(" --processes=64")], [0, 64]);
+  assert.deepEqual([processes("", "2"), processes(" --processes auto", "2")], [2, "auto"]);
+  for (const wrong of ["65", "-1", "1.5", "Auto", "all", ""]) {
+    assertRejected(
+      /for --processes: it must be a whole number from 0 to 64, or "auto"$/,
+      `serve --data d --processes=${wrong}`,
+    );
+  }
+  assertRejected(/"all" for WALRAFT_PROCESSES/, "serve --data d", { WALRAFT_PROCESSES: "all" });
+  assertRejected(/"auto" for --readers: .* from 1 to 256$/, "serve --data d --readers auto");
+});
+
+Deno.test("serveOptionsOf() gives an embedded node no serving processes", () => {
+  assert.equal(serveOptionsOf({ data: "d" }).processes, 0);
+  assert.throws(() => serveOptionsOf({ data: "d", processes: 2 }), /--processes 2 in an embedded node/);
 });
 
 Deno.test("parseCommandLine() validates option values", () => {

@@ -41,7 +41,7 @@ const NODE_GROUPS: OptionGroups = [
   ],
   [
     "Tuning options:",
-    "election-timeout-ms heartbeat-ms lease-ms readers memory engine mysql-snapshot-isolation",
+    "election-timeout-ms heartbeat-ms lease-ms readers processes memory engine mysql-snapshot-isolation",
   ],
   ["Logging options:", "log-level log-format slow-ms"],
 ];

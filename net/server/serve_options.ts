@@ -23,6 +23,11 @@ export interface NodeTuning {
   readonly heartbeatMs: Milliseconds;
   readonly leaseMs: Milliseconds;
   readonly readers: number | undefined;
+  /**
+   * The number of serving processes, which are children that share the HTTP port. With 0, the main process
+   * serves alone. With `auto`, the number follows the load.
+   */
+  readonly processes: number | "auto";
   /** The memory budget in bytes. */
   readonly memory: number | undefined;
   readonly retainMs: Milliseconds;

@@ -25,7 +25,7 @@ function options(fields: Partial<ClusterOptions> = {}): ClusterOptions {
 Deno.test("planNodes() assigns consecutive ports and forwards every setting except secrets", () => {
   const line =
     "cluster --data d --token hidden --cluster-secret hidden-for-good-and-hidden-for-all --readers 2 " +
-    "--create-databases false --retain 90m --cors-origin http://a http://b --insecure http";
+    "--processes 0 --create-databases false --retain 90m --cors-origin http://a http://b --insecure http";
   const nodes = planNodes(optionsOf(CLUSTER, line));
   assert.deepEqual(nodes.map((node) => [node.name, node.url, node.raftAddress, node.dataDirectory]), [
     ["node-1", "http://127.0.0.1:4001", "127.0.0.1:7001", "d/node-1"],
@@ -39,7 +39,7 @@ Deno.test("planNodes() assigns consecutive ports and forwards every setting exce
   );
   assert.match(
     args,
-    / --cors-origin=http:\/\/a,http:\/\/b --insecure=http --create-databases=false --readers=2 --retain=90m /,
+    / --cors-origin=http:\/\/a,http:\/\/b --insecure=http --create-databases=false --readers=2 --processes=0 --retain=90m /,
   );
   assert.doesNotMatch(args, /hidden|checkpoint-bytes|listen|engine/);
 });

@@ -195,6 +195,18 @@ const TUNING = [
     help: "number of executor processes for short statements; long statements run in additional ones",
   },
   {
+    kind: "integer-or-auto",
+    name: "processes",
+    value: "COUNT",
+    default: "auto",
+    min: 0,
+    // The main process limits throughput long before this many serving processes are busy.
+    max: 64,
+    help:
+      "number of child processes per node that serve HTTP, to use more CPU cores; requires Linux; 0 serves " +
+      "from the main process; auto starts them on 4 or more cores while the main process is over half busy",
+  },
+  {
     kind: "size",
     name: "memory",
     value: "SIZE",

@@ -166,14 +166,18 @@ async function readToEnd(): Promise<void> {
 }
 
 /**
- * Parses `serve` options from an object instead of a command line. Throws UsageError, with a message that
- * uses the options' flag names.
+ * Parses the options of an embedded node, which never starts serving processes. Throws UsageError, with a
+ * message that uses the options' flag names.
  * @param given must not include `…-file` options, because this function reads no files
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
   if (unknown !== undefined) throw new UsageError(`Unknown option --${unknown}`);
-  return SERVE.read(new OptionReader(SERVE_OPTIONS, { flags: given }));
+  const options = SERVE.read(new OptionReader(SERVE_OPTIONS, { flags: { processes: 0, ...given } }));
+  if (options.processes === 0) return options;
+  throw new UsageError(
+    `Cannot use --processes ${options.processes} in an embedded node: remove the option, or run walraft serve`,
+  );
 }
 
 type Given = OptionValues<typeof SERVE_OPTIONS>;

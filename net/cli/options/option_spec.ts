@@ -37,6 +37,8 @@ export type OptionSpec =
   /** A list of strings in the order given. Commas are not separators. */
   | ValueSpec & { readonly kind: "texts"; readonly short?: string }
   | AmountSpec & { readonly kind: "integer"; readonly default?: number }
+  /** A whole number, or `auto`, which leaves the choice to the program. */
+  | AmountSpec & { readonly kind: "integer-or-auto"; readonly default: number | "auto" }
   /**
    * A value with a unit, such as `90m` or `256MiB`. The parsed value and the bounds are in milliseconds or
    * bytes.
@@ -65,6 +67,7 @@ type ValueOf<Spec extends OptionSpec> = Spec extends { readonly kind: "list" | "
 type GivenValue<Spec extends OptionSpec> = Spec extends { readonly kind: "boolean" } ? boolean
   : Spec extends { readonly choices: readonly (infer Choice)[] } ? Choice
   : Spec extends { readonly kind: "text" } ? string
+  : Spec extends { readonly kind: "integer-or-auto" } ? number | "auto"
   : number;
 
 /** Returns an option's property name in `OptionValues`. */
@@ -141,12 +144,15 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
   switch (spec.kind) {
     case "boolean":
       return BOOLEANS.get(given) ?? reject("true or false");
-    case "integer": {
+    case "integer":
+    case "integer-or-auto": {
+      const allowsAuto = spec.kind === "integer-or-auto";
+      if (allowsAuto && given === "auto") return given;
       const value = typeof given === "string" && /^-?\d+$/.test(given) ? Number(given) : given;
       if (
         typeof value === "number" && Number.isSafeInteger(value) && value >= spec.min && value <= spec.max
       ) return value;
-      return reject(`a whole number from ${spec.min} to ${spec.max}`);
+      return reject(`a whole number from ${spec.min} to ${spec.max}${allowsAuto ? ', or "auto"' : ""}`);
     }
     case "duration": {
       const value = parseDuration(written(given));
